@@ -9,6 +9,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "fs/base/memory.h"
+
 // ---- fields -----------------------------------------------------------------------------------
 
 struct message_header_wire message_header_make(enum message_type type, size_t length)
@@ -87,15 +89,7 @@ int message_error_get(uint8_t wire)
 
 // ---- verification -----------------------------------------------------------------------------
 
-static bool is_zero(const uint8_t *bytes, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (bytes[i])
-            return false;
-    return true;
-}
-
-#define ZERO(message) is_zero((message)->zero, sizeof((message)->zero))
+#define ZERO(message) memory_is_zero((message)->zero, sizeof((message)->zero))
 
 static bool name_is_valid(const struct name_wire *name)
 {

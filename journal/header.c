@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "fs/base/memory.h"
+
 void journal_header_encode(struct journal_header_disk *disk, const struct journal_header *header)
 {
     memset(disk, 0, sizeof(*disk));
@@ -18,11 +20,6 @@ void journal_header_encode(struct journal_header_disk *disk, const struct journa
     disk->version_max = le64_make(header->version_max);
 }
 
-static bool is_zero(const uint8_t *bytes, size_t size)
-{
-    return bytes[0] == 0 && memcmp(bytes, bytes + 1, size - 1) == 0;
-}
-
 static bool is_ours(const struct journal_header_disk *disk, uint32_t block_count)
 {
     uint32_t state = le32_get(disk->state);
@@ -30,7 +27,7 @@ static bool is_ours(const struct journal_header_disk *disk, uint32_t block_count
            le32_get(disk->format_version) == JOURNAL_FORMAT_VERSION &&
            (state == JOURNAL_STATE_CLEAN || state == JOURNAL_STATE_IN_USE) &&
            le32_get(disk->block_count) == block_count && le32_get(disk->reserved0) == 0 &&
-           is_zero(disk->reserved1, sizeof(disk->reserved1));
+           memory_is_zero(disk->reserved1, sizeof(disk->reserved1));
 }
 
 bool journal_header_decode(const struct journal_header_disk *disk, uint32_t block_count,

@@ -32,11 +32,6 @@ static bool goes_on(struct compaction *compaction, uint64_t done, uint64_t total
 
 // --- zeroes ----------------------------------------------------------------------------------
 
-static bool is_zero(const uint8_t *bytes, size_t length)
-{
-    return bytes[0] == 0 && memcmp(bytes, bytes + 1, length - 1) == 0;
-}
-
 // 1: the disk has only zeroes there; 0: it has not.
 static int holds_zeroes(struct compaction *compaction, uint64_t offset, uint64_t end)
 {
@@ -51,7 +46,7 @@ static int holds_zeroes(struct compaction *compaction, uint64_t offset, uint64_t
         if (result == 0 && begin < extent.file_offset + extent.length) {
             result =
                 vhd_file_read(image->file, extent.file_offset, compaction->buffer, extent.length);
-            if (result == 0 && !is_zero(compaction->buffer, extent.length))
+            if (result == 0 && !memory_is_zero(compaction->buffer, extent.length))
                 return 0;
         }
         if (result < 0)
@@ -137,7 +132,7 @@ static int copy_range(struct compaction *compaction, uint64_t from, uint64_t to,
     for (uint64_t done = 0, part; result == 0 && done < length; done += part) {
         part = length - done < PART_BYTES ? length - done : PART_BYTES;
         result = vhd_file_read(file, from + done, compaction->buffer, part);
-        if (result == 0 && is_zero(compaction->buffer, part))
+        if (result == 0 && memory_is_zero(compaction->buffer, part))
             result = vhd_file_zero(file, to + done, part);
         else if (result == 0)
             result = vhd_file_write(file, to + done, compaction->buffer, part);

@@ -64,11 +64,6 @@ static int64_t share(struct copy *copy, struct vhd_file *file, uint64_t file_off
 
 // --- copying ---------------------------------------------------------------------------------
 
-static bool is_zero(const uint8_t *bytes, size_t length)
-{
-    return length == 0 || (bytes[0] == 0 && memcmp(bytes, bytes + 1, length - 1) == 0);
-}
-
 static int clear(struct copy *copy, uint64_t offset, uint64_t length)
 {
     return copy->is_blank ? 0 : vhd_image_zero(copy->target, offset, length);
@@ -80,7 +75,7 @@ static size_t measure_run(const uint8_t *bytes, size_t length, bool *is_hole)
     size_t end = 0;
     while (end < length) {
         size_t grain = length - end < GRAIN_BYTES ? length - end : GRAIN_BYTES;
-        bool is_zeroes = is_zero(bytes + end, grain);
+        bool is_zeroes = memory_is_zero(bytes + end, grain);
         if (end == 0)
             *is_hole = is_zeroes;
         else if (is_zeroes != *is_hole)

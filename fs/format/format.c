@@ -8,6 +8,7 @@
 #include "fs/base/check.h"
 #include "fs/base/crc32c.h"
 #include "fs/base/error.h"
+#include "fs/base/memory.h"
 
 // --- the header of a block -------------------------------------------------------------------
 
@@ -156,20 +157,10 @@ uint32_t geometry_used_lun_count(const struct geometry *g)
 
 // --- geometry --------------------------------------------------------------------------------
 
-static bool is_zero(const void *bytes, size_t size)
-{
-    const uint8_t *p = bytes;
-    for (size_t i = 0; i < size; i++) {
-        if (p[i] != 0)
-            return false;
-    }
-    return true;
-}
-
 static bool is_padded_text(const char *text, size_t size)
 {
     size_t length = strnlen(text, size);
-    return length < size && is_zero(text + length, size - length);
+    return length < size && memory_is_zero(text + length, size - length);
 }
 
 // Each number within its own limits, so that the sums below cannot overflow.
@@ -366,7 +357,7 @@ int format_superblock_decode(const struct superblock_disk *disk, uint64_t device
     if (unknown != 0)
         return -ERROR_SUPERBLOCK_FEATURE;
     if (!device_table_is_sound(disk, geometry) || le32_get(disk->reserved0) != 0 ||
-        !is_zero(disk->reserved, sizeof(disk->reserved)))
+        !memory_is_zero(disk->reserved, sizeof(disk->reserved)))
         return -ERROR_SUPERBLOCK_GEOMETRY;
     int result = geometry_check(geometry, NULL);
     if (result < 0)

@@ -86,6 +86,7 @@ struct ring3_options {
     uint64_t faults;          // mask of 1 << enum ring3_fault
     bool has_reservations;    // the LUN, whatever the seed says
     bool is_short;            // a few seconds, some operations, one fault
+    bool is_lean;             // short, and as cheap as can be: for very many (ring3_has_extras)
     FILE *trace;              // NULL: none
     // Serves one history after the other, as long as they hold: what has failed leaves coroutines.
     struct scheduler *scheduler;
@@ -424,6 +425,9 @@ void ring3_trace(struct ring3 *ring3, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 uint64_t ring3_between(struct ring3 *ring3, uint64_t low_ns, uint64_t high_ns); // of the world
 void ring3_arm_in(struct ring3 *ring3, struct world_event *event, uint64_t in_ns);
+// Whether the seed may bring quotas, growth, freezes and many slots. They cost three times what
+// all else of a short history does, so one lean history in 25 has them.
+bool ring3_has_extras(const struct ring3 *ring3);
 
 // ring3_faults.c
 void ring3_faults_start(struct ring3 *ring3);

@@ -323,7 +323,7 @@ static void work(void *argument)
 
 void ring3_freezes_start(struct ring3 *ring3)
 {
-    if (ring3->options.seed % 3 != 1)
+    if (ring3->options.seed % 3 != 1 || !ring3_has_extras(ring3))
         return;
     struct copier *copier = calloc(1, sizeof(*copier));
     CHECK(copier != NULL);

@@ -26,7 +26,8 @@ enum { STEP_BYTES = 1 << 20, TRIES = 60 };
 
 uint64_t ring3_grow_rest(const struct ring3 *ring3)
 {
-    return ring3->options.seed % 4 == 2 ? (16u << 20) + 77 * BLOCK_BYTES + RING3_LAST_BYTES : 0;
+    bool grows = ring3->options.seed % 4 == 2 && ring3_has_extras(ring3);
+    return grows ? (16u << 20) + 77 * BLOCK_BYTES + RING3_LAST_BYTES : 0;
 }
 
 void ring3_grow_slow(const struct ring3 *ring3, struct sim_disk_options *options)

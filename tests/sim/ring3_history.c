@@ -54,6 +54,11 @@ uint64_t ring3_between(struct ring3 *ring3, uint64_t low_ns, uint64_t high_ns)
     return low_ns + random_below(&ring3->world->random, high_ns - low_ns + 1);
 }
 
+bool ring3_has_extras(const struct ring3 *ring3)
+{
+    return !ring3->options.is_lean || ring3->options.seed % 25 == 0;
+}
+
 void ring3_arm_in(struct ring3 *ring3, struct world_event *event, uint64_t in_ns)
 {
     world_event_arm(ring3->world, event, ring3->world->now_ns + in_ns);
@@ -66,6 +71,8 @@ void ring3_arm_in(struct ring3 *ring3, struct world_event *event, uint64_t in_ns
 static uint32_t draw_slot_count(struct ring3 *ring3)
 {
     struct random *random = &ring3->world->random;
+    if (!ring3_has_extras(ring3))
+        return ring3->machine_count + (uint32_t)random_below(random, 3);
     return random_one_in(random, 4) ? ring3->machine_count : 12 + (uint32_t)random_below(random, 8);
 }
 
@@ -121,8 +128,9 @@ static void begin(struct ring3 *ring3, const struct ring3_options *options)
     random_init(&ring3->fault_random, random_u64(&random));
     uint64_t world_seed = random_u64(&random);
     unsigned machines = random_one_in(&random, 4) ? 2 + (unsigned)random_below(&random, 4) : 3;
-    unsigned operations = options->is_short ? 40 + (unsigned)random_below(&random, 40)
-                                            : 300 + (unsigned)random_below(&random, 200);
+    unsigned operations = options->is_short
+                              ? 40 + (unsigned)random_below(&random, options->is_lean ? 4 : 40)
+                              : 300 + (unsigned)random_below(&random, 200);
     unsigned faults = options->is_short ? 1 : 2 + (unsigned)random_below(&random, 4);
     ring3->work_ns = (options->is_short ? 3000 : 20000 + random_below(&random, 15000)) * RING3_MS;
     ring3->lease_ns = lease_ms[random_below(&random, options->is_short ? 1 : 3)] * RING3_MS;

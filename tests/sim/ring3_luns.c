@@ -20,7 +20,7 @@ enum { FIRST_OFFERED = 1, SECOND_OFFERED, LAST_OFFERED, OFFERS }; // an id modul
 
 bool ring3_has_luns(const struct ring3 *ring3)
 {
-    return ring3->options.seed % 8 == 6;
+    return ring3->options.seed % 8 == 6 && ring3_has_extras(ring3);
 }
 
 // --- what a machine has --------------------------------------------------------------------------

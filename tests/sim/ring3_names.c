@@ -19,7 +19,8 @@
 static struct ring3_object *choose_directory(struct ring3_client *client)
 {
     const struct ring3_tree *tree = client->ring3->tree;
-    for (int i = 0; i < 20; i++) {
+    int tries = client->ring3->options.is_lean ? 5 : 20; // a lean history has few objects
+    for (int i = 0; i < tries; i++) {
         struct ring3_object *object = tree->objects[ring3_choose(client, tree->count)];
         if (object->kind == RING3_DIRECTORY && !object->is_gone &&
             object->owner == client->number && object->depth < 8)

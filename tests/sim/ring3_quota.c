@@ -62,7 +62,7 @@ static void make_files(struct ring3_quota *quota, struct volume *volume)
 
 void ring3_quota_set_up(struct ring3 *ring3, struct ring3_life *life)
 {
-    if (ring3->options.seed % 2 != 0)
+    if (ring3->options.seed % 2 != 0 || !ring3_has_extras(ring3))
         return;
     struct random random;
     struct ring3_quota *quota = calloc(1, sizeof(*quota));

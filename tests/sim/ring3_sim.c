@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // ring3-sim: seeded histories of whole nodes on one LUN (tests/sim/seeds.h).
-//   ring3-sim [--short] [--machines N] [--operations N] [--faults N] [--only FAULT,...]
+//   ring3-sim [--short|--lean] [--machines N] [--operations N] [--faults N] [--only FAULT,...]
 //             [--reservations] [--table] [--no-empty-cell] [--sabotage SWITCH]
-// A line of the corpus may say "short", --reservations and --only behind its seed. --table prints
-// how the histories are spread and which fault came in which phase of a recovery; --no-empty-cell
-// fails if one never did. With
+// A line of the corpus may say "short", --lean, --reservations and --only behind its seed. --table
+// prints how the histories are spread and which fault came in which phase of a recovery;
+// --no-empty-cell fails if one never did. With
 // --sabotage, in a build with SABOTAGE=1, a rule is broken: what shrinking is tried with.
 #include <inttypes.h>
 #include <limits.h>
@@ -46,6 +46,9 @@ static bool take(void *context, int option, char *argument)
     case 'b':
         options->is_short = true;
         return true;
+    case 'l':
+        options->is_short = options->is_lean = true;
+        return true;
     case 'm':
         options->machine_count = (unsigned)strtoul(argument, NULL, 0);
         return options->machine_count >= 2 && options->machine_count <= RING3_MACHINES_MAX;
@@ -81,7 +84,8 @@ static struct ring3_options options_of(const struct program *program, const char
     struct ring3_options options = program->options;
     char faults[SEEDS_OPTIONS_BYTES];
     const char *only = strstr(line, "--only ");
-    options.is_short |= strstr(line, "short") != NULL;
+    options.is_lean |= strstr(line, "--lean") != NULL;
+    options.is_short |= options.is_lean || strstr(line, "short") != NULL;
     options.has_reservations |= strstr(line, "--reservations") != NULL;
     if (only != NULL) {
         text_copy(faults, sizeof(faults), only + strlen("--only "));
@@ -114,14 +118,14 @@ static void describe(const void *context, const char *line, char text[SEEDS_OPTI
     const struct program *program = context;
     const struct ring3_options own = options_of(program, line), *options = &own;
     char machines[32] = "", operations[32] = "", faults[32] = "";
-    const char *separator = " --only ";
+    const char *separator = " --only ", *size = options->is_short ? " --short" : "";
     if (options->machine_count != 0)
         snprintf(machines, sizeof(machines), " --machines %u", options->machine_count);
     if (options->operation_count != 0)
         snprintf(operations, sizeof(operations), " --operations %u", options->operation_count);
     if (options->fault_count != UINT_MAX)
         snprintf(faults, sizeof(faults), " --faults %u", options->fault_count);
-    snprintf(text, SEEDS_OPTIONS_BYTES, "%s%s%s%s%s", options->is_short ? " --short" : "",
+    snprintf(text, SEEDS_OPTIONS_BYTES, "%s%s%s%s%s", options->is_lean ? " --lean" : size,
              options->has_reservations ? " --reservations" : "", machines, operations, faults);
     if (program->sabotage != SABOTAGE_none)
         snprintf(text + strlen(text), SEEDS_OPTIONS_BYTES - strlen(text), " --sabotage %s",
@@ -155,6 +159,7 @@ static bool report(const void *context, const void *sum, uint64_t first, uint64_
 int main(int argc, char **argv)
 {
     static const struct option options[] = {{"short", no_argument, NULL, 'b'},
+                                            {"lean", no_argument, NULL, 'l'},
                                             {"machines", required_argument, NULL, 'm'},
                                             {"operations", required_argument, NULL, 'o'},
                                             {"faults", required_argument, NULL, 'f'},
@@ -169,7 +174,7 @@ int main(int argc, char **argv)
                                           .scheduler = ring3_scheduler_new()}};
     const struct seeds_program program = {
         .name = "ring3-sim",
-        .usage = "[--short] [--machines N] [--operations N]\n"
+        .usage = "[--short|--lean] [--machines N] [--operations N]\n"
                  "       [--faults N] [--only FAULT,...] [--reservations] [--table]\n"
                  "       [--no-empty-cell] [--sabotage SWITCH]",
         .options = options,

@@ -185,8 +185,9 @@ uint64_t world_node_time_ns(const struct world_node *node, uint64_t boot_ns)
 static uint64_t node_boot_ns(struct environment *environment)
 {
     const struct world_node *node = (const struct world_node *)environment;
-    unsigned __int128 scaled = (unsigned __int128)node->world->now_ns * node->clock_rate;
-    return node->clock_base_ns + (uint64_t)(scaled / 1000);
+    uint64_t now_ns = node->world->now_ns; // in two parts: the product may not fit 64 bits
+    return node->clock_base_ns + now_ns / 1000 * node->clock_rate +
+           now_ns % 1000 * node->clock_rate / 1000;
 }
 
 static int64_t node_wall_ns(struct environment *environment)

@@ -36,7 +36,8 @@ struct export
     struct export_options options;
     struct vhost_server *server;
     struct export_queue *queues[EXPORT_QUEUES_MAX];
-    struct disk_claim claim; // of node 0: a read-only disk has none
+    struct disk_claim claim;   // of node 0: a read-only disk has none
+    struct receipts *receipts; // nor these
     struct environment_post ended_post;
     bool is_noted; // its file, as open
     bool has_ended, is_ending;
@@ -139,6 +140,7 @@ static void export_free(struct export *export)
         operation_end_claim(export->served.core.file, export->keeps);
         operation_release(volume, export->served.core.file);
     }
+    export_state_unmap_receipts(export->receipts);
     if (export->served.device != NULL)
         export_device_close(export->served.device);
     free(export);
@@ -152,6 +154,7 @@ static int claim(struct export *export, bool resumes, const char **why)
         .claim = export->claim,
         .resumes = resumes,
         .is_forced = export->options.is_forced,
+        .receipts = export->receipts,
         .is_gone = config->is_gone,
         .context = config->context,
     };
@@ -208,7 +211,10 @@ static int open_file(struct export *export, bool resumes, const char **why)
     struct open_file **file = &export->served.core.file;
     int result = operation_open(volume, export->options.inode, O_RDONLY, file);
     if (result == 0 && !export->options.is_read_only) {
-        result = claim(export, resumes, why);
+        result = export_state_map_receipts(export->exports->run_id, export->options.inode,
+                                           &export->receipts);
+        if (result == 0)
+            result = claim(export, resumes, why);
         if (result == 0)
             open_file_set_flags(*file, O_WRONLY);
     }

@@ -9,21 +9,24 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
 #include "fs/control/status_export.h"
 #include "fs/control/status_volume.h"
 #include "fs/daemon/run_lock.h"
+#include "fs/files/receipts.h"
 
 enum { STATE_BYTES_MAX = 8192, EXPORTS_MAX = 4096 };
 
-static const char state_suffix[] = ".export";
+static const char state_suffix[] = ".export", receipts_suffix[] = ".receipts";
 
-static void path_of(const uint8_t run_id[16], uint64_t inode, char path[RUN_PATH_BYTES])
+static void path_of(const uint8_t run_id[16], uint64_t inode, const char *ending,
+                    char path[RUN_PATH_BYTES])
 {
     char suffix[40];
-    snprintf(suffix, sizeof(suffix), ".%llu%s", (unsigned long long)inode, state_suffix);
+    snprintf(suffix, sizeof(suffix), ".%llu%s", (unsigned long long)inode, ending);
     run_path(run_id, suffix, path);
 }
 
@@ -41,7 +44,7 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
                       const struct disk_claim *claim)
 {
     char path[RUN_PATH_BYTES];
-    path_of(run_id, options->inode, path);
+    path_of(run_id, options->inode, state_suffix, path);
     struct json_object *state = json_object_new_object();
     status_export_add_options(state, options);
     add_claim(state, claim);
@@ -60,8 +63,31 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
 void export_state_remove(const uint8_t run_id[16], uint64_t inode)
 {
     char path[RUN_PATH_BYTES];
-    path_of(run_id, inode, path);
+    path_of(run_id, inode, state_suffix, path);
     unlink(path);
+    path_of(run_id, inode, receipts_suffix, path);
+    unlink(path);
+}
+
+int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct receipts **receipts)
+{
+    char path[RUN_PATH_BYTES];
+    path_of(run_id, inode, receipts_suffix, path);
+    CLEANUP_CLOSE int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    // Allocated now: where the folder is full a store into the mapping would be a SIGBUS.
+    if (file < 0 || fallocate(file, 0, 0, sizeof(**receipts)) != 0)
+        return -errno;
+    void *mapped = mmap(NULL, sizeof(**receipts), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    if (mapped == MAP_FAILED)
+        return -errno;
+    *receipts = mapped;
+    return 0;
+}
+
+void export_state_unmap_receipts(struct receipts *receipts)
+{
+    if (receipts != NULL)
+        munmap(receipts, sizeof(*receipts));
 }
 
 static bool take_claim(struct json_object *state, struct disk_claim *claim)

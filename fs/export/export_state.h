@@ -11,7 +11,12 @@
 // Writes the file: 0 or -errno. One that was cut off in the middle is none.
 int export_state_save(const uint8_t run_id[16], const struct export_options *options,
                       const struct disk_claim *claim);
+// Removes it, and the receipts.
 void export_state_remove(const uint8_t run_id[16], uint64_t inode);
+// The disk's receipts (fs/files/receipts.h), as an earlier process left them, or none. 0 or -errno.
+int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct receipts **receipts);
+// They stay for the next process. NULL: nothing.
+void export_state_unmap_receipts(struct receipts *receipts);
 // Calls `found` for each file of the volume, which may remove it; may wait.
 void export_state_visit(const uint8_t run_id[16],
                         void (*found)(void *context, const struct export_options *options,

@@ -10,17 +10,6 @@ struct exchange_change {
     uint64_t past_block; // where the old ones go
 };
 
-static int change_place(struct transaction *t, struct inode *inode, const struct extent *from,
-                        uint64_t file_block, enum extent_state state)
-{
-    struct extent_removal removal = {.runs = {*from}, .count = 1};
-    struct extent extent = *from;
-    int result = extent_map_remove(inode, t->handle, &removal);
-    extent.file_block = file_block;
-    extent.state = state;
-    return result != 0 ? result : extent_map_insert(inode, t->handle, &extent);
-}
-
 static int exchange_part(struct transaction *t, const struct exchange_change *change,
                          const struct extent *old)
 {
@@ -30,11 +19,11 @@ static int exchange_part(struct transaction *t, const struct exchange_change *ch
     spare.file_block += skipped;
     spare.volume_block += skipped;
     spare.block_count = old->block_count;
-    int result =
-        change_place(t, exchange->inode, old, change->past_block + skipped, EXTENT_WRITTEN_RUN);
+    int result = extent_map_move(exchange->inode, t->handle, old, change->past_block + skipped,
+                                 EXTENT_WRITTEN_RUN);
     if (result != 0)
         return result;
-    return change_place(t, exchange->inode, &spare, old->file_block, old->state);
+    return extent_map_move(exchange->inode, t->handle, &spare, old->file_block, old->state);
 }
 
 static int exchange_all(struct transaction *t, void *context)

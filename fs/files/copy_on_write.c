@@ -13,6 +13,7 @@
 #include "fs/files/file_blocks.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/spare_blocks.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
@@ -117,25 +118,12 @@ static void shorten(struct copy *copy, uint64_t count)
         copy->old.block_count = count;
 }
 
-static int find_spare(struct copy *copy)
-{
-    int result = extent_map_find(copy->inode, FORMAT_FILE_SPARE_BLOCK, &copy->spare);
-    if (result == 0 && copy->spare.file_block >= FORMAT_FILE_PAST_BLOCK)
-        result = -ENOENT;
-    return result;
-}
-
 static int take_spare(struct copy *copy)
 {
-    uint64_t allocated, wanted = copy->old.block_count;
-    int result = find_spare(copy);
-    if (result == -ENOENT) {
-        if (!allocator_is_short(copy->inode->volume) && wanted < SPARE_BLOCKS)
-            wanted = SPARE_BLOCKS;
-        result = file_blocks_allocate(copy->inode, FORMAT_FILE_SPARE_BLOCK, wanted, &allocated);
-        if (result == 0)
-            result = find_spare(copy);
-    }
+    uint64_t wanted = copy->old.block_count;
+    if (!allocator_is_short(copy->inode->volume) && wanted < SPARE_BLOCKS)
+        wanted = SPARE_BLOCKS;
+    int result = spare_blocks_provide(copy->inode, wanted, &copy->spare);
     if (result != 0)
         return result;
     shorten(copy, copy->spare.block_count);

@@ -11,6 +11,7 @@
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/spare_blocks.h"
 #include "fs/structures/allocator.h"
 #include "fs/volume/volume.h"
 
@@ -229,9 +230,9 @@ static int move_some(struct inode *inode, struct open_inode *open, struct defrag
 {
     struct extent spare;
     struct move move = {.at = window->at, .end = window->end};
-    int result = extent_map_find(inode, FORMAT_FILE_SPARE_BLOCK, &spare);
-    if (result == -ENOENT || (result == 0 && spare.file_block >= FORMAT_FILE_PAST_BLOCK)) {
-        window->end = window->at; // writes to shared blocks have taken them
+    int result = spare_blocks_find(inode, &spare);
+    if (result == -ENOENT) {
+        window->end = window->at; // writes have taken them
         return 0;
     }
     uint64_t room = spare.block_count < MOVE_BLOCKS_MAX ? spare.block_count : MOVE_BLOCKS_MAX;

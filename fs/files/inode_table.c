@@ -99,8 +99,8 @@ struct reaper *inode_table_reaper(struct volume *volume)
 void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket)
 {
     struct open_inode *open = open_inode_find(volume, number);
-    if (open != NULL && open->ticket < ticket)
-        open->ticket = ticket;
+    if (open != NULL && open->ticket <= ticket)
+        open->ticket = open->owed_ticket = ticket;
 }
 
 // --- draining ----------------------------------------------------------------------------------

@@ -21,6 +21,7 @@
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/reaper.h"
+#include "fs/files/receipts.h"
 #include "fs/files/relatime.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
@@ -241,6 +242,13 @@ static int collect(void *context, const struct extent *run)
     return 0;
 }
 
+// For file_map: with the first writes that lanes may know of. What they wrote over one would spoil
+// its receipt.
+static const struct open_inode *for_lanes(const struct open_inode *open)
+{
+    return open->receipts == NULL || SABOTAGE(receipt_shown_to_lanes) ? open : NULL;
+}
+
 // IS_FULL: there are more behind them.
 static int collect_from(struct open_inode *open, struct inode *inode, uint64_t file_block,
                         struct collection *collection)
@@ -252,7 +260,7 @@ static int collect_from(struct open_inode *open, struct inode *inode, uint64_t f
     do { // a write that holds no lock may end while we collect
         changes = open->written_changes;
         collection->count = 0;
-        result = file_map_iterate_written(inode, open, file_block, collect, collection);
+        result = file_map_iterate_written(inode, for_lanes(open), file_block, collect, collection);
     } while (result >= 0 && changes != open->written_changes);
     return result;
 }
@@ -310,7 +318,7 @@ static int show_more(struct open_inode *open, struct inode *inode, uint64_t bloc
     struct extent run = {.state = EXTENT_HOLE};
     int result = 0;
     while (result == 0 && run.state != EXTENT_WRITTEN_RUN && pass_lacks(&open->pass, &block, end)) {
-        result = file_map_lookup(inode, open, block, &run);
+        result = file_map_lookup(inode, for_lanes(open), block, &run);
         block += run.state != EXTENT_WRITTEN_RUN ? run.block_count : 0;
     }
     if (result != 0 || run.state != EXTENT_WRITTEN_RUN)
@@ -401,13 +409,15 @@ void open_inode_end_move(struct open_inode *open)
 
 // --- what is only in memory --------------------------------------------------------------------
 
-void open_inode_add_written(struct open_inode *open, uint64_t file_block, uint64_t volume_block,
-                            uint64_t block_count)
+void open_inode_add_written(struct open_inode *open, const struct extent *run, const void *data)
 {
-    struct pass_extent extent = {file_block, volume_block, block_count, false};
-    written_ranges_add(&open->written, file_block, block_count);
+    struct pass_extent extent = {run->file_block, run->volume_block, run->block_count, false};
+    written_ranges_add(&open->written, run->file_block, run->block_count);
     open->written_changes++;
-    pass_extend(&open->pass, 0, &extent);
+    if (for_lanes(open) != NULL)
+        pass_extend(&open->pass, 0, &extent);
+    if (open->receipts != NULL && (data == NULL || !receipts_add(open->receipts, run, data)))
+        open->lacks_receipts = true;
     inode_table_note_dirty(open->table);
 }
 
@@ -462,6 +472,8 @@ void open_inode_cut(struct open_inode *open, uint64_t size)
 void open_inode_discard(struct open_inode *open, int error)
 {
     written_ranges_deinit(&open->written);
+    if (open->receipts != NULL)
+        receipts_clear(open->receipts);
     open->has_size = false;
     if (error != 0)
         open->write_error = error;

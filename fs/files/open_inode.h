@@ -24,8 +24,10 @@
 
 struct attributes;
 struct cluster_lock;
+struct extent;
 struct inode;
 struct inode_table;
+struct receipts;
 struct volume;
 
 enum { OPEN_INODE_SHOWN_EXTENTS = 4096 }; // to lanes at once
@@ -56,6 +58,11 @@ struct open_inode {
     int write_error;          // what was acknowledged got lost with this error: for the next fsync
     uint64_t ticket;          // newest transaction that changed the inode since it is open
     bool has_unknown_changes; // from before: this node may have changed it and not synced
+
+    // Of a machine's disk (fs/files/receipts.h), else NULL. Lanes are not shown `written` then.
+    struct receipts *receipts;
+    bool lacks_receipts;  // for some of `written`
+    uint64_t owed_ticket; // as `ticket`, but of those that receipts cannot repeat
 
     struct block_ranges block_ranges; // of writes under way in the core
     unsigned writes_in_flight;        // of these, the ones that hold no lock
@@ -121,10 +128,8 @@ void open_inode_end_move(struct open_inode *open);
 
 // --- what is only in memory --------------------------------------------------------------------
 
-// Blocks [file_block, file_block + block_count), unwritten in the map at `volume_block`, now hold
-// data.
-void open_inode_add_written(struct open_inode *open, uint64_t file_block, uint64_t volume_block,
-                            uint64_t block_count);
+// `run`, unwritten in the map, now holds `data`; NULL: there is to be no receipt for it.
+void open_inode_add_written(struct open_inode *open, const struct extent *run, const void *data);
 // The file reaches `size` at least.
 void open_inode_grow(struct open_inode *open, const struct inode *inode, uint64_t size);
 // The inode has blocks aside that are to be given back.
@@ -143,7 +148,8 @@ bool open_inode_is_dirty(const struct open_inode *open);
 // Whether it should be flushed soon, for its length.
 bool open_inode_is_long(const struct open_inode *open);
 // Everything into the inode. LOCK_INODE is held EXCLUSIVE or on its way out, the inode loaded. 0 or
-// the error; what could not be brought there is still in memory. `open` may be NULL. Waits.
+// the error; what could not be brought there is still in memory. `open` may be NULL. Waits;
+// where there are receipts, for the commit that ends them.
 int open_inode_flush(struct open_inode *open, struct inode *inode);
 // The same, taking the lock. Waits.
 int open_inode_flush_unlocked(struct open_inode *open);

@@ -11,6 +11,9 @@
 #include "fs/base/block_device.h"
 #include "fs/base/coroutine.h"
 #include "fs/base/error.h"
+#include "fs/base/sabotage.h"
+#include "fs/files/file_map.h"
+#include "fs/files/receipts.h"
 #include "fs/files/relatime.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_set.h"
@@ -180,11 +183,9 @@ static bool has_access(const struct open_inode *open)
     return atomic_load(&open->pass.accessed_ns) != 0 && freeze_lets_write(open->volume->freeze);
 }
 
-int open_inode_flush(struct open_inode *open, struct inode *inode)
+static int flush_all(struct open_inode *open, struct inode *inode)
 {
     int result = 0;
-    if (open == NULL || open->volume->journal == NULL)
-        return 0;
     while (result == 0 && (open_inode_is_dirty(open) || has_access(open))) {
         result = flush_step(open, inode);
         // Lanes may note times as fast as we fold them.
@@ -193,6 +194,55 @@ int open_inode_flush(struct open_inode *open, struct inode *inode)
         coroutine_pause(open->volume->scheduler);
     }
     return result;
+}
+
+// As far as the map says that it is written.
+static int show_lanes(struct open_inode *open, struct inode *inode, struct written_range range)
+{
+    struct extent run;
+    for (uint64_t done = 0; done < range.block_count; done += run.block_count) {
+        int result = file_map_lookup(inode, NULL, range.file_block + done, &run);
+        if (result != 0)
+            return result;
+        struct pass_extent extent = {run.file_block, run.volume_block, run.block_count,
+                                     run.is_shared};
+        if (run.state == EXTENT_WRITTEN_RUN)
+            pass_fill(&open->pass, &extent, 1);
+    }
+    return 0;
+}
+
+// Receipts end with the commit, and only then may their blocks change (rule 43). What a flush that
+// fails has got into the map is committed, too: lanes may be shown that at any time.
+static int flush_receipts(struct open_inode *open, struct inode *inode)
+{
+    bool commits = open->written.count > 0 || atomic_load(&open->receipts->count) > 0;
+    struct written_ranges hidden;
+    written_ranges_init(&hidden);
+    for (size_t i = 0; i < open->written.count; i++)
+        written_ranges_add(&hidden, open->written.ranges[i].file_block,
+                           open->written.ranges[i].block_count);
+    int flushed = flush_all(open, inode), result = 0;
+    if (commits && !SABOTAGE(receipt_cleared_early))
+        result = journal_commit_ticket(open->volume->journal, open->ticket);
+    if (flushed == 0 && result == 0) {
+        if (open->receipts != NULL && !SABOTAGE(receipt_never_cleared)) // the claim may have ended
+            receipts_clear(open->receipts);
+        open->lacks_receipts = false;
+    }
+    for (size_t i = 0; i < hidden.count && result == 0; i++)
+        result = show_lanes(open, inode, hidden.ranges[i]);
+    written_ranges_deinit(&hidden);
+    return flushed != 0 ? flushed : result;
+}
+
+int open_inode_flush(struct open_inode *open, struct inode *inode)
+{
+    if (open == NULL || open->volume->journal == NULL)
+        return 0;
+    if (open->receipts != NULL)
+        open_inode_end_writes(open);
+    return open->receipts != NULL ? flush_receipts(open, inode) : flush_all(open, inode);
 }
 
 int open_inode_flush_unlocked(struct open_inode *open)

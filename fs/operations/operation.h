@@ -18,6 +18,7 @@
 #include "fs/structures/attributes.h"
 
 struct coroutine;
+struct receipts;
 struct volume;
 struct open_file; // a handle: one per open(2)
 
@@ -184,6 +185,9 @@ struct claim_wish {
     // Whether a node is out of the cluster, so that its claims have ended. NULL: never.
     bool (*is_gone)(void *context, uint32_t node_id);
     void *context;
+    // Those of the process that has died, and ours until operation_end_claim; NULL: first writes
+    // are settled by commits.
+    struct receipts *receipts;
 };
 // Makes the file this node's disk, until operation_end_claim: only `file` writes to it from now on.
 // 0 with the generation in `wish`, the claim durable. -EBUSY: `wish->claim` says who has it.

@@ -5,8 +5,7 @@
 //                          once nothing of its I/O can land any more
 //   the claim              in the inode; stays, for the machine that the disk belongs to lives on
 //
-//   n1  serves D: owner lock, claim (n1, 5) ── worker dies; QEMU lives ── new worker: claim is
-//   still
+//   n1  serves D: owner lock, claim (n1, 5) ── worker dies; QEMU lives ── new worker: is it still
 //                                                                         (n1, 5)? goes on
 //   n2           claim D? EBUSY: n1's lock     claim D? EBUSY: n1's claim;
 //                                              --force: claim (n2, 6) ──► n1's new worker: not mine
@@ -17,6 +16,7 @@
 #include "fs/base/sabotage.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/receipts.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
@@ -76,8 +76,11 @@ static int take(struct open_inode *open, struct inode *inode, struct claim_wish 
     int result = wish->resumes ? 0 : write_claim(inode, &wish->claim);
     if (result != 0)
         return result;
-    open->keeps_claim = true;
-    return open_inode_publish(open, inode, 0, 0);
+    open->receipts = wish->receipts;
+    if (open->receipts != NULL)
+        result = wish->resumes ? receipts_redeem(open, inode) : open_inode_flush(open, inode);
+    open->keeps_claim = result == 0;
+    return result != 0 ? result : open_inode_publish(open, inode, 0, 0);
 }
 
 static int take_locked(struct open_inode *open, struct claim_wish *wish)
@@ -90,6 +93,8 @@ static int take_locked(struct open_inode *open, struct claim_wish *wish)
     // Lanes of this node that write for others are let in no more.
     open_inode_drain(open);
     result = take(open, &inode, wish);
+    if (result != 0) // no flush may clear what was not redeemed
+        open->receipts = NULL;
     live_inode_release(&inode, &set);
     return result;
 }
@@ -101,6 +106,7 @@ static void release_owner(struct open_inode *open)
     struct cluster_lock *lock = open->owner_lock;
     open->owner_lock = NULL;
     open->keeps_claim = false;
+    open->receipts = NULL;
     cluster_lock_release(lock, LOCK_EXCLUSIVE);
     cluster_lock_give_back(lock); // nobody's callback would bring it
     cluster_lock_put(lock);
@@ -172,10 +178,13 @@ int operation_end_claim(struct open_file *file, bool keeps)
     int result = 0;
     if (open->owner_lock == NULL)
         return 0;
+    int flushed = open_inode_is_dirty(open) && volume_check(open->volume) == 0
+                      ? open_inode_flush_unlocked(open)
+                      : 0;
     if (!keeps && volume_check(open->volume) == 0)
         result = clear_claim(open);
     release_owner(open);
-    return result;
+    return flushed != 0 ? flushed : result;
 }
 
 int operation_get_claim(struct volume *volume, uint64_t number, struct disk_claim *claim)

@@ -52,12 +52,30 @@ static void note_settled(struct open_inode *open, struct moment then)
         atomic_store(&open->pass.is_unsettled, false);
 }
 
+// Whether the next worker would find all that is in memory only.
+static bool has_receipts_for_all(const struct open_inode *open)
+{
+    return open->receipts != NULL && !open->lacks_receipts && !open->has_size;
+}
+
+// Lanes were let into nothing but what transactions have done.
+static int settle_by_receipts(struct volume *volume, struct open_inode *open)
+{
+    uint64_t ticket = open->owed_ticket;
+    int result = journal_commit_ticket(volume->journal, ticket);
+    if (result == 0 && open->owed_ticket == ticket && !open->has_size)
+        atomic_store(&open->pass.is_unsettled, false);
+    return result;
+}
+
 int operation_settle_file(struct volume *volume, struct open_file *file)
 {
     struct open_inode *open = file->inode;
     int result = transaction_check_writable(volume);
     if (result != 0)
         return volume_check(volume);
+    if (has_receipts_for_all(open))
+        return settle_by_receipts(volume, open);
     if (needs_flush(open, true))
         result = open_inode_flush_unlocked(open);
     struct moment now = moment_of(open);

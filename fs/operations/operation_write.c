@@ -5,9 +5,9 @@
 //     │ blocks of the range are mine (block_ranges)
 //     │ holes get unwritten blocks, ahead of what comes next
 //     │ whole blocks around the data: read, or zeros where nothing was written (rule 33)
-//     │ where others may own the blocks: copied with the data in them (fs/files/copy_on_write.h),
-//     done ├─ writes that neither grow the file nor share a block let the lock go here ─┐ ▼ │ in
-//     flight
+//     │ others may own the blocks? copied with the data in them (fs/files/copy_on_write.h), done
+//     ├─ writes that neither grow the file nor share a block let the lock go here ─┐
+//     ▼                                                                            │ in flight
 //   data on the device ◄───────────────────────────────────────────────────────────┘
 //   then only in memory: written ranges, size, time, the lanes' map   (fs/files/open_inode.h)
 #include <errno.h>
@@ -27,6 +27,7 @@
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/spare_blocks.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 
@@ -55,8 +56,7 @@ struct writing {
     bool is_unlocked; // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;
-    struct extent zeroes; // of a disk: blocks behind the data that are written with it; or none
-    uint8_t *bounce;      // whole blocks, if the data are not
+    uint8_t *bounce; // whole blocks, if the data are not
 };
 
 static uint64_t end_of(const struct writing *w)
@@ -77,6 +77,36 @@ static uint64_t next_ahead(struct open_inode *open)
     return open->ahead_blocks;
 }
 
+// Inside a machine's disk blocks come from spare ones: it waits for one commit when many of these
+// are allocated, and for none when they are placed (fs/files/receipts.h).
+static bool takes_spare(const struct writing *w)
+{
+    return w->open->receipts != NULL && !w->is_growing;
+}
+
+static int allocate(struct writing *w, uint64_t block, uint64_t wanted, uint64_t *allocated)
+{
+    struct open_inode *open = w->open;
+    struct extent spare;
+    *allocated = 0;
+    int result = takes_spare(w) ? spare_blocks_find(&w->inode, &spare) : -ENOENT;
+    if (result == -ENOENT && (!takes_spare(w) || allocator_is_short(open->volume)))
+        return file_blocks_allocate(&w->inode, block, wanted, allocated);
+    uint64_t owed_ticket = open->owed_ticket;
+    if (result == -ENOENT)
+        result = spare_blocks_provide(&w->inode, next_ahead(open), &spare);
+    if (result != 0)
+        return result;
+    open_inode_note_aside(open);
+    if (!SABOTAGE(receipt_for_unowned))
+        owed_ticket = open->owed_ticket;
+    spare.block_count = spare.block_count < wanted ? spare.block_count : wanted;
+    result = spare_blocks_place(&w->inode, &spare, block);
+    open->owed_ticket = owed_ticket;
+    *allocated = result == 0 ? spare.block_count : 0;
+    return result;
+}
+
 // What to allocate for `needed` blocks at the start of a hole.
 static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed, uint64_t hole)
 {
@@ -84,7 +114,7 @@ static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed,
     uint64_t wanted = needed;
     if (allocator_is_short(open->volume))
         return needed;
-    if (w->offset == open->next_offset && w->offset > 0) {
+    if (w->offset == open->next_offset && w->offset > 0 && !takes_spare(w)) {
         wanted = next_ahead(open);
     } else if (!w->is_growing) {
         // Inside the file, up to a multiple: what is written next to it later finds its place.
@@ -123,7 +153,7 @@ static int fill_before(struct writing *w, const struct extent *hole, uint64_t *a
         return result;
     uint64_t before = hole->file_block - behind;
     uint64_t wanted = blocks_ahead(w, hole->file_block, 1, hole->block_count) + before;
-    result = file_blocks_allocate(&w->inode, behind, wanted, allocated);
+    result = allocate(w, behind, wanted, allocated);
     return result == -ENOSPC || result == -EDQUOT ? 0 : result;
 }
 
@@ -134,11 +164,11 @@ static int fill_hole(struct writing *w, const struct extent *hole)
     if (needed > hole->block_count)
         needed = hole->block_count;
     uint64_t wanted = blocks_ahead(w, block, needed, hole->block_count);
-    int result = file_blocks_allocate(&w->inode, block, wanted, &allocated);
+    int result = allocate(w, block, wanted, &allocated);
     // Of what its owners may still have, all is for this write.
     while (result == -EDQUOT && wanted > 1) {
         wanted = wanted > needed ? needed : wanted / 2;
-        result = file_blocks_allocate(&w->inode, block, wanted, &allocated);
+        result = allocate(w, block, wanted, &allocated);
     }
     if (result == 0)
         note_ahead(w, block, block + allocated);
@@ -198,35 +228,6 @@ static int map_blocks(struct writing *w, bool *is_shared)
     return 0;
 }
 
-// --- disks -----------------------------------------------------------------------------------
-
-// A machine hears of a first write when the map is committed (operation_settle_file). So the blocks
-// that were allocated ahead are filled with zeroes at once, up to here, and what comes there next
-// costs no commit.
-static uint64_t zeroes_end(const struct writing *w)
-{
-    uint64_t end = (w->end_block + AHEAD_BLOCKS_MIN - 1) / AHEAD_BLOCKS_MIN * AHEAD_BLOCKS_MIN;
-    uint64_t size_blocks = w->size / BLOCK_BYTES;
-    if (!w->open->keeps_claim || w->is_growing || allocator_is_short(w->open->volume))
-        return w->end_block;
-    end = end < size_blocks ? end : size_blocks;
-    return end > w->end_block ? end : w->end_block;
-}
-
-static int plan_zeroes(struct writing *w, uint64_t end)
-{
-    struct extent next;
-    if (w->end_block >= end || w->runs[w->run_count - 1].state != EXTENT_UNWRITTEN_RUN)
-        return 0;
-    int result = file_map_lookup(&w->inode, w->open, w->end_block, &next);
-    if (result != 0 || next.state != EXTENT_UNWRITTEN_RUN || next.is_shared)
-        return result;
-    w->zeroes = next;
-    if (next.block_count > end - w->end_block)
-        w->zeroes.block_count = end - w->end_block;
-    return 0;
-}
-
 // --- whole blocks ----------------------------------------------------------------------------
 
 static const struct extent *run_of(const struct writing *w, uint64_t block)
@@ -275,30 +276,23 @@ static bool needs_bounce(const struct writing *w)
            (uintptr_t)w->data % BUFFER_ALIGNMENT != 0;
 }
 
+static uint8_t *bytes_of(const struct writing *w, const struct extent *run)
+{
+    uint8_t *bytes = w->bounce != NULL ? w->bounce : (uint8_t *)(uintptr_t)w->data;
+    return bytes + (run->file_block - w->first_block) * BLOCK_BYTES;
+}
+
 static int transfer(struct writing *w)
 {
-    struct data_piece pieces[RUNS_MAX + 1];
-    unsigned piece_count = w->run_count;
-    uint8_t *bytes = (uint8_t *)(uintptr_t)w->data;
+    struct data_piece pieces[RUNS_MAX];
     int result = needs_bounce(w) ? fill_bounce(w) : 0;
     if (result != 0)
         return result;
-    if (w->bounce != NULL)
-        bytes = w->bounce;
     for (unsigned i = 0; i < w->run_count; i++) {
         const struct extent *run = &w->runs[i];
-        pieces[i] = (struct data_piece){run->volume_block, run->block_count,
-                                        bytes + (run->file_block - w->first_block) * BLOCK_BYTES};
+        pieces[i] = (struct data_piece){run->volume_block, run->block_count, bytes_of(w, run)};
     }
-    void *zeroes = NULL;
-    if (w->zeroes.block_count > 0) {
-        zeroes = block_buffer_new(w->zeroes.block_count * BLOCK_BYTES);
-        pieces[piece_count++] =
-            (struct data_piece){w->zeroes.volume_block, w->zeroes.block_count, zeroes};
-    }
-    result = data_io_write(w->open->volume, pieces, piece_count);
-    free(zeroes);
-    return result;
+    return data_io_write(w->open->volume, pieces, w->run_count);
 }
 
 // --- the lock --------------------------------------------------------------------------------
@@ -355,11 +349,8 @@ static void note_written(struct writing *w)
     for (unsigned i = 0; i < w->run_count; i++) {
         const struct extent *run = &w->runs[i];
         if (run->state == EXTENT_UNWRITTEN_RUN)
-            open_inode_add_written(open, run->file_block, run->volume_block, run->block_count);
+            open_inode_add_written(open, run, bytes_of(w, run));
     }
-    if (w->zeroes.block_count > 0)
-        open_inode_add_written(open, w->zeroes.file_block, w->zeroes.volume_block,
-                               w->zeroes.block_count);
     open_inode_note_write(open);
     open->next_offset = end_of(w);
 }
@@ -419,15 +410,26 @@ static int write_copied(struct writing *w)
     return finish_locked(w);
 }
 
-// `end`: of the blocks that are this write's alone.
-static int write_range(struct writing *w, uint64_t end)
+// Blocks stay as they are while there is a receipt for them (rule 43). A write behind the end
+// changes the last block, too.
+static int end_receipts(struct writing *w)
+{
+    struct written_range range;
+    uint64_t last = w->size / BLOCK_BYTES, first = w->first_block < last ? w->first_block : last;
+    bool has_receipt = w->open->receipts != NULL &&
+                       written_ranges_find(&w->open->written, first, &range) &&
+                       range.file_block < w->end_block;
+    return has_receipt && !SABOTAGE(receipt_overwritten) ? open_inode_flush(w->open, &w->inode) : 0;
+}
+
+static int write_range(struct writing *w)
 {
     bool is_shared = false;
-    int result = zero_old_tail(w);
+    int result = end_receipts(w);
+    if (result == 0)
+        result = zero_old_tail(w);
     if (result == 0)
         result = map_blocks(w, &is_shared);
-    if (result == 0 && !is_shared)
-        result = plan_zeroes(w, end);
     if (result != 0)
         return result;
     if (is_shared)
@@ -455,9 +457,8 @@ static int write_blocks(struct writing *w)
     int result = open_inode_publish(w->open, &w->inode, w->first_block, w->end_block);
     if (result != 0)
         return result;
-    uint64_t end = zeroes_end(w);
-    block_range_acquire(&w->open->block_ranges, &w->range, w->first_block, end - 1);
-    result = write_range(w, end);
+    block_range_acquire(&w->open->block_ranges, &w->range, w->first_block, w->end_block - 1);
+    result = write_range(w);
     block_range_release(&w->open->block_ranges, &w->range);
     free(w->bounce);
     return result;

@@ -55,7 +55,7 @@ static int zero_next(struct inode *inode, struct open_inode *open, void *context
     result = data_io_zero(inode->volume, run.volume_block, run.block_count);
     if (result != 0)
         return result;
-    open_inode_add_written(open, run.file_block, run.volume_block, run.block_count);
+    open_inode_add_written(open, &run, NULL);
     *offset = (run.file_block + run.block_count) * BLOCK_BYTES;
     return open_inode_flush(open, inode);
 }

@@ -471,6 +471,17 @@ int extent_map_remove(struct inode *inode, struct journal_handle *handle,
     return 0;
 }
 
+int extent_map_move(struct inode *inode, struct journal_handle *handle, const struct extent *run,
+                    uint64_t file_block, enum extent_state state)
+{
+    struct extent_removal removal = {.runs = {*run}, .count = 1};
+    struct extent extent = *run;
+    int result = extent_map_remove(inode, handle, &removal);
+    extent.file_block = file_block;
+    extent.state = state;
+    return result != 0 ? result : extent_map_insert(inode, handle, &extent);
+}
+
 // --- costs -----------------------------------------------------------------------------------
 
 struct tree_cost extent_map_change_cost(const struct inode *inode, uint32_t change_count)

@@ -91,6 +91,10 @@ int extent_map_plan_removal(struct inode *inode, uint64_t file_block, uint64_t c
 // the inode shrinks by it.
 int extent_map_remove(struct inode *inode, struct journal_handle *handle,
                       const struct extent_removal *removal);
+// A removal and an insertion: `run`, an extent or a part of one, goes into the hole at
+// `file_block`, and has `state` there.
+int extent_map_move(struct inode *inode, struct journal_handle *handle, const struct extent *run,
+                    uint64_t file_block, enum extent_state state);
 
 // Credits and nodes of `change_count` items that come, go or change and stand next to each other.
 struct tree_cost extent_map_change_cost(const struct inode *inode, uint32_t change_count);

@@ -87,7 +87,7 @@ endif
 ifneq ($(SABOTAGE),)
 TEST_PROGRAMS += tests/sabotage-export
 tests/sabotage-export_SOURCES   := tests/sim/sabotage_export.c tests/sim/sabotage_hunt.c \
-                                   tests/sim/sabotage_switch.c tests/sim/ring_lives.c tests/sim/disk_owners.c \
+                                   tests/sim/sabotage_switch.c tests/sim/ring_lives.c tests/sim/disk_owners.c tests/sim/guest_lives.c \
                                    tests/sim/ring2_fsck.c tests/sim/ring2_interrupt.c tests/sim/ring2_node.c \
                                    tests/sim/disk.c tests/sim/disk_pages.c tests/sim/world.c
 tests/sabotage-export_LIBRARIES := fsck_check fs_core fs_operations fs_core fs_structures journal dlm \

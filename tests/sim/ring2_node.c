@@ -373,6 +373,9 @@ void ring2_crash(struct ring2_node *node, void (*unwind)(void *argument), void *
     ring2_run(node->world, crash_body, &crash);
     ring2_interrupt_in(NULL);
     world_node_stop(&node->world_node);
-    sim_disk_power_cut(node->disk);
+    if (node->spares_disk)
+        sim_disk_fence(node->path);
+    else
+        sim_disk_power_cut(node->disk);
     block_device_close(node->path);
 }

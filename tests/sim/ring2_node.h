@@ -47,6 +47,7 @@ struct ring2_node {
     bool has_scrubbed;            // to its end, in the life that has ended
     unsigned orphan_count;        // on all lists when it was mounted
     uint32_t handle_credits_most; // of the life that has ended
+    bool spares_disk;             // its crash: the disk keeps its power, and its cache
     bool is_mounted;
     bool is_stopping; // for those who work on it until it ends
 };

@@ -293,6 +293,7 @@ struct ring3_machine {
     struct ring3_life *registered; // whose key it has there; NULL: none
     // When its key was taken away, and until when what had arrived before may land: the abort.
     uint64_t key_gone_ns, abort_until_ns;
+    uint64_t up_since_ns, session_since_ns; // of this boot; of the last one that has registered
     // Stands still as a whole, its clocks too, until then; corosync notices a while after it.
     uint64_t still_since_ns, still_until_ns, unheard_until_ns;
     uint64_t woke_ns; // from that; 0: never

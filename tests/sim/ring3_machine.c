@@ -141,6 +141,7 @@ void ring3_machine_power(struct ring3_machine *machine, bool is_on)
     }
     ring3_trace(machine->ring3, "n%u comes up", machine->node_id);
     machine->is_up = true;
+    machine->up_since_ns = machine->ring3->world->now_ns;
     ring3_totem_machine(machine, true);
     ring3_network_reform_in(machine->ring3,
                             ring3_between(machine->ring3, 200 * RING3_MS, 900 * RING3_MS));

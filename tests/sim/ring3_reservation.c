@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The LUN's reservations in a history: what guards' helpers ask for, a while later, in the order of
 // production (fs/base/reservation.h); and which writes the LUN takes. It knows machines, not lives:
-// what a dead life has under way is let in if the machine's next life has registered.
+// what a dead life has under way is let in if the machine's next life has registered. But not
+// over a boot: a login ends the session before it, with its commands (RFC 7143, 6.3.5).
 //
 //   n1 asks        n2's key is gone          the abort is over: n1 is told
 //   ───────────────┼─────────────────────────┼──────────────────────────────
@@ -51,6 +52,8 @@ static bool admits(void *context, const struct block_device *path, uint64_t subm
     const struct ring3_machine *machine = machine_of(ring3, path);
     if (machine == NULL)
         return sim_reservations_admit(&ring3->reservations, SIM_NEXUS_NONE);
+    if (submitted_ns <= machine->session_since_ns && machine->session_since_ns != 0)
+        return false;
     return sim_reservations_admit(&ring3->reservations, machine->host.first) ||
            (submitted_ns < machine->key_gone_ns && ring3->world->now_ns < machine->abort_until_ns);
 }
@@ -92,6 +95,7 @@ static void lose_key(void *context, unsigned nexus)
 static void note_registration(struct ring3_life *life, const struct guard_message *message)
 {
     struct ring3_machine *machine = life->machine;
+    machine->session_since_ns = machine->up_since_ns;
     machine->registered = life_of(life->ring3, machine, message->incarnation);
     if (machine->registered == NULL)
         machine->registered = life;

@@ -1,22 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-export: breaks what keeps an exported disk whole over the death of its process, and with
-// one owner (rule 12), in one way after the other (sabotage_hunt.h).
+// one owner (rules 12 and 43), in one way after the other (sabotage_hunt.h).
 #include "tests/sim/disk_owners.h"
 #include "tests/sim/ring_lives.h"
 #include "tests/sim/sabotage_hunt.h"
 
 #include <stddef.h>
 
+#include "tests/sim/guest_lives.h"
+
 static bool run(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {
     (void)context;
-    return ring_lives_run(seed, failure) || disk_owners_run(seed, failure);
+    return ring_lives_run(seed, failure) || disk_owners_run(seed, failure) ||
+           guest_lives_run(seed, failure);
 }
 _Static_assert((int)RING_LIVES_FAILURE_BYTES <= (int)HUNT_FAILURE_BYTES, "failure");
 
 int main(int argc, char **argv)
 {
-    static const char *const prefixes[] = {"inflight_", "disk_", NULL};
+    static const char *const prefixes[] = {"inflight_", "disk_", "receipt_", NULL};
     static const struct hunt hunt = {.subject = "exports", .prefixes = prefixes, .run = run};
     return hunt_main(&hunt, argc, argv);
 }

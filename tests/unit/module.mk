@@ -441,7 +441,7 @@ tests/unit/test_virtio_ring_LIBRARIES := frontend base
 tests/unit/test_virtio_ring_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_operation_claim
-tests/unit/test_operation_claim_SOURCES   := tests/unit/test_operation_claim.c tests/sim/disk_owners.c \
+tests/unit/test_operation_claim_SOURCES   := tests/unit/test_operation_claim.c tests/sim/disk_owners.c tests/sim/guest_lives.c \
                                              $(filter-out tests/unit/%,$(OPERATION_WORLD))
 tests/unit/test_operation_claim_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_claim_LDLIBS    := -lcmocka -lz

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "tests/sim/disk_owners.h"
+#include "tests/sim/guest_lives.h"
 
 enum { SEEDS = 200 };
 
@@ -21,8 +22,19 @@ static void a_disk_has_one_owner(void **state)
     }
 }
 
+static void a_guest_outlives_its_workers(void **state)
+{
+    char failure[GUEST_LIVES_FAILURE_BYTES];
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        if (guest_lives_run(seed, failure))
+            fail_msg("seed %llu: %s", (unsigned long long)seed, failure);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_disk_has_one_owner)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_disk_has_one_owner),
+                                       cmocka_unit_test(a_guest_outlives_its_workers)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,9 +2,10 @@
 // The load generator of the benchmark: load SOCKET JOB BLOCK_BYTES DEPTH QUEUES SECONDS
 // [SPAN_BYTES]
 //
-// JOB: read, write (one after another), randread, randwrite. DEPTH requests are in flight on each
-// queue, which has a thread of its own. Prints "OPERATIONS_A_SECOND LONGEST_US KICKS": whole
-// seconds are measured after a tenth of one in which it warms up.
+// JOB: read, write (one after another), randread, randwrite; with -once behind it, it ends when
+// each block has had its turn. DEPTH requests are in flight on each queue, which has a thread of
+// its own. Prints "OPERATIONS_A_SECOND LONGEST_US KICKS": whole seconds are measured after a tenth
+// of one in which it warms up.
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +16,7 @@
 
 struct job {
     struct front_queue *queue;
-    bool is_random, is_write;
+    bool is_random, is_write, is_once;
     size_t block_bytes;
     unsigned depth;
     uint64_t block_count, next_block, random;
@@ -35,6 +36,9 @@ static uint64_t pick_block(struct job *job)
 {
     if (!job->is_random)
         return job->next_block++ % job->block_count;
+    if (job->is_once) // a prime that no count of blocks has in it: all others come before one comes
+                      // again
+        return job->next_block++ * 2654435761u % job->block_count;
     job->random ^= job->random << 13;
     job->random ^= job->random >> 7;
     job->random ^= job->random << 17;
@@ -77,8 +81,11 @@ static void *run(void *argument)
     uint64_t now = now_ns();
     unsigned in_flight = 0;
     while (now < job->end_ns || in_flight > 0) {
-        for (; in_flight < job->depth && now < job->end_ns; in_flight++)
+        for (; in_flight < job->depth && now < job->end_ns; in_flight++) {
             submit(job, now);
+            if (job->is_once && job->next_block == job->block_count)
+                job->end_ns = now;
+        }
         front_kick(job->queue);
         if (!front_wait(job->queue, 30000)) {
             fputs("load: no answer within 30 s\n", stderr);
@@ -113,6 +120,7 @@ int main(int argc, char **argv)
         jobs[i] = (struct job){
             .queue = &front->queues[i],
             .is_random = strncmp(argv[2], "rand", 4) == 0,
+            .is_once = strstr(argv[2], "-once") != NULL,
             .is_write = strstr(argv[2], "write") != NULL,
             .block_bytes = options.buffer_bytes,
             .depth = (unsigned)atoi(argv[4]),
@@ -126,14 +134,14 @@ int main(int argc, char **argv)
     }
     for (unsigned i = 0; i < options.queues; i++) {
         pthread_join(threads[i], NULL);
-        done += jobs[i].done;
+        done += jobs[i].done * 1000000000u / (jobs[i].end_ns - begin);
         failed += jobs[i].failed;
         kicks += jobs[i].queue->kicks;
         longest = jobs[i].longest_ns > longest ? jobs[i].longest_ns : longest;
     }
     front_stop(front);
     front_close(front);
-    printf("%lu %lu %lu\n", done / seconds, longest / 1000, kicks);
+    printf("%lu %lu %lu\n", done, longest / 1000, kicks);
     if (failed > 0)
         fprintf(stderr, "load: %lu requests failed\n", failed);
     return failed > 0;

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// Blocks that an inode owns before it knows where in the file they will stand
+// (FORMAT_FILE_SPARE_BLOCK): for copies, and for first writes to a machine's disk. They count in no
+// quota, and go back at the last close. LOCK_INODE is held EXCLUSIVE; all functions wait.
+#pragma once
+
+#include <stdint.h>
+
+#include "fs/structures/extent_map.h"
+
+// The first run of them. 0; -ENOENT: there is none; or an error of the map.
+int spare_blocks_find(struct inode *inode, struct extent *spare);
+// The same; if there is none, up to `wanted` blocks are allocated. -ENOSPC.
+int spare_blocks_provide(struct inode *inode, uint64_t wanted, struct extent *spare);
+
+// Moves `spare`, a run or a part of one, into the hole at `file_block`, unwritten. 0; -EDQUOT,
+// -ENOSPC and other errors with nothing changed.
+int spare_blocks_place(struct inode *inode, const struct extent *spare, uint64_t file_block);
+// Repeats a placing whose transaction was lost, beyond quotas if need be: the spare blocks from
+// `volume_block` on go into the hole `run`, which becomes what was placed. -ENOENT: no spare one.
+int spare_blocks_place_again(struct inode *inode, uint64_t volume_block, struct extent *run);

@@ -1,0 +1,293 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tests/sim/guest_lives.h"
+
+#include <fcntl.h>
+#include <linux/falloc.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/base/check.h"
+#include "fs/base/memory.h"
+#include "fs/files/open_file.h"
+#include "fs/files/receipts.h"
+#include "fs/lanes/pass.h"
+#include "fs/operations/operation.h"
+#include "tests/sim/ring2_fsck.h"
+#include "tests/sim/ring2_node.h"
+
+// The guest uses a zone at the beginning of each MiB; a zone is one queue's.
+enum { SECTOR = 512, ZONE_SECTORS = 64, ZONE_STRIDE = 1 << 20, ZONES = 12, QUEUES = 3 };
+enum { LIVES = 5, VOLUME_BYTES = 136 << 20, ZONE_BYTES = ZONE_SECTORS * SECTOR, OTHER_BYTE = 0xee };
+
+struct sector {
+    uint64_t answered, asked; // the number at its beginning; 0: zeroes
+};
+
+struct guest {
+    struct world world;
+    struct ring2_node node;
+    struct random random;
+    char *failure;
+    uint64_t inode, other; // the disk; the file that is written beside it
+    struct open_file *disk;
+    struct disk_claim claim;
+    struct receipts receipts;
+    struct sector sectors[ZONES][ZONE_SECTORS];
+    uint64_t number;
+    unsigned next_queue, working;
+    struct wait_queue ended;
+    bool is_served, has_lost_cache;
+};
+
+struct request {
+    uint64_t offset;
+    size_t bytes;
+    uint8_t *buffer;
+};
+
+static const struct credentials root = {.uid = 0};
+
+static unsigned draw(struct guest *guest, unsigned bound)
+{
+    return (unsigned)random_below(&guest->random, bound);
+}
+
+// --- requests, as fs/export serves them ----------------------------------------------------------
+
+static bool write_as_lane(struct guest *guest, const struct request *request)
+{
+    struct pass *pass = open_file_pass(guest->disk);
+    uint64_t place, run;
+    if (!pass_enter(pass, PASS_WRITE))
+        return false;
+    bool is_done = pass_translate(pass, true, request->offset, &place, &run) &&
+                   run >= request->bytes &&
+                   block_device_write(guest->node.path, guest->node.volume->scheduler, place,
+                                      request->buffer, request->bytes) == 0;
+    pass_leave(pass);
+    return is_done && !atomic_load(&pass->is_unsettled);
+}
+
+static bool serve(struct guest *guest, const struct request *request, bool zeroes)
+{
+    struct volume *volume = guest->node.volume;
+    int mode = draw(guest, 2) == 0 ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE;
+    if (!zeroes && write_as_lane(guest, request))
+        return true;
+    ssize_t result = zeroes ? operation_allocate(volume, guest->disk, mode | FALLOC_FL_KEEP_SIZE,
+                                                 request->offset, request->bytes)
+                            : operation_write(volume, guest->disk, request->offset, request->buffer,
+                                              request->bytes);
+    return result >= 0 && operation_settle_file(volume, guest->disk) == 0;
+}
+
+static void change(struct guest *guest, unsigned zone)
+{
+    unsigned grain = draw(guest, 4) == 0 ? 1 : BLOCK_BYTES / SECTOR;
+    unsigned count = (1 + draw(guest, 3)) * grain;
+    unsigned first = draw(guest, (ZONE_SECTORS - count) / grain + 1) * grain;
+    uint64_t number = draw(guest, 8) == 0 ? 0 : ++guest->number;
+    struct sector *sectors = &guest->sectors[zone][first];
+    struct request request = {(uint64_t)zone * ZONE_STRIDE + first * SECTOR, count * SECTOR,
+                              block_buffer_new(ZONE_BYTES)};
+    for (unsigned i = 0; i < count; i++) {
+        sectors[i].asked = number;
+        memcpy(request.buffer + i * SECTOR, &number, sizeof(number));
+    }
+    CHECK(serve(guest, &request, number == 0) || guest->node.is_stopping);
+    for (unsigned i = 0; i < count && !guest->node.is_stopping; i++)
+        sectors[i].answered = number;
+    free(request.buffer);
+}
+
+static int make_file(struct guest *guest, uint64_t *inode, struct open_file **file)
+{
+    struct volume *volume = guest->node.volume;
+    struct attributes made = {0};
+    char name[24];
+    snprintf(name, sizeof(name), "%llu", (unsigned long long)++guest->number);
+    int result = operation_create(volume, volume->geometry.root_inode, name, S_IFREG | 0600, 0,
+                                  &root, O_RDWR, &made, file);
+    *inode = made.inode;
+    return result;
+}
+
+static void snapshot(struct guest *guest)
+{
+    struct open_file *file;
+    uint64_t inode;
+    if (make_file(guest, &inode, &file) != 0)
+        return;
+    operation_clone(guest->node.volume, guest->inode, file);
+    operation_release(guest->node.volume, file);
+}
+
+static void end_work(struct guest *guest)
+{
+    guest->working--;
+    wait_queue_wake_all(guest->node.volume->scheduler, &guest->ended);
+}
+
+static void run_queue(void *argument)
+{
+    struct guest *guest = argument;
+    unsigned queue = guest->next_queue++ % QUEUES;
+    while (!guest->node.is_stopping) {
+        unsigned luck = draw(guest, 60);
+        if (luck == 0)
+            snapshot(guest);
+        else if (luck < 3)
+            operation_sync_file(guest->node.volume, guest->disk, true);
+        else
+            change(guest, draw(guest, ZONES / QUEUES) * QUEUES + queue);
+    }
+    end_work(guest);
+}
+
+// --- a worker's life -----------------------------------------------------------------------------
+
+// Leaves its bytes in free space, wherever the allocator goes next.
+static void write_other(void *argument)
+{
+    struct guest *guest = argument;
+    struct volume *volume = guest->node.volume;
+    struct attributes empty = {0}, out;
+    struct open_file *file;
+    uint8_t *bytes = memset(block_buffer_new(ZONE_BYTES), OTHER_BYTE, ZONE_BYTES);
+    CHECK(make_file(guest, &guest->other, &file) == 0);
+    CHECK(operation_allocate(volume, file, 0, 0, 2 * ZONES * ZONE_STRIDE) == 0);
+    for (uint64_t zone = 0; zone < 2 * ZONES; zone++)
+        CHECK(operation_write(volume, file, zone * ZONE_STRIDE, bytes, ZONE_BYTES) == ZONE_BYTES);
+    CHECK(operation_release(volume, file) == 0);
+    CHECK(operation_set_attributes(volume, guest->other, &empty, SET_SIZE, &out) == 0);
+    CHECK(operation_sync_volume(volume) == 0);
+    free(bytes);
+}
+
+static void make_disk(void *argument)
+{
+    struct guest *guest = argument;
+    struct volume *volume = guest->node.volume;
+    struct attributes wanted = {.stat = {.st_size = ZONES * ZONE_STRIDE}}, out;
+    struct claim_wish wish = {.claim = {.node_id = 1}};
+    struct open_file *file;
+    CHECK(make_file(guest, &guest->inode, &file) == 0);
+    CHECK(operation_set_attributes(volume, guest->inode, &wanted, SET_SIZE, &out) == 0);
+    CHECK(operation_claim(volume, file, &wish) == 0 && operation_end_claim(file, true) == 0);
+    CHECK(operation_release(volume, file) == 0);
+    guest->claim = wish.claim;
+}
+
+static void resume(void *argument)
+{
+    struct guest *guest = argument;
+    struct claim_wish wish = {.claim = guest->claim, .resumes = true, .receipts = &guest->receipts};
+    guest->is_served =
+        operation_open(guest->node.volume, guest->inode, O_RDONLY, &guest->disk) == 0 &&
+        operation_claim(guest->node.volume, guest->disk, &wish) == 0;
+    CHECK(guest->is_served || guest->node.is_stopping);
+    end_work(guest);
+}
+
+static void verify_sector(struct guest *guest, unsigned zone, unsigned index, const uint8_t *bytes)
+{
+    struct sector *sector = &guest->sectors[zone][index];
+    uint64_t number;
+    memcpy(&number, bytes, sizeof(number));
+    bool is_good = guest->has_lost_cache ? number <= guest->number
+                                         : number == sector->answered || number == sector->asked;
+    if (!is_good)
+        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES,
+                 "sector %u of zone %u has %llx, and %llx was answered", index, zone,
+                 (unsigned long long)number, (unsigned long long)sector->answered);
+    *sector = (struct sector){number, number};
+}
+
+static void verify(void *argument)
+{
+    struct guest *guest = argument;
+    uint8_t *bytes = block_buffer_new(ZONE_BYTES + 2 * BLOCK_BYTES);
+    for (unsigned zone = 0; zone < ZONES; zone++) {
+        CHECK(operation_read(guest->node.volume, guest->disk, (uint64_t)zone * ZONE_STRIDE, bytes,
+                             ZONE_BYTES) == ZONE_BYTES);
+        for (unsigned i = 0; i < ZONE_SECTORS; i++)
+            verify_sector(guest, zone, i, bytes + i * SECTOR);
+    }
+    free(bytes);
+}
+
+static void let_go(void *argument)
+{
+    struct guest *guest = argument;
+    while (guest->working > 0)
+        wait_queue_wait(guest->node.volume->scheduler, &guest->ended);
+    if (guest->disk != NULL) {
+        operation_end_claim(guest->disk, true);
+        operation_release(guest->node.volume, guest->disk);
+    }
+    guest->disk = NULL;
+    guest->is_served = false;
+}
+
+// So many coroutines, until they have ended or the steps are over.
+static void work(struct guest *guest, void (*body)(void *argument), unsigned count, unsigned steps)
+{
+    guest->working = count;
+    for (unsigned i = 0; i < count; i++)
+        coroutine_start(guest->node.volume->scheduler, "guest", body, guest);
+    scheduler_run(guest->node.volume->scheduler);
+    while (guest->working > 0 && steps-- > 0)
+        CHECK(world_step(&guest->world));
+}
+
+static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
+{
+    CHECK(ring2_mount(&guest->node, 1, &guest->world, lun, false) == 0);
+    if (guest->inode == 0)
+        ring2_run(&guest->world, make_disk, guest);
+    ring2_run(&guest->world, write_other, guest);
+    work(guest, resume, 1, lives_left > 0 && draw(guest, 4) == 0 ? draw(guest, 20) : UINT32_MAX);
+    if (guest->is_served)
+        ring2_run(&guest->world, verify, guest);
+    if (lives_left == 0) {
+        ring2_run(&guest->world, let_go, guest);
+        CHECK(ring2_unmount(&guest->node, 1) == 0);
+        return;
+    }
+    if (guest->is_served)
+        work(guest, run_queue, QUEUES, draw(guest, 8u << draw(guest, 7)));
+    guest->has_lost_cache = lives_left == 1;
+    guest->node.spares_disk = !guest->has_lost_cache;
+    ring2_crash(&guest->node, let_go, guest);
+}
+
+bool guest_lives_run(uint64_t seed, char failure[GUEST_LIVES_FAILURE_BYTES])
+{
+    static const struct sim_disk_options options = {.size_bytes = VOLUME_BYTES,
+                                                    .sector_bytes = SECTOR,
+                                                    .has_volatile_cache = true,
+                                                    .latency_ns_min = 1000,
+                                                    .latency_ns_max = 200000};
+    static const struct ring2_geometry geometry = {
+        .size_bytes = VOLUME_BYTES, .slot_count = 2, .journal_bytes = 8 << 20};
+    struct scheduler *scheduler = scheduler_new();
+    struct guest *guest = memory_new(sizeof(*guest));
+    guest->failure = failure;
+    failure[0] = '\0';
+    wait_queue_init(&guest->ended);
+    random_init(&guest->random, seed);
+    world_init(&guest->world, seed, scheduler);
+    struct sim_disk *lun = sim_disk_new(&guest->world, &options);
+    ring2_format(&guest->world, lun, &geometry);
+    for (unsigned left = 2 + draw(guest, LIVES); left > 0; left--)
+        live(guest, lun, left - 1);
+    bool has_failed = failure[0] != '\0' ||
+                      ring2_fsck_run(&guest->world, lun, failure, GUEST_LIVES_FAILURE_BYTES) != 0;
+    sim_disk_free(lun);
+    world_deinit(&guest->world);
+    scheduler_free(scheduler);
+    free(guest);
+    return has_failed;
+}

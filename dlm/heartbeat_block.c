@@ -51,6 +51,7 @@ void heartbeat_encode(uint8_t *block, const struct geometry *geometry, uint32_t 
     disk->recovered_incarnation = le64_make(content->recovered_incarnation);
     disk->device_block_count = le64_make(content->sight.block_count);
     disk->lun_id = le64_make(content->sight.lun_id);
+    disk->lun_epoch = le32_make(content->sight.epoch);
     format_block_seal(disk, content->version);
 }
 
@@ -71,7 +72,8 @@ int heartbeat_decode(const uint8_t *block, const struct geometry *geometry, uint
         .boot_ns = le64_get(disk->boot_ns),
         .recovered_incarnation = le64_get(disk->recovered_incarnation),
         .version = format_block_version(block),
-        .sight = {le64_get(disk->device_block_count), le64_get(disk->lun_id)},
+        .sight = {le64_get(disk->device_block_count), le64_get(disk->lun_id),
+                  le32_get(disk->lun_epoch)},
         .wall_ns = (int64_t)le64_get(disk->wall_ns),
         .state = (enum heartbeat_state)le32_get(disk->state),
         .node_id = le32_get(disk->node_id),

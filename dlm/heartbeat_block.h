@@ -13,6 +13,7 @@ enum { HEARTBEAT_REASON_BYTES = 128 };
 struct lun_sight {
     uint64_t block_count; // 0: not told
     uint64_t lun_id;      // of the last LUN behind the first one; 0: there is only that
+    uint32_t epoch;       // geometry.lun_epoch that it follows
 };
 
 struct heartbeat_content {

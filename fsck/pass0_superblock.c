@@ -26,8 +26,10 @@ static bool is_left_behind(const struct geometry *copy, const struct geometry *c
     memcpy(geometry.added_slots, chosen->added_slots, sizeof(geometry.added_slots));
     geometry.further_lun_count = chosen->further_lun_count;
     memcpy(geometry.further_luns, chosen->further_luns, sizeof(geometry.further_luns));
-    uint64_t changed =
-        FEATURE_INCOMPAT_GROWN | FEATURE_INCOMPAT_ADDED_SLOTS | FEATURE_INCOMPAT_LUNS;
+    geometry.moving_lun = chosen->moving_lun;
+    geometry.lun_epoch = chosen->lun_epoch;
+    uint64_t changed = FEATURE_INCOMPAT_GROWN | FEATURE_INCOMPAT_ADDED_SLOTS |
+                       FEATURE_INCOMPAT_LUNS | FEATURE_INCOMPAT_LUN_MOVES;
     geometry.feature_incompat &= ~changed;
     geometry.feature_incompat |= chosen->feature_incompat & changed;
     geometry.feature_ro_compat &= ~FEATURE_RO_COMPAT_KNOWN;

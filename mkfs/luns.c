@@ -11,6 +11,7 @@
 #include "fs/base/error.h"
 #include "fs/format/lun_find.h"
 #include "fs/format/signatures.h"
+#include "mkfs/geometry.h"
 
 static const uint64_t skip_bytes = (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES;
 
@@ -69,7 +70,10 @@ static int join(const struct mkfs_luns *luns, struct mkfs_lun *lun, unsigned fla
                       "or files in one folder");
         return -EXDEV;
     }
-    lun->start_block = device->size_bytes / BLOCK_BYTES;
+    uint64_t striped =
+        luns->stripes.start + (luns->count - 1) * luns->stripes.row_count * STRIPE_BYTES;
+    lun->start_block = (luns->stripes.lun_count > 0 ? striped : device->size_bytes) / BLOCK_BYTES;
+    block_device_file_stripe(device, luns->stripes);
     int result = block_device_file_add(device, lun->path, flags | BLOCK_DEVICE_EXCLUSIVE,
                                        lun->start_block * BLOCK_BYTES, skip_bytes);
     if (result != 0)
@@ -105,8 +109,8 @@ static int open_next(struct mkfs_luns *luns, const char *path, unsigned flags,
     return result;
 }
 
-int mkfs_luns_open(struct mkfs_luns *luns, const struct mkfs_options *options,
-                   struct block_device **device, struct text *why)
+static int open_all(struct mkfs_luns *luns, const struct mkfs_options *options,
+                    struct block_device **device, struct text *why)
 {
     unsigned flags =
         BLOCK_DEVICE_ALLOW_BUFFERED | (options->is_dry_run ? BLOCK_DEVICE_READ_ONLY : 0);
@@ -125,15 +129,6 @@ int mkfs_luns_open(struct mkfs_luns *luns, const struct mkfs_options *options,
     return result;
 }
 
-void mkfs_luns_close(struct mkfs_luns *luns)
-{
-    for (uint32_t i = 0; i < luns->count; i++)
-        block_device_close(luns->luns[i].device);
-    luns->count = 0;
-}
-
-// --- the volume on them ------------------------------------------------------------------------
-
 static int refuse_first(const struct mkfs_luns *luns, const struct geometry *g, struct text *why)
 {
     text_add(why, "%s: the first LUN has ", luns->luns[0].path);
@@ -144,6 +139,60 @@ static int refuse_first(const struct mkfs_luns *luns, const struct geometry *g, 
                   "(-J)");
     return -ENOSPC;
 }
+
+// As many rows as each LUN has room for; the first one behind slots and journals, which take no
+// more than they would with the LUNs one behind the other, `all_bytes`.
+static int plan_stripes(struct mkfs_luns *luns, const struct mkfs_options *options,
+                        uint64_t all_bytes, struct text *why)
+{
+    struct mkfs_request request = {.device_bytes = all_bytes,
+                                   .slot_count = options->slot_count,
+                                   .journal_bytes = options->journal_bytes};
+    struct geometry geometry;
+    why->length = 0;
+    text_add(why, "%s: ", options->paths[0]);
+    int result = mkfs_geometry_plan(&request, &geometry, why);
+    if (result != 0)
+        return result;
+    uint64_t head =
+        (geometry.ag_base_block + FORMAT_AG_BLOCKS_MIN) * BLOCK_BYTES / STRIPE_BYTES + 1;
+    uint64_t first = luns->luns[0].device->size_bytes / STRIPE_BYTES;
+    if (first <= head) {
+        why->length = 0;
+        return refuse_first(luns, &geometry, why);
+    }
+    uint64_t rows = first - head < UINT32_MAX ? first - head : UINT32_MAX;
+    for (uint32_t i = 1; i < luns->count; i++) {
+        uint64_t room = (luns->luns[i].device->size_bytes - skip_bytes) / STRIPE_BYTES;
+        rows = room < rows ? room : rows;
+    }
+    luns->stripes = (struct stripes){(first - rows) * STRIPE_BYTES, rows, luns->count};
+    return 0;
+}
+
+// Where a striped LUN begins depends on the sizes of all: they are opened to learn these, and
+// again.
+int mkfs_luns_open(struct mkfs_luns *luns, const struct mkfs_options *options,
+                   struct block_device **device, struct text *why)
+{
+    luns->stripes = (struct stripes){0};
+    int result = open_all(luns, options, device, why);
+    if (result != 0 || !options->is_striped)
+        return result;
+    result = plan_stripes(luns, options, (*device)->size_bytes, why);
+    mkfs_luns_close(luns);
+    block_device_close(*device);
+    return result != 0 ? result : open_all(luns, options, device, why);
+}
+
+void mkfs_luns_close(struct mkfs_luns *luns)
+{
+    for (uint32_t i = 0; i < luns->count; i++)
+        block_device_close(luns->luns[i].device);
+    luns->count = 0;
+}
+
+// --- the volume on them ------------------------------------------------------------------------
 
 int mkfs_luns_name(struct mkfs_luns *luns, struct environment *environment,
                    struct geometry *geometry, struct text *why)
@@ -159,7 +208,13 @@ int mkfs_luns_name(struct mkfs_luns *luns, struct environment *environment,
         geometry->further_lun_count = i;
         geometry->feature_incompat |= FEATURE_INCOMPAT_LUNS;
     }
-    return 0;
+    geometry->stripe_lun_count = luns->stripes.lun_count;
+    geometry->stripe_row_count = (uint32_t)luns->stripes.row_count;
+    if (luns->stripes.lun_count > 0)
+        geometry->feature_incompat |= FEATURE_INCOMPAT_STRIPES;
+    return geometry_head_blocks(geometry) < geometry->ag_base_block
+               ? refuse_first(luns, geometry, why)
+               : 0;
 }
 
 // --- what stands on them -----------------------------------------------------------------------

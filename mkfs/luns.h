@@ -17,6 +17,7 @@ struct mkfs_lun {
 
 struct mkfs_luns {
     uint32_t count;
+    struct stripes stripes;
     struct mkfs_lun luns[1 + FORMAT_FURTHER_LUNS_MAX];
 };
 

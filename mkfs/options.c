@@ -21,6 +21,7 @@ static const char usage_text[] =
     "  -U, --uuid UUID           UUID of the volume; a random one otherwise\n"
     "  -N, --slots SLOTS         how many nodes can mount it at once, 1 to 64 (32)\n"
     "  -J, --journal-size SIZE   journal of each node, 8M to 4G (by size, 8M to 128M)\n"
+    "      --stripe              deal the data out to all LUNs in turn, 1 MiB each\n"
     "  -f, --force               also over another file system or partition table;\n"
     "                            never over a lunfs volume in use\n"
     "  -n, --dry-run             check all, print the plan, write nothing\n"
@@ -126,7 +127,7 @@ static int take_journal_size(const char *text, struct mkfs_options *options)
     return -1;
 }
 
-enum { OPTION_JSON = 256 };
+enum { OPTION_JSON = 256, OPTION_STRIPE };
 
 static int take_option(int option, const char *value, struct mkfs_options *options)
 {
@@ -147,6 +148,9 @@ static int take_option(int option, const char *value, struct mkfs_options *optio
         return -1;
     case 'q':
         options->is_quiet = true;
+        return -1;
+    case OPTION_STRIPE:
+        options->is_striped = true;
         return -1;
     case OPTION_JSON:
         options->is_json = true;
@@ -169,6 +173,7 @@ int mkfs_options_parse(int argc, char **argv, struct mkfs_options *options)
         {"uuid", required_argument, NULL, 'U'},
         {"slots", required_argument, NULL, 'N'},
         {"journal-size", required_argument, NULL, 'J'},
+        {"stripe", no_argument, NULL, OPTION_STRIPE},
         {"force", no_argument, NULL, 'f'},
         {"dry-run", no_argument, NULL, 'n'},
         {"quiet", no_argument, NULL, 'q'},
@@ -188,6 +193,8 @@ int mkfs_options_parse(int argc, char **argv, struct mkfs_options *options)
     options->path_count = (uint32_t)(argc - optind);
     if (options->path_count == 0)
         return complain("no device or file was named");
+    if (options->is_striped && options->path_count == 1)
+        return complain("--stripe takes two LUNs or more");
     if (options->path_count > 1 + FORMAT_FURTHER_LUNS_MAX)
         return complain("a volume has %d LUNs at most", 1 + FORMAT_FURTHER_LUNS_MAX);
     return -1;

@@ -14,6 +14,7 @@ struct mkfs_options {
     uint8_t uuid[16];               // all 0: a random one
     uint32_t slot_count;            // 0: by size
     uint64_t journal_bytes;         // 0: by size
+    bool is_striped;                // over all of the LUNs
     bool is_forced;
     bool is_dry_run;
     bool is_quiet;

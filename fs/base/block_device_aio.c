@@ -412,6 +412,11 @@ const struct lun_map *block_device_aio_luns(const struct block_device *device)
     return &aio_of(device)->luns.map;
 }
 
+void block_device_aio_stripe(struct block_device *device, struct stripes stripes)
+{
+    aio_of(device)->luns.map.stripes = stripes;
+}
+
 int block_device_aio_add(struct block_device *device, const struct block_device_opened *opened,
                          uint64_t start, uint64_t skip)
 {
@@ -421,4 +426,9 @@ int block_device_aio_add(struct block_device *device, const struct block_device_
 int block_device_aio_drop(struct block_device *device)
 {
     return block_device_luns_drop(&aio_of(device)->luns, device);
+}
+
+void block_device_aio_exchange(struct block_device *device, uint32_t number)
+{
+    block_device_luns_exchange(&aio_of(device)->luns, number);
 }

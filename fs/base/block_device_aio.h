@@ -22,6 +22,7 @@
 #include "fs/base/block_device.h"
 #include "fs/base/block_device_open.h"
 #include "fs/base/lun_map.h"
+#include "fs/base/stripes.h"
 
 // `flags`: BLOCK_DEVICE_*. As block_device_open_path, and -EAGAIN if the system's aio limit
 // (fs.aio-max-nr) is used up. Starts two threads. Release with block_device_close, with nothing in
@@ -45,6 +46,10 @@ const struct lun_map *block_device_aio_luns(const struct block_device *device);
 // `opened` is the device's; -EINVAL: its sectors are larger, and it stays the caller's.
 int block_device_aio_add(struct block_device *device, const struct block_device_opened *opened,
                          uint64_t start, uint64_t skip);
+// Before the first one is added: how the volume is striped over them.
+void block_device_aio_stripe(struct block_device *device, struct stripes stripes);
+// block_device_luns_exchange.
+void block_device_aio_exchange(struct block_device *device, uint32_t number);
 // Forgets the last one, which holds nothing of the volume. Returns its descriptor, the caller's
 // from now on: a flush may be at it, so one that is submitted after this has to end before it is
 // closed.

@@ -76,6 +76,11 @@ int block_device_file_open(const char *path, unsigned flags, struct block_device
     return 0;
 }
 
+void block_device_file_stripe(struct block_device *device, struct stripes stripes)
+{
+    ((struct block_device_file *)device)->luns.map.stripes = stripes;
+}
+
 int block_device_file_add(struct block_device *device, const char *path, unsigned flags,
                           uint64_t start, uint64_t skip)
 {

@@ -5,6 +5,7 @@
 
 #include "fs/base/block_device.h"
 #include "fs/base/block_device_open.h"
+#include "fs/base/stripes.h"
 
 // `flags`: BLOCK_DEVICE_*. As block_device_open_path; release with block_device_close.
 int block_device_file_open(const char *path, unsigned flags, struct block_device **device);
@@ -13,6 +14,8 @@ int block_device_file_open(const char *path, unsigned flags, struct block_device
 // block_device_file_open, and -EINVAL if its sectors are larger.
 int block_device_file_add(struct block_device *device, const char *path, unsigned flags,
                           uint64_t start, uint64_t skip);
+// Before the first one is added: how the volume is striped over them.
+void block_device_file_stripe(struct block_device *device, struct stripes stripes);
 
 // The descriptor of its first LUN, for probing; stays the device's.
 int block_device_file_descriptor(const struct block_device *device);

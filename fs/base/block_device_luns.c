@@ -42,6 +42,16 @@ int block_device_luns_drop(struct block_device_luns *luns, struct block_device *
     return luns->opened[last].fd;
 }
 
+void block_device_luns_exchange(struct block_device_luns *luns, uint32_t number)
+{
+    struct block_device_opened *moved = &luns->opened[number];
+    struct block_device_opened *last = &luns->opened[count_of(luns) - 1];
+    struct block_device_opened was = *moved;
+    lun_map_exchange(&luns->map, number);
+    *moved = *last;
+    *last = was;
+}
+
 int block_device_luns_transfer(const struct block_device_luns *luns,
                                const struct block_request *request)
 {

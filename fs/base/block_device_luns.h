@@ -24,6 +24,8 @@ int block_device_luns_add(struct block_device_luns *luns, struct block_device *d
 // Forgets the last one, which holds nothing of the volume: its descriptor, the caller's from now
 // on.
 int block_device_luns_drop(struct block_device_luns *luns, struct block_device *device);
+// lun_map_exchange, while nobody writes to either.
+void block_device_luns_exchange(struct block_device_luns *luns, uint32_t number);
 
 // From any thread: 0 or -errno.
 int block_device_luns_transfer(const struct block_device_luns *luns,

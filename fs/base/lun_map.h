@@ -7,16 +7,19 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "fs/base/stripes.h"
+
 enum { LUN_COUNT_MAX = 13 };
 
 struct lun_place {
     _Atomic uint64_t start; // the volume's first byte that stands there
     uint64_t skip;          // where it stands on the LUN
-    int descriptor;         // not owned
+    _Atomic int descriptor; // not owned
 };
 
 struct lun_map {
     _Atomic uint32_t count;
+    struct stripes stripes; // set while there is one LUN; in force once all of theirs are there
     struct lun_place places[LUN_COUNT_MAX];
 };
 
@@ -27,9 +30,18 @@ void lun_map_add(struct lun_map *map, uint64_t start, uint64_t skip, int descrip
 // The last one, of which nobody has used a byte, is none of the volume's any more.
 void lun_map_drop(struct lun_map *map);
 
+// LUN `number`, which is not the first, and the last one change places: they hold the same from
+// where the volume's data begins on each of them.
+void lun_map_exchange(struct lun_map *map, uint32_t number);
+
+static inline int lun_map_descriptor(const struct lun_map *map, uint32_t number)
+{
+    return atomic_load_explicit(&map->places[number].descriptor, memory_order_relaxed);
+}
+
 static inline int lun_map_first(const struct lun_map *map)
 {
-    return map->places[0].descriptor;
+    return lun_map_descriptor(map, 0);
 }
 
 // The descriptor of the LUN that has the volume's byte `offset`, and where: `*on_lun`. `*run`, a
@@ -39,6 +51,8 @@ static inline int lun_map_find(const struct lun_map *map, uint64_t offset, uint6
 {
     uint32_t i = atomic_load_explicit(&map->count, memory_order_acquire) - 1;
     uint64_t end = UINT64_MAX, start;
+    if (i > 0 && i + 1 >= map->stripes.lun_count)
+        offset = stripes_to_linear(&map->stripes, offset, run);
     while ((start = atomic_load_explicit(&map->places[i].start, memory_order_relaxed)) > offset) {
         end = start;
         i--;
@@ -46,5 +60,5 @@ static inline int lun_map_find(const struct lun_map *map, uint64_t offset, uint6
     if (*run > end - offset)
         *run = end - offset;
     *on_lun = offset - start + map->places[i].skip;
-    return map->places[i].descriptor;
+    return lun_map_descriptor(map, i);
 }

@@ -9,6 +9,7 @@
 #include "fs/base/sabotage.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
+#include "fs/volume/lun_move.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 #include "journal/journal.h"
@@ -32,6 +33,7 @@ static int replay(struct volume *volume, const struct recovery_victim *victims, 
     struct journal_config configs[FORMAT_SLOT_COUNT_MAX];
     struct journal_replay_report report = {0};
     CHECK(count <= FORMAT_SLOT_COUNT_MAX);
+    block_device_measure(volume->recovery_device); // the dead may have let the volume grow
     for (size_t i = 0; i < count; i++) {
         volume_journal_config(volume, victims[i].slot, &configs[i]);
         configs[i].device = volume->recovery_device;
@@ -79,7 +81,11 @@ static int free_slots(struct volume *volume, struct heartbeat *heartbeat,
 int recovery_replay_and_free(struct volume *volume, struct heartbeat *heartbeat,
                              const struct recovery_victim *victims, size_t count)
 {
-    int result = SABOTAGE(recovery_skip_replay) ? 0 : replay(volume, victims, count);
+    int result = 0;
+    for (size_t i = 0; i < count && result == 0; i++)
+        result = lun_move_agree(volume, victims[i].slot);
+    if (result == 0 && !SABOTAGE(recovery_skip_replay))
+        result = replay(volume, victims, count);
     if (result == 0)
         result = free_slots(volume, heartbeat, victims, count);
     return result;
@@ -87,7 +93,8 @@ int recovery_replay_and_free(struct volume *volume, struct heartbeat *heartbeat,
 
 int recovery_replay_own(struct volume *volume, const struct recovery_victim *before)
 {
-    return SABOTAGE(takeover_skip_replay) ? 0 : replay(volume, before, 1);
+    int result = lun_move_agree(volume, before->slot);
+    return result != 0 || SABOTAGE(takeover_skip_replay) ? result : replay(volume, before, 1);
 }
 
 void recovery_orphans(struct volume *volume, uint32_t slot)

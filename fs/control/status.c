@@ -560,6 +560,13 @@ static int handle_device_add(struct status_source *source, struct json_object *a
     return status_device_add(source->volume, arguments, why);
 }
 
+static int handle_device_cancel(struct status_source *source, struct json_object *arguments,
+                                struct json_object *result, const char **why)
+{
+    (void)arguments, (void)result, (void)why;
+    return status_device_cancel(source->volume);
+}
+
 // --- dispatch --------------------------------------------------------------------------------
 
 static const struct {
@@ -587,6 +594,7 @@ static const struct {
     {"slots", handle_slots, true},
     {"device-list", handle_device_list, true},
     {"device-add", handle_device_add, true},
+    {"device-cancel", handle_device_cancel, true},
     {"trim", handle_trim, true},
     {"replace", handle_replace, true},
     {"defrag", handle_defrag, true},

@@ -19,6 +19,11 @@ static void add_last(const struct volume *volume, struct json_object *result)
     status_add_flag(result, "adding", last.is_adding);
     if (last.lun_id == 0)
         return;
+    if (last.leaving_id != 0) {
+        status_add_number(result, "copied_bytes", last.progress.copied_blocks * BLOCK_BYTES);
+        status_add_number(result, "all_bytes", last.progress.all_blocks * BLOCK_BYTES);
+        status_add_flag(result, "free", last.is_free);
+    }
     if (last.is_adding || last.result == 0)
         return;
     status_add_text(result, "ended_by", last.why[0] != '\0' ? last.why : error_text(last.result));
@@ -46,22 +51,33 @@ void status_devices(struct volume *volume, const char *first, const struct guard
     add_last(volume, result);
 }
 
-int status_device_add(struct volume *volume, struct json_object *arguments, const char **why)
+// 0: there is none.
+static uint64_t get_id(struct json_object *arguments, const char *name)
 {
     struct json_object *id;
     const char *text =
-        json_object_object_get_ex(arguments, "id", &id) ? json_object_get_string(id) : "";
-    uint64_t lun_id = strtoull(text, NULL, 16);
-    if (strlen(text) != 16 || lun_id == 0) {
+        json_object_object_get_ex(arguments, name, &id) ? json_object_get_string(id) : "";
+    return strlen(text) == 16 ? strtoull(text, NULL, 16) : 0;
+}
+
+int status_device_cancel(struct volume *volume)
+{
+    return volume_luns_cancel(volume);
+}
+
+int status_device_add(struct volume *volume, struct json_object *arguments, const char **why)
+{
+    uint64_t lun_id = get_id(arguments, "id"), leaving_id = get_id(arguments, "leaves");
+    if (lun_id == 0) {
         *why = "device-add needs the argument id, 16 hex digits";
         return -EINVAL;
     }
-    if (must_grow(volume)) {
+    if (leaving_id == 0 && must_grow(volume)) {
         *why = "the volume does not have all of its last LUN: lunfs grow first";
         return -EBUSY;
     }
-    int result = volume_luns_add_start(volume, lun_id);
+    int result = volume_luns_start(volume, lun_id, leaving_id);
     if (result == -EBUSY)
-        *why = "a LUN is being added by this node";
+        *why = "this node adds a LUN already, or exchanges one";
     return result;
 }

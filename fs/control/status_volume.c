@@ -63,6 +63,7 @@ void status_devices_add(struct json_object *result, const struct geometry *geome
         if (i > 0)
             add_id(entry, "id", geometry->further_luns[i - 1].id);
         status_add_number(entry, "size_bytes", (end - start) * BLOCK_BYTES);
+        status_add_flag(entry, "striped", i < geometry->stripe_lun_count);
         status_add_flag(entry, "joins", i > 0 && start == geometry->block_count);
         json_object_array_add(list, entry);
     }

@@ -39,7 +39,7 @@ int guard_slot_lock_all(const struct lun_map *luns, uint32_t slot)
 {
     int result = 0;
     for (uint32_t i = 0; i < luns->count && result == 0; i++)
-        result = guard_slot_lock(luns->places[i].descriptor, slot);
+        result = guard_slot_lock(lun_map_descriptor(luns, i), slot);
     return result;
 }
 
@@ -47,6 +47,6 @@ int guard_slots_idle_all(const struct lun_map *luns)
 {
     int result = 0;
     for (uint32_t i = 0; i < luns->count && result == 0; i++)
-        result = guard_slots_idle(luns->places[i].descriptor);
+        result = guard_slots_idle(lun_map_descriptor(luns, i));
     return result;
 }

@@ -80,7 +80,7 @@ int guard_lun_answer(int socket, const char *first, const uint8_t format_id[16],
 static uint32_t count_of(const struct guard_luns *luns)
 {
     uint32_t count = atomic_load_explicit(&luns->count, memory_order_acquire);
-    return count <= FORMAT_FURTHER_LUNS_MAX ? count : FORMAT_FURTHER_LUNS_MAX;
+    return count <= FORMAT_FURTHER_LUNS_MAX + 1 ? count : FORMAT_FURTHER_LUNS_MAX + 1;
 }
 
 // The worker could name any device, and has fewer rights than the helper: the label decides.

@@ -22,7 +22,7 @@ struct guard_lun {
 // The worker writes it, before it uses the LUN.
 struct guard_luns {
     _Atomic uint32_t count;
-    struct guard_lun luns[FORMAT_FURTHER_LUNS_MAX];
+    struct guard_lun luns[FORMAT_FURTHER_LUNS_MAX + 1]; // one more while two change places
 };
 
 struct guard_lun_found {

@@ -17,6 +17,7 @@
 #include "fs/base/error.h"
 #include "fs/base/sabotage.h"
 #include "fs/base/text.h"
+#include "fs/base/write_log.h"
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/solo.h"
@@ -60,6 +61,7 @@ struct worker {
     struct block_device *recovery; // the gated device of journal replay
     struct environment_watch *device_watch;
     struct worker_luns luns; // behind the first one
+    struct write_log writes; // to all of them
     struct geometry geometry;
     struct lease_config lease;
     bool allows_lease;
@@ -150,6 +152,9 @@ static int open_device(struct worker *worker)
     struct gate *gate = &worker->context->page->gate;
     worker->gated = gated_device_new(worker->device, gate, worker->environment, GATED_ORDINARY);
     worker->recovery = gated_device_new(worker->device, gate, worker->environment, GATED_RECOVERY);
+    write_log_init(&worker->writes);
+    gated_device_note_writes(worker->gated, &worker->writes);
+    gated_device_note_writes(worker->recovery, &worker->writes);
     worker->luns = (struct worker_luns){
         .environment = worker->environment,
         .context = worker->context,
@@ -169,6 +174,7 @@ static void close_device(struct worker *worker)
     block_device_close(worker->recovery);
     environment_event_unwatch(worker->device_watch);
     block_device_close(worker->device);
+    write_log_deinit(&worker->writes);
 }
 
 // --- a failure while mounted -------------------------------------------------------------------
@@ -260,6 +266,7 @@ static int make_volume(struct worker *worker)
         .device = worker->gated,
         .recovery_device = worker->recovery,
         .lun_access = &worker->luns.access,
+        .writes = &worker->writes,
         .log = &worker->log.log,
         .gate = &worker->context->page->gate,
         .options =

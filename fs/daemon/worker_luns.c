@@ -84,6 +84,8 @@ static int take(struct worker_luns *luns, const struct candidate *candidate,
         result = lock_and_reserve(luns, candidate, number, is_new, why);
     if (result != 0)
         return result;
+    if (number == 1)
+        block_device_aio_stripe(luns->device, geometry_stripes(geometry));
     result = block_device_aio_add(luns->device, &candidate->opened,
                                   geometry->further_luns[number - 1].start_block * BLOCK_BYTES,
                                   (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES);
@@ -132,6 +134,27 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
     return result;
 }
 
+// The guard may look at any moment, for the worker may die at any: each LUN stands there all the
+// time, one of them twice for a while.
+static void exchange_on_page(struct guard_luns *page, uint32_t number)
+{
+    uint32_t count = atomic_load(&page->count);
+    struct guard_lun *moved = &page->luns[number - 1], *last = &page->luns[count - 1];
+    page->luns[count] = *moved;
+    atomic_store(&page->count, count + 1);
+    *moved = *last;
+    atomic_thread_fence(memory_order_seq_cst);
+    *last = page->luns[count];
+    atomic_store(&page->count, count);
+}
+
+static void exchange(struct lun_access *access, uint32_t number)
+{
+    struct worker_luns *luns = (struct worker_luns *)access;
+    exchange_on_page(&luns->context->page->luns, number);
+    block_device_aio_exchange(luns->device, number);
+}
+
 static void drop(struct lun_access *access, uint32_t number)
 {
     struct worker_luns *luns = (struct worker_luns *)access;
@@ -146,7 +169,7 @@ static void drop(struct lun_access *access, uint32_t number)
 
 void worker_luns_init(struct worker_luns *luns)
 {
-    luns->access = (struct lun_access){.add = add, .drop = drop};
+    luns->access = (struct lun_access){.add = add, .exchange = exchange, .drop = drop};
     luns->timeouts = luns->context->device->timeouts;
     luns->are_luns = luns->context->device->is_lun;
 }

@@ -565,6 +565,7 @@ struct exports *exports_new(const struct exports_config *config)
     exports->lane_volume = (struct lane_volume){
         .gate = volume->gate,
         .luns = config->luns,
+        .writes = volume->writes,
         .sector_bytes = volume->device->sector_bytes,
         .tracks_access = !volume->options.no_atime && !volume->options.read_only,
         .failed = lane_failed,

@@ -55,6 +55,7 @@ struct export_request {
     struct virtio_chain chain;
     struct virtio_block_request block;
     struct export_transfer transfer; // the one of most requests
+    uint64_t volume_offset;          // where that one goes
     struct export_pieces *pieces;    // those of the others
     unsigned transfer_count;         // under way
     int error;

@@ -16,6 +16,7 @@
 struct piece {
     struct export_transfer transfer; // first
     struct export_request *request;
+    uint64_t volume_offset;
     size_t length;
 };
 
@@ -228,15 +229,23 @@ static void note_result(struct export_request *request, long result, size_t leng
         transferred(request);
 }
 
+static void note_written(const struct export_request *request, uint64_t offset, size_t length)
+{
+    if (request->block.kind != VIRTIO_BLOCK_READ)
+        lane_note_written(request->queue->disk->volume->writes, offset, length);
+}
+
 static void on_transfer(struct export_transfer *transfer, long result)
 {
     struct export_request *request = request_of(transfer);
+    note_written(request, request->volume_offset, request->block.length);
     note_result(request, result, request->block.length);
 }
 
 static void on_piece(struct export_transfer *transfer, long result)
 {
     struct piece *piece = (struct piece *)transfer;
+    note_written(piece->request, piece->volume_offset, piece->length);
     note_result(piece->request, result, piece->length);
 }
 
@@ -277,6 +286,7 @@ static void submit_pieces(struct export_request *request, const struct run *runs
             }
         }
         piece->request = request;
+        piece->volume_offset = runs[i].volume_offset;
         piece->length = runs[i].length;
         piece->transfer.complete = on_piece;
         prepare(&piece->transfer.iocb, request, first, (unsigned)(to - first), &runs[i]);
@@ -286,6 +296,7 @@ static void submit_pieces(struct export_request *request, const struct run *runs
 
 static void submit_whole(struct export_request *request, const struct run *run)
 {
+    request->volume_offset = run->volume_offset;
     request->transfer.complete = on_transfer;
     prepare(&request->transfer.iocb, request, request->block.vectors, request->block.vector_count,
             run);

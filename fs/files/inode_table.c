@@ -290,6 +290,17 @@ void inode_table_settle(struct inode_table *table)
     }
 }
 
+void inode_table_drain(struct inode_table *table)
+{
+    struct open_inode *open, *next;
+    for (open = table->by_number; open != NULL; open = next) {
+        open_inode_get(open);
+        open_inode_drain(open);
+        next = open->by_number.next;
+        open_inode_put(open);
+    }
+}
+
 static void return_past_blocks(struct inode_table *table)
 {
     struct open_inode *open, *next;

@@ -32,6 +32,9 @@ void inode_table_drained(struct inode_table *table);
 // itself afterwards finds the gate shut.
 bool inode_table_is_drained(const struct inode_table *table);
 
+// Waits until each lane has been out once; new ones go on.
+void inode_table_drain(struct inode_table *table);
+
 // --- the lock table's hooks (lock type LOCK_INODE) ---------------------------------------------
 
 void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum lock_right keep);

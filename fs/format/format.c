@@ -148,6 +148,22 @@ uint64_t geometry_first_lun_blocks(const struct geometry *g)
     return g->further_lun_count > 0 ? g->further_luns[0].start_block : g->block_count;
 }
 
+static uint64_t stripe_width_blocks(const struct geometry *g)
+{
+    return (uint64_t)g->stripe_row_count * (STRIPE_BYTES / BLOCK_BYTES);
+}
+
+uint64_t geometry_head_blocks(const struct geometry *g)
+{
+    return geometry_first_lun_blocks(g) - stripe_width_blocks(g);
+}
+
+struct stripes geometry_stripes(const struct geometry *g)
+{
+    uint64_t start = g->stripe_lun_count > 0 ? geometry_head_blocks(g) * BLOCK_BYTES : 0;
+    return (struct stripes){start, g->stripe_row_count, g->stripe_lun_count};
+}
+
 uint32_t geometry_used_lun_count(const struct geometry *g)
 {
     uint32_t count = g->further_lun_count;
@@ -228,6 +244,25 @@ static const char *added_slots_broken(const struct geometry *g)
 }
 
 // One behind the other from the end of the first on, which has all that is no group.
+// The LUNs begin where they can.
+static bool stripes_are_sound(const struct geometry *g)
+{
+    uint64_t width = stripe_width_blocks(g), first = geometry_first_lun_blocks(g);
+    uint32_t count = g->stripe_lun_count;
+    if ((g->feature_incompat & FEATURE_INCOMPAT_STRIPES) == 0)
+        return count == 0 && width == 0;
+    if (count < 2 || count > 1 + geometry_used_lun_count(g) || width == 0 ||
+        first < g->ag_base_block + width || (g->moving_lun != 0 && g->moving_lun < count))
+        return false;
+    for (uint32_t i = 1; i + 1 < count; i++) {
+        if (g->further_luns[i].start_block != first + i * width)
+            return false;
+    }
+    uint64_t end =
+        count <= g->further_lun_count ? g->further_luns[count - 1].start_block : g->block_count;
+    return first + (count - 1) * width <= end;
+}
+
 static const char *luns_broken(const struct geometry *g)
 {
     uint64_t least = g->ag_base_block + FORMAT_AG_BLOCKS_MIN;
@@ -242,8 +277,16 @@ static const char *luns_broken(const struct geometry *g)
             return "a LUN begins where none can";
         least = lun->start_block + 1;
     }
+    bool has_target = geometry_used_lun_count(g) < g->further_lun_count;
+    if (g->moving_lun > geometry_used_lun_count(g) || (g->moving_lun != 0 && !has_target))
+        return "a LUN moves that is none, or has nowhere to go";
+    if ((g->moving_lun != 0 || g->lun_epoch != 0) !=
+        ((g->feature_incompat & FEATURE_INCOMPAT_LUN_MOVES) != 0))
+        return "LUNs were exchanged, and no feature says so";
+    if (!stripes_are_sound(g))
+        return "the stripes do not fit the LUNs";
     for (uint32_t i = 0; i < g->added_slot_count; i++) {
-        if (g->added_slots[i] + geometry_added_slot_blocks(g) > geometry_first_lun_blocks(g))
+        if (g->added_slots[i] + geometry_added_slot_blocks(g) > geometry_head_blocks(g))
             return "an added slot stands behind the first LUN";
     }
     return NULL;
@@ -289,6 +332,10 @@ static void added_from_disk(const struct superblock_disk *disk, struct geometry 
     uint32_t readable = luns <= FORMAT_FURTHER_LUNS_MAX ? luns : 0;
     g->added_slot_count = le32_get(disk->added_slot_count);
     g->further_lun_count = luns;
+    g->stripe_lun_count = le32_get(disk->devices[0].stripe_lun_count);
+    g->stripe_row_count = le32_get(disk->devices[0].stripe_row_count);
+    g->moving_lun = (uint16_t)le32_get(disk->lun_moves);
+    g->lun_epoch = (uint16_t)(le32_get(disk->lun_moves) >> 16);
     for (uint32_t i = 0; i < FORMAT_ADDED_WORDS - 2 * readable; i++)
         g->added_slots[i] = le64_get(disk->added[i]);
     for (uint32_t i = 0; i < readable; i++) {
@@ -300,6 +347,9 @@ static void added_from_disk(const struct superblock_disk *disk, struct geometry 
 static void added_to_disk(struct superblock_disk *disk, const struct geometry *g)
 {
     disk->device_count = le32_make(1 + g->further_lun_count);
+    disk->devices[0].stripe_lun_count = le32_make(g->stripe_lun_count);
+    disk->devices[0].stripe_row_count = le32_make(g->stripe_row_count);
+    disk->lun_moves = le32_make((uint32_t)g->lun_epoch << 16 | g->moving_lun);
     disk->added_slot_count = le32_make(g->added_slot_count);
     for (uint32_t i = 0; i < g->added_slot_count; i++)
         disk->added[i] = le64_make(g->added_slots[i]);
@@ -343,8 +393,7 @@ static bool device_table_is_sound(const struct superblock_disk *disk, const stru
     const struct device_entry_disk *first = &disk->devices[0];
     bool has_luns = (g->feature_incompat & FEATURE_INCOMPAT_LUNS) != 0;
     return has_luns == (g->further_lun_count != 0) && le64_get(first->start_block) == 0 &&
-           le64_get(first->block_count) == geometry_first_lun_blocks(g) &&
-           le64_get(first->reserved) == 0;
+           le64_get(first->block_count) == geometry_first_lun_blocks(g);
 }
 
 int format_superblock_decode(const struct superblock_disk *disk, uint64_t device_block_count,
@@ -356,7 +405,7 @@ int format_superblock_decode(const struct superblock_disk *disk, uint64_t device
         return -ERROR_SUPERBLOCK_IN_PROGRESS;
     if (unknown != 0)
         return -ERROR_SUPERBLOCK_FEATURE;
-    if (!device_table_is_sound(disk, geometry) || le32_get(disk->reserved0) != 0 ||
+    if (!device_table_is_sound(disk, geometry) ||
         !memory_is_zero(disk->reserved, sizeof(disk->reserved)))
         return -ERROR_SUPERBLOCK_GEOMETRY;
     int result = geometry_check(geometry, NULL);

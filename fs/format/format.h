@@ -35,6 +35,7 @@
 
 #include "fs/base/block_device.h"
 #include "fs/base/endian.h"
+#include "fs/base/stripes.h"
 
 enum {
     FORMAT_VERSION = 1,
@@ -116,11 +117,14 @@ enum {
     FEATURE_INCOMPAT_GROWN = 1u << 8,       // a group may say that it is shorter than its place
     FEATURE_INCOMPAT_ADDED_SLOTS = 1u << 9, // some slots do not stand in the slot table
     FEATURE_INCOMPAT_LUNS = 1u << 10,       // the volume has further LUNs, or one is being added
+    FEATURE_INCOMPAT_LUN_MOVES = 1u << 11,  // a LUN leaves the volume, or has left it
+    FEATURE_INCOMPAT_STRIPES = 1u << 12,    // it is striped over its first LUNs
 };
 #define FEATURE_INCOMPAT_KNOWN                                                                     \
     ((uint64_t)FEATURE_INCOMPAT_PROTECTION | (uint64_t)FEATURE_INCOMPAT_PROJECTS |                 \
      (uint64_t)FEATURE_INCOMPAT_CLONES | (uint64_t)FEATURE_INCOMPAT_GROWN |                        \
-     (uint64_t)FEATURE_INCOMPAT_ADDED_SLOTS | (uint64_t)FEATURE_INCOMPAT_LUNS)
+     (uint64_t)FEATURE_INCOMPAT_ADDED_SLOTS | (uint64_t)FEATURE_INCOMPAT_LUNS |                    \
+     (uint64_t)FEATURE_INCOMPAT_LUN_MOVES | (uint64_t)FEATURE_INCOMPAT_STRIPES)
 // Read-only compatible: a program that does not know a bit may read the volume.
 enum {
     FEATURE_RO_COMPAT_QUOTA_BLOCKS = 1u << 0, // every slot has a quota bucket and a ledger
@@ -137,10 +141,11 @@ enum {
 };
 
 struct device_entry_disk {
-    uint8_t device_id[16]; // 0   random, made when the LUN joined the volume
-    le64_t start_block;    // 16  first volume address on this LUN
-    le64_t block_count;    // 24  0: entry unused
-    le64_t reserved;       // 32
+    uint8_t device_id[16];   // 0   random, made when the LUN joined the volume
+    le64_t start_block;      // 16  first volume address on this LUN
+    le64_t block_count;      // 24  0: entry unused
+    le32_t stripe_lun_count; // 32  this one and those behind it; 0: not striped
+    le32_t stripe_row_count; // 36  stripes on each; on this one they are its last MiBs
 };
 _Static_assert(sizeof(struct device_entry_disk) == 40, "device entry");
 
@@ -168,7 +173,9 @@ struct superblock_disk {
     uint8_t hash_key[16];                // 248  of the directory hash, random
     struct device_entry_disk devices[1]; // 264  the first LUN
     le32_t added_slot_count;             // 304  of slot_count; the last ones
-    le32_t reserved0;                    // 308
+    // Low 16 bits: the number of the further LUN, from 1, whose data is on its way to the last one,
+    // which holds nothing yet; 0: none. High 16 bits: how often LUNs were exchanged so.
+    le32_t lun_moves; // 308
     // Added slots from the front: the first block of each. Further LUNs from the end, two words
     // each: the id in its label, and the volume's first block that stands on it. Between them 0.
     le64_t added[FORMAT_ADDED_WORDS]; // 312
@@ -244,7 +251,8 @@ struct heartbeat_disk {
     le64_t recovered_incarnation;              // 200  the last one whose journal was replayed clean
     le64_t device_block_count;                 // 208  of the LUNs, as this node sees them
     le64_t lun_id;                             // 216  of the last one; 0: there is only one
-    uint8_t reserved[4096 - 224];
+    le32_t lun_epoch;                          // 224  how often LUNs were exchanged, as it knows
+    uint8_t reserved[4096 - 228];
 };
 _Static_assert(sizeof(struct heartbeat_disk) == 4096, "heartbeat");
 _Static_assert(offsetof(struct heartbeat_disk, reserved) <= FORMAT_SECTOR_BYTES_MIN, "heartbeat");
@@ -473,7 +481,9 @@ struct geometry {
     // LUNs behind the first one, one behind the other. The last one may begin at `block_count`:
     // then it is being added, and holds nothing yet.
     uint32_t further_lun_count;
-    uint32_t unused0; // 0: geometries are compared byte by byte
+    uint16_t moving_lun; // number, from 1, of the one whose data moves to the last one; 0: none
+    uint16_t lun_epoch;  // how often that was done
+    uint32_t stripe_lun_count, stripe_row_count; // fs/base/stripes.h; 0: not striped
     struct geometry_lun further_luns[FORMAT_FURTHER_LUNS_MAX];
 };
 
@@ -530,6 +540,9 @@ void geometry_superblock_blocks(const struct geometry *g, uint64_t blocks[FORMAT
 uint32_t geometry_ag_map_block_count(uint32_t ag_count);
 // Blocks of the volume on its first LUN: all, if it has no other.
 uint64_t geometry_first_lun_blocks(const struct geometry *g);
+// Of these, the ones that stand there at their own addresses: all that is not striped.
+uint64_t geometry_head_blocks(const struct geometry *g);
+struct stripes geometry_stripes(const struct geometry *g);
 // How many further LUNs hold something of the volume: all but one that is being added.
 uint32_t geometry_used_lun_count(const struct geometry *g);
 // 0, or -ERROR_SUPERBLOCK_GEOMETRY and, if `reason` is given, a constant sentence saying why.

@@ -119,6 +119,9 @@ void geometry_forget_lun(struct geometry *geometry)
     for (uint32_t i = used; i < geometry->further_lun_count; i++)
         geometry->further_luns[i] = (struct geometry_lun){0};
     geometry->further_lun_count = used;
+    geometry->moving_lun = 0;
+    if (geometry->lun_epoch == 0)
+        geometry->feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_LUN_MOVES;
     if (used == 0)
         geometry->feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_LUNS;
 }
@@ -140,4 +143,44 @@ int geometry_name_lun(struct geometry *geometry, uint64_t lun_id, struct text *w
     CHECK(geometry_check(&named, NULL) == 0);
     *geometry = named;
     return 0;
+}
+
+uint64_t geometry_lun_end(const struct geometry *geometry, uint32_t lun)
+{
+    return lun + 1 < geometry->further_lun_count ? geometry->further_luns[lun + 1].start_block
+                                                 : geometry->block_count;
+}
+
+int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *why)
+{
+    uint32_t used = geometry_used_lun_count(geometry), i = 0;
+    while (i < used && geometry->further_luns[i].id != lun_id)
+        i++;
+    if (i == used) {
+        text_add(why, "the volume has no LUN %016llx behind its first one",
+                 (unsigned long long)lun_id);
+        return -EINVAL;
+    }
+    if (i + 1 < geometry->stripe_lun_count) {
+        text_add(why,
+                 "the volume is striped over this LUN: only those that were added later can leave");
+        return -EINVAL;
+    }
+    CHECK(used < geometry->further_lun_count);
+    geometry->moving_lun = (uint16_t)(i + 1);
+    geometry->feature_incompat |= FEATURE_INCOMPAT_LUN_MOVES;
+    return (int)i + 1;
+}
+
+void geometry_exchange_lun(struct geometry *geometry)
+{
+    struct geometry_lun *moved = &geometry->further_luns[geometry->moving_lun - 1];
+    struct geometry_lun *last = &geometry->further_luns[geometry->further_lun_count - 1];
+    uint64_t id = moved->id;
+    CHECK(geometry->moving_lun != 0);
+    moved->id = last->id;
+    last->id = id;
+    geometry->moving_lun = 0;
+    geometry->lun_epoch = geometry->lun_epoch == UINT16_MAX ? 1 : geometry->lun_epoch + 1;
+    CHECK(geometry_check(geometry, NULL) == 0);
 }

@@ -29,3 +29,11 @@ int geometry_grow(struct geometry *geometry, uint64_t device_block_count, struct
 int geometry_name_lun(struct geometry *geometry, uint64_t lun_id, struct text *why);
 // Forgets a LUN that was named and has not joined; without one nothing changes.
 void geometry_forget_lun(struct geometry *geometry);
+
+// The data of the LUN with this id moves to the one that was just named. Its number, from 1; or
+// -EINVAL with the reason in `why`.
+int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *why);
+// All of it has: they change places, and the old one holds nothing.
+void geometry_exchange_lun(struct geometry *geometry);
+// Where the blocks of a further LUN end, numbered from 0.
+uint64_t geometry_lun_end(const struct geometry *geometry, uint32_t lun);

@@ -67,10 +67,12 @@ static const struct format_field superblock_fields[] = {
            FIELD_UNSIGNED),
     COLUMN(superblock_disk, devices, device_entry_disk, block_count, "devices.block_count",
            FIELD_UNSIGNED),
-    COLUMN(superblock_disk, devices, device_entry_disk, reserved, "devices.reserved",
-           FIELD_RESERVED),
+    COLUMN(superblock_disk, devices, device_entry_disk, stripe_lun_count,
+           "devices.stripe_lun_count", FIELD_UNSIGNED),
+    COLUMN(superblock_disk, devices, device_entry_disk, stripe_row_count,
+           "devices.stripe_row_count", FIELD_UNSIGNED),
     FIELD(superblock_disk, added_slot_count, FIELD_UNSIGNED),
-    FIELD(superblock_disk, reserved0, FIELD_RESERVED),
+    FIELD(superblock_disk, lun_moves, FIELD_UNSIGNED),
     ARRAY(superblock_disk, added, FIELD_UNSIGNED),
     FIELD(superblock_disk, reserved, FIELD_RESERVED),
 };
@@ -108,6 +110,7 @@ static const struct format_field heartbeat_fields[] = {
     FIELD(heartbeat_disk, recovered_incarnation, FIELD_UNSIGNED),
     FIELD(heartbeat_disk, device_block_count, FIELD_UNSIGNED),
     FIELD(heartbeat_disk, lun_id, FIELD_HEX),
+    FIELD(heartbeat_disk, lun_epoch, FIELD_UNSIGNED),
     FIELD(heartbeat_disk, reserved, FIELD_RESERVED),
 };
 

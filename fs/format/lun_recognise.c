@@ -33,8 +33,12 @@ static bool has_block(const struct content_search *search, struct block_device *
     CLEANUP_FREE uint8_t *bytes = block_buffer_new(BLOCK_BYTES);
     const struct block_expectation expected = {
         .format_id = search->geometry->format_id, .address = block, .owner = owner, .type = type};
-    uint64_t on_lun = block - search->start_block + FORMAT_LUN_DATA_BLOCK;
-    return block_device_read(device, NULL, on_lun * BLOCK_BYTES, bytes, BLOCK_BYTES) == 0 &&
+    struct stripes stripes = geometry_stripes(search->geometry);
+    uint64_t run = BLOCK_BYTES,
+             linear = stripes_to_linear(&stripes, block * BLOCK_BYTES, &run) / BLOCK_BYTES;
+    uint64_t on_lun = linear - search->start_block + FORMAT_LUN_DATA_BLOCK;
+    return linear >= search->start_block && linear < search->end_block &&
+           block_device_read(device, NULL, on_lun * BLOCK_BYTES, bytes, BLOCK_BYTES) == 0 &&
            format_block_verify(bytes, &expected) == 0;
 }
 
@@ -43,8 +47,7 @@ static bool has_group(const struct content_search *search, struct block_device *
     const struct geometry *g = search->geometry;
     for (uint32_t ag = 0; ag < g->ag_count; ag++) {
         uint64_t block = geometry_ag_first_block(g, ag);
-        if (block >= search->start_block && block < search->end_block &&
-            is_initialised(search, ag) &&
+        if (is_initialised(search, ag) &&
             has_block(search, device, BLOCK_TYPE_AG_HEADER, block, ag))
             return true;
     }

@@ -51,6 +51,7 @@ static int add_luns(const struct opening *opening, bool is_decided, struct text 
     TEXT(ignored, 512);
     uint32_t used = geometry_used_lun_count(opening->geometry);
     int result = 0;
+    block_device_file_stripe(opening->device, geometry_stripes(opening->geometry));
     for (uint32_t i = 0; i < used && result == 0; i++)
         result = add_lun(opening, i, why);
     if (result == 0 && used < opening->geometry->further_lun_count && !is_decided)

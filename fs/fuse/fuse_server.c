@@ -215,6 +215,7 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     server->lane_volume = (struct lane_volume){
         .gate = volume->gate,
         .luns = config->luns,
+        .writes = volume->writes,
         .sector_bytes = volume->device->sector_bytes,
         .tracks_access = !volume->options.no_atime && !volume->options.read_only,
         .failed = lane_failed,

@@ -78,6 +78,8 @@ static int transfer(struct lane *lane, bool is_write, uint8_t *buffer, size_t le
         int descriptor = lun_map_find(lane->volume->luns, volume_offset, &on_lun, &run);
         int error = is_write ? block_device_pwrite(descriptor, buffer, run, on_lun)
                              : block_device_pread(descriptor, buffer, run, on_lun);
+        if (is_write)
+            lane_note_written(lane->volume->writes, volume_offset, run);
         if (error != 0)
             return device_failed(lane, error);
         buffer += run;

@@ -21,6 +21,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "fs/base/write_log.h"
+
 struct gate;
 struct lun_map;
 struct pass;
@@ -34,6 +36,7 @@ enum {
 struct lane_volume {
     struct gate *gate;
     const struct lun_map *luns; // the worker's one description of each LUN, O_DIRECT
+    struct write_log *writes;   // NULL: nobody will ask what was written
     uint32_t sector_bytes;      // of the LUN: 512 or 4096
     bool tracks_access;         // note the time of reads for the core
     // Called on a lane's thread when the LUN refused an I/O: `error` is negative. May not block.
@@ -79,3 +82,9 @@ bool lane_enter(const struct lane_volume *volume, struct pass *pass, unsigned ki
 // time.
 void lane_note_read(const struct lane_volume *volume, struct pass *pass);
 void lane_note_write(struct pass *pass);
+// A write to the volume's byte `offset` has ended, however it did. Before the pass is left.
+static inline void lane_note_written(struct write_log *writes, uint64_t offset, uint64_t length)
+{
+    if (writes != NULL)
+        write_log_note(writes, offset, length);
+}

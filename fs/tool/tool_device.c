@@ -6,21 +6,17 @@
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <time.h>
 
 #include "fs/base/block_device_file.h"
-#include "fs/base/environment_tool.h"
 #include "fs/base/error.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
-#include "fs/format/format_find.h"
 #include "fs/format/format_store.h"
 #include "fs/format/lun_find.h"
-#include "fs/format/signatures.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_change.h"
-#include "mkfs/occupied.h"
+#include "fs/tool/tool_lun.h"
 
 enum { LOOK_EVERY_MS = 200 };
 #define MUST_GROW "the volume does not have all of its last LUN: lunfs grow first"
@@ -68,102 +64,7 @@ static int list(const struct tool_target *target, const struct tool_options *opt
     return TOOL_EXIT_OK;
 }
 
-// --- the new LUN -------------------------------------------------------------------------------
-
-struct lun {
-    const char *path;
-    struct block_device *device;
-    struct lun_label label;
-};
-
-static int open_lun(struct lun *lun, struct text *why)
-{
-    int result = block_device_file_open(
-        lun->path, BLOCK_DEVICE_ALLOW_BUFFERED | BLOCK_DEVICE_EXCLUSIVE, &lun->device);
-    if (result == -EBUSY)
-        text_add(why, "the device is in use on this host");
-    if (result != 0 || flock(block_device_file_descriptor(lun->device), LOCK_EX | LOCK_NB) == 0)
-        return result;
-    block_device_close(lun->device);
-    text_add(why, "another program holds a lock on it");
-    return -EBUSY;
-}
-
-// Whether it is one of the volume's LUNs, whatever its label or superblock is called here.
-static bool belongs_already(const char *path, const uint8_t format_id[16])
-{
-    struct format_superblock_finding finding;
-    struct block_device *device;
-    struct lun_label label;
-    char first[PATH_MAX];
-    if (block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
-                               &device) != 0)
-        return false;
-    int result = format_superblock_find(device, NULL, &finding);
-    bool belongs = finding.chosen >= 0 &&
-                   memcmp(finding.places[finding.chosen].geometry.format_id, format_id, 16) == 0;
-    if (result == -ERROR_LUN_FURTHER && lun_label_read(device, NULL, &label) == 0)
-        belongs = memcmp(label.format_id, format_id, 16) == 0 &&
-                  lun_find_volume(path, &label, first) == 0;
-    block_device_close(device);
-    return belongs;
-}
-
-// What was on it is gone from here on.
-static int write_label(struct lun *lun, bool is_forced, struct text *why)
-{
-    const struct occupied_question question = {
-        .device = lun->device, .path = lun->path, .is_forced = is_forced};
-    struct occupied occupied;
-    struct timespec now;
-    if (lun->device->size_bytes < 2 * (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES) {
-        text_add(why, "it is too small: a LUN has 2 MiB at least");
-        return -ENOSPC;
-    }
-    int result = occupied_check(&question, &occupied, why);
-    if (result == 0)
-        result = signatures_wipe(lun->path);
-    if (result != 0)
-        return result;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return lun_label_write(lun->device, NULL, &lun->label,
-                           (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec);
-}
-
-// Makes it the volume's that has `format_id`, with a name that no other LUN has. 0 or an error,
-// with a sentence in `why`.
-static int prepare(struct lun *lun, const uint8_t format_id[16], bool is_forced, struct text *why)
-{
-    struct environment *environment = environment_tool_new();
-    memcpy(lun->label.format_id, format_id, sizeof(lun->label.format_id));
-    do {
-        lun->label.lun_id = environment_random_u64(environment);
-    } while (lun->label.lun_id == 0);
-    environment_tool_free(environment);
-    text_add(why, "%s: ", lun->path);
-    size_t length = why->length;
-    if (belongs_already(lun->path, format_id)) {
-        text_add(why, "it belongs to the volume already");
-        return -EEXIST;
-    }
-    int result = open_lun(lun, why);
-    if (result == 0) {
-        result = write_label(lun, is_forced, why);
-        block_device_close(lun->device);
-    }
-    if (result != 0 && why->length == length)
-        text_add(why, "%s", error_text(result));
-    return result;
-}
-
-// The volume did not take it.
-static void give_back(struct lun *lun)
-{
-    if (block_device_file_open(lun->path, BLOCK_DEVICE_ALLOW_BUFFERED, &lun->device) != 0)
-        return;
-    lun_label_wipe(lun->device, NULL, &lun->label);
-    block_device_close(lun->device);
-}
+// --- to a device -------------------------------------------------------------------------------
 
 static int print_size(const char *name, unsigned long long bytes)
 {
@@ -173,11 +74,9 @@ static int print_size(const char *name, unsigned long long bytes)
     return TOOL_EXIT_OK;
 }
 
-// --- to a device -------------------------------------------------------------------------------
-
 struct device_change {
     struct tool_change change; // first
-    struct lun *lun;
+    struct tool_lun *lun;
     bool is_forced;
 };
 
@@ -190,7 +89,7 @@ static int take_lun(struct tool_change *change, struct geometry *geometry, struc
         text_add(why, MUST_GROW);
         return -EBUSY;
     }
-    int result = prepare(device->lun, geometry->format_id, device->is_forced, why);
+    int result = tool_lun_prepare(device->lun, geometry->format_id, device->is_forced, why);
     if (result != 0)
         return result;
     why->length = 0;
@@ -204,11 +103,11 @@ static int take_lun(struct tool_change *change, struct geometry *geometry, struc
     if (result == 0)
         result = format_ag_map_extend(change->device, NULL, &clock, geometry, map_blocks);
     if (result != 0)
-        give_back(device->lun);
+        tool_lun_give_back(device->lun);
     return result;
 }
 
-static int add_to_device(const struct tool_target *target, struct lun *lun, bool is_forced)
+static int add_to_device(const struct tool_target *target, struct tool_lun *lun, bool is_forced)
 {
     struct device_change change = {.change.run = take_lun, .lun = lun, .is_forced = is_forced};
     struct geometry geometry;
@@ -219,7 +118,7 @@ static int add_to_device(const struct tool_target *target, struct lun *lun, bool
 
 // --- to a mount --------------------------------------------------------------------------------
 
-static bool read_format_id(const struct tool_target *target, uint8_t format_id[16])
+bool tool_device_format_id(const struct tool_target *target, uint8_t format_id[16])
 {
     struct json_object *info = tool_target_ask(target, "info", NULL);
     if (info == NULL)
@@ -232,12 +131,15 @@ static bool read_format_id(const struct tool_target *target, uint8_t format_id[1
     return got == 16 || tool_fail(0, "%s: the daemon does not tell its format_id", target->name);
 }
 
-static struct json_object *begin(const struct tool_target *target, const struct lun *lun)
+struct json_object *tool_device_begin(const struct tool_target *target, const struct tool_lun *lun,
+                                      const char *leaving_id)
 {
     struct json_object *arguments = json_object_new_object();
     TEXT(id, 20);
     text_add(&id, "%016llx", (unsigned long long)lun->label.lun_id);
     status_add_text(arguments, "id", id.bytes);
+    if (leaving_id != NULL)
+        status_add_text(arguments, "leaves", leaving_id);
     struct json_object *answer = tool_target_ask(target, "device-add", arguments);
     json_object_put(arguments);
     return answer;
@@ -264,7 +166,8 @@ static unsigned long long size_of(struct json_object *state)
     return size;
 }
 
-static int blame(const struct tool_target *target, const struct lun *lun, struct json_object *state)
+static int blame(const struct tool_target *target, const struct tool_lun *lun,
+                 struct json_object *state)
 {
     const char *node = tool_text(state, "waits_for");
     if (node[0] != '\0')
@@ -277,7 +180,7 @@ static int blame(const struct tool_target *target, const struct lun *lun, struct
                      tool_text(state, "ended_by"));
 }
 
-static int add_to_mount(const struct tool_target *target, struct lun *lun, bool is_forced)
+static int add_to_mount(const struct tool_target *target, struct tool_lun *lun, bool is_forced)
 {
     uint8_t format_id[16];
     int exit_code = TOOL_EXIT_FAILURE;
@@ -289,13 +192,13 @@ static int add_to_mount(const struct tool_target *target, struct lun *lun, bool 
     json_object_put(state);
     if (must_grow)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: " MUST_GROW, target->name);
-    if (!read_format_id(target, format_id))
+    if (!tool_device_format_id(target, format_id))
         return TOOL_EXIT_FAILURE;
-    if (prepare(lun, format_id, is_forced, &why) != 0)
+    if (tool_lun_prepare(lun, format_id, is_forced, &why) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    struct json_object *answer = begin(target, lun);
+    struct json_object *answer = tool_device_begin(target, lun, NULL);
     if (answer == NULL) {
-        give_back(lun);
+        tool_lun_give_back(lun);
         return TOOL_EXIT_FAILURE;
     }
     json_object_put(answer);
@@ -307,7 +210,7 @@ static int add_to_mount(const struct tool_target *target, struct lun *lun, bool 
     } else {
         exit_code = blame(target, lun, state);
         if (tool_flag(state, "free"))
-            give_back(lun);
+            tool_lun_give_back(lun);
     }
     json_object_put(state);
     return exit_code;
@@ -320,18 +223,24 @@ int tool_device(const struct tool_verb *verb, int argc, char **argv)
     struct tool_options options;
     struct tool_target target;
     TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 2, 3, &options);
+    int exit_code = tool_parse(verb, argc, argv, 2, 4, &options);
     if (exit_code >= 0)
         return exit_code;
     bool adds = strcmp(options.arguments[0], "add") == 0;
-    if ((!adds && strcmp(options.arguments[0], "list") != 0) ||
-        options.argument_count != (adds ? 3 : 2))
+    bool removes = strcmp(options.arguments[0], "remove") == 0;
+    if ((!adds && !removes && strcmp(options.arguments[0], "list") != 0) ||
+        (!removes && options.argument_count != (adds ? 3 : 2)) ||
+        (removes && options.argument_count < 3))
         return tool_usage(verb, false);
     if (!tool_target_find(options.arguments[1], &target, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    if (removes)
+        return tool_device_remove(&target, options.arguments[2],
+                                  options.argument_count > 3 ? options.arguments[3] : NULL,
+                                  options.force);
     if (!adds)
         return list(&target, &options);
-    struct lun lun = {.path = options.arguments[2]};
+    struct tool_lun lun = {.path = options.arguments[2]};
     return target.is_mounted ? add_to_mount(&target, &lun, options.force)
                              : add_to_device(&target, &lun, options.force);
 }

@@ -14,6 +14,7 @@
 #include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_types.h"
 #include "fs/quota/quota.h"
+#include "fs/volume/lun_copier.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -118,6 +119,8 @@ static void settle(struct freeze *freeze)
     freeze->gate.is_shut = true;
     if (volume_check(volume) == 0)
         journal_rest(volume->journal);
+    if (volume_check(volume) == 0 && volume->lun_copier != NULL)
+        lun_copier_settle(volume->lun_copier);
 }
 
 bool freeze_lets_write(const struct freeze *freeze)

@@ -7,6 +7,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/memory.h"
+#include "fs/base/write_log.h"
 
 struct gated_request {
     struct block_request inner; // first: its completion finds the rest
@@ -25,6 +26,7 @@ struct gated_device {
     struct block_request **waiting_last;
     struct gated_request *free_requests;
     unsigned in_flight;
+    struct write_log *writes;        // NULL: nobody will ask
     void (*shut_out)(void *context); // NULL: nobody wants to know
     void *context;
 };
@@ -34,6 +36,9 @@ static void completed(struct block_request *inner, int result)
     struct gated_request *request = (struct gated_request *)inner;
     struct gated_device *device = request->device;
     struct block_request *outer = request->outer;
+    bool changes = inner->operation != BLOCK_READ && inner->operation != BLOCK_FLUSH;
+    if (changes && device->writes != NULL)
+        write_log_note(device->writes, inner->offset, inner->length);
     device->in_flight--;
     request->next = device->free_requests;
     device->free_requests = request;
@@ -116,6 +121,11 @@ void gated_device_on_conflict(struct block_device *block_device, void (*shut_out
     struct gated_device *device = (struct gated_device *)block_device;
     device->shut_out = shut_out;
     device->context = context;
+}
+
+void gated_device_note_writes(struct block_device *device, struct write_log *writes)
+{
+    ((struct gated_device *)device)->writes = writes;
 }
 
 unsigned gated_device_in_flight(const struct block_device *device)

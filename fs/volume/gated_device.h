@@ -8,6 +8,8 @@
 #include "fs/base/environment.h"
 #include "fs/volume/gate.h"
 
+struct write_log;
+
 enum gated_use {
     GATED_ORDINARY, // waits while the node is suspended
     GATED_RECOVERY, // journal replay, which a resume waits for: needs the lease alone
@@ -23,5 +25,7 @@ void gated_device_gate_moved(struct block_device *device);
 // this node there. `shut_out` is called on the core's thread, before the request completes.
 void gated_device_on_conflict(struct block_device *device, void (*shut_out)(void *context),
                               void *context);
+// What is written through it is noted there, once it has ended. `writes` outlives it.
+void gated_device_note_writes(struct block_device *device, struct write_log *writes);
 // Requests handed to the inner device and not completed yet.
 unsigned gated_device_in_flight(const struct block_device *device);

@@ -58,6 +58,7 @@ struct volume *volume_new(const struct volume_config *config)
     volume->recovery_device =
         config->recovery_device != NULL ? config->recovery_device : config->device;
     volume->lun_access = config->lun_access;
+    volume->writes = config->writes;
     volume->log = config->log;
     volume->gate = config->gate;
     volume->options = config->options;
@@ -146,6 +147,7 @@ static void make_core(struct volume *volume, struct lock_service *service)
     volume->quota = quota_new(volume);
     volume->damage = damage_new(volume);
     volume->space_watch = space_watch_new(volume);
+    volume->lun_copier = lun_copier_new(volume);
     volume->luns = volume_luns_new(volume);
     volume->luns_changed = volume_luns_look;
 }
@@ -153,7 +155,9 @@ static void make_core(struct volume *volume, struct lock_service *service)
 static void free_core(struct volume *volume)
 {
     volume_luns_free(volume->luns);
+    lun_copier_free(volume->lun_copier);
     volume->luns = NULL;
+    volume->lun_copier = NULL;
     volume->luns_changed = NULL;
     space_watch_free(volume->space_watch);
     volume->space_watch = NULL;
@@ -175,13 +179,16 @@ static void free_core(struct volume *volume)
 
 static void stop_work(struct volume *volume)
 {
-    volume_luns_stop(volume->luns);
+    volume_luns_stop_changes(volume->luns);
     space_watch_stop(volume->space_watch);
     quota_stop(volume->quota);
     freeze_stop(volume->freeze);
     inode_table_stop(volume->inodes);
     allocator_stop(volume->allocator);
     damage_stop(volume->damage);
+    // Until here a thaw may be waited for, which waits for this node to follow an exchange of LUNs.
+    lun_copier_stop(volume->lun_copier);
+    volume_luns_stop(volume->luns);
 }
 
 // A copy of a frozen volume may have our slot as it was and our journal as it is: whoever mounts

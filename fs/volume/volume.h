@@ -15,6 +15,7 @@
 #include "fs/base/log.h"
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
+#include "fs/volume/lun_copier.h"
 
 #include "fs/format/journal_format.h"
 
@@ -32,6 +33,7 @@ struct lock_table;
 struct quota;
 struct space_watch;
 struct volume_luns;
+struct write_log;
 
 struct volume_options {
     bool read_only;
@@ -52,6 +54,7 @@ struct volume {
     struct block_device *device;
     struct block_device *recovery_device; // the same LUNs, for replay
     struct lun_access *lun_access;        // NULL: there are no others than `device` has
+    struct write_log *writes;             // of this node to the LUNs; NULL: none can leave
     struct log *log;
     struct volume_options options;
     struct geometry geometry;
@@ -71,6 +74,11 @@ struct volume {
     void (*luns_changed)(struct volume_luns *luns); // the superblock names others; may be NULL
     uint32_t lun_count;                             // behind the first one, that `device` has
     uint64_t lun_ids[FORMAT_FURTHER_LUNS_MAX];
+    uint32_t lun_epoch;         // geometry.lun_epoch that they are of
+    bool had_last_lun;          // the last one held something until lately: lanes may read from it
+    uint64_t lost_lun_id;       // one that was to take another's place and lacks something
+    struct lun_move_range move; // a LUN leaves the volume
+    struct lun_copier *lun_copier;
     struct quota *quota;             // NULL: nothing is charged
     struct freeze_gate *freeze_gate; // of it
     struct borrower *borrower;       // NULL: nothing is lent to the kernel
@@ -88,6 +96,7 @@ struct volume_config {
     struct block_device *device;
     struct block_device *recovery_device; // NULL: `device`
     struct lun_access *lun_access;        // NULL: the volume has no LUN but what `device` has
+    struct write_log *writes;             // where all writes to `device` are noted; NULL: nowhere
     struct log *log;
     struct gate *gate;
     struct volume_options options;

@@ -38,6 +38,11 @@ static int change_superblock(struct volume *volume, struct volume_change *change
     return result;
 }
 
+int volume_change_frozen(struct volume *volume, struct volume_change *change)
+{
+    return change_superblock(volume, change);
+}
+
 // A copy that is taken of a frozen volume is not to change under way.
 static int change_thawed(struct volume *volume, struct volume_change *change)
 {
@@ -148,7 +153,8 @@ static int set_size(struct volume_change *change, struct volume *volume, struct 
     if (result == 0)
         result = geometry_grow(geometry, volume->device->size_bytes / BLOCK_BYTES, size->why);
     struct lun_sight wanted = {geometry->block_count,
-                               luns > 0 ? geometry->further_luns[luns - 1].id : 0};
+                               luns > 0 ? geometry->further_luns[luns - 1].id : 0,
+                               geometry->lun_epoch};
     if (result == 0)
         result = find_laggard(volume, &wanted, size->laggard);
     if (result == 0)

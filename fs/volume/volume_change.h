@@ -23,6 +23,8 @@ struct volume_change {
 // What `run` answered; -EROFS; -EBUSY: the volume is frozen; -ERROR_VOLUME_NEEDS_FSCK; errors of
 // reading and writing. Waits.
 int volume_change_superblock(struct volume *volume, struct volume_change *change);
+// The same by who holds LOCK_SUPERBLOCK EXCLUSIVE and has frozen the volume (freeze_hold).
+int volume_change_frozen(struct volume *volume, struct volume_change *change);
 
 // -EINVAL for a label that cannot be one; else as volume_change_superblock. `why` may get a
 // sentence. Waits.

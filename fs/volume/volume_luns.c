@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/volume_luns.h"
+#include "fs/volume/volume_luns_private.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -10,30 +10,44 @@
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
 #include "fs/base/text.h"
+#include "fs/base/write_log.h"
+#include "fs/files/inode_table.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
-#include "fs/volume/volume_change.h"
+#include "fs/volume/lun_copier.h"
 
-static const uint64_t retry_ns = UINT64_C(2000000000);     // for a LUN that is not to be seen yet
-static const uint64_t patience_ns = UINT64_C(12000000000); // with the other nodes
-static const uint64_t look_again_ns = UINT64_C(250000000);
-
-struct volume_luns {
-    struct environment_timer timer; // first
-    struct volume *volume;
-    uint64_t told_id; // a LUN of which the log has said that it cannot be had
-    bool is_stopped;
-    bool must_look;                 // the superblock is to be read again
-    bool is_working;                // LUNs are added or dropped
-    bool is_adding;                 // volume_luns_add is under way
-    struct volume_luns_status last; // of volume_luns_add_start
-    struct wait_queue idle;
-};
+static const uint64_t retry_ns = UINT64_C(2000000000); // for a LUN that is not to be seen yet
 
 // --- one LUN -----------------------------------------------------------------------------------
 
-static int add(struct volume *volume, const struct geometry *geometry, bool is_new,
-               struct text *why)
+static void end_move(struct volume *volume)
+{
+    volume->move = (struct lun_move_range){0};
+    if (volume->writes != NULL)
+        write_log_end(volume->writes);
+}
+
+// If another LUN's data moves to this one: what is written there is noted before any beat tells of
+// this one.
+static void begin_move(struct volume *volume, const struct geometry *geometry, uint32_t number)
+{
+    if (geometry->moving_lun == 0 || number <= geometry_used_lun_count(geometry))
+        return;
+    const struct geometry_lun *target = &geometry->further_luns[number - 1];
+    if (volume->writes == NULL || volume->lun_copier == NULL) {
+        volume->lost_lun_id = target->id;
+        return;
+    }
+    uint32_t lun = geometry->moving_lun - 1u;
+    volume->move = (struct lun_move_range){geometry->further_luns[lun].start_block,
+                                           geometry_lun_end(geometry, lun), target->start_block};
+    write_log_begin(volume->writes, volume->move.first_block * BLOCK_BYTES,
+                    volume->move.end_block * BLOCK_BYTES);
+    lun_copier_start(volume->lun_copier);
+}
+
+int volume_luns_open_one(struct volume *volume, const struct geometry *geometry, bool is_new,
+                         struct text *why)
 {
     uint32_t number = volume->lun_count + 1;
     int result = volume->lun_access == NULL
@@ -43,12 +57,20 @@ static int add(struct volume *volume, const struct geometry *geometry, bool is_n
         return result;
     block_device_measure(volume->device);
     block_device_measure(volume->recovery_device);
+    begin_move(volume, geometry, number);
     volume->lun_ids[volume->lun_count++] = geometry->further_luns[number - 1].id;
     return 0;
 }
 
+// Lanes read from a LUN that has left until they have all been out once.
 static void drop(struct volume *volume)
 {
+    if (volume->had_last_lun && volume->inodes != NULL)
+        inode_table_drain(volume->inodes);
+    volume->had_last_lun = false;
+    end_move(volume);
+    if (volume->lun_copier != NULL)
+        lun_copier_wait(volume->lun_copier);
     uint32_t number = volume->lun_count--;
     volume->lun_access->drop(volume->lun_access, number);
 }
@@ -64,21 +86,71 @@ static uint32_t known_count(const struct volume *volume, const struct geometry *
     return known < used && used <= volume->lun_count ? used : known;
 }
 
-static int follow(struct volume *volume, const struct geometry *geometry, uint32_t wanted,
-                  struct text *why)
+// The data of LUN `i` stands on the last one now, and on the old one as well: nobody has written
+// since.
+static void exchange(struct volume *volume, uint32_t i)
 {
-    int result = 0;
-    while (volume->lun_count > known_count(volume, geometry))
+    uint32_t last = volume->lun_count - 1;
+    uint64_t id = volume->lun_ids[i];
+    volume->lun_access->exchange(volume->lun_access, i + 1);
+    volume->lun_ids[i] = volume->lun_ids[last];
+    volume->lun_ids[last] = id;
+    volume->had_last_lun = true;
+    end_move(volume);
+}
+
+static void exchange_moved(struct volume *volume, const struct geometry *geometry)
+{
+    uint32_t used = geometry_used_lun_count(geometry);
+    for (uint32_t i = 0; i < used && i + 1 < volume->lun_count; i++) {
+        uint64_t id = geometry->further_luns[i].id;
+        if (volume->lun_ids[i] != id && volume->lun_ids[volume->lun_count - 1] == id)
+            exchange(volume, i);
+    }
+}
+
+static bool has_used(const struct volume *volume, const struct geometry *geometry)
+{
+    uint32_t used = geometry_used_lun_count(geometry);
+    bool result = true;
+    for (uint32_t i = 0; i < used && i < volume->lun_count; i++)
+        result = result && volume->lun_ids[i] == geometry->further_luns[i].id;
+    return result;
+}
+
+// Whoever is about to mount may have opened a LUN that has left meanwhile. Nobody exchanges one
+// before all that have mounted know the new one.
+static int forget_left(struct volume *volume, const struct geometry *geometry)
+{
+    if (volume->lun_epoch == geometry->lun_epoch || has_used(volume, geometry))
+        return 0;
+    if (volume->locks != NULL) {
+        volume_fail(volume, -ERROR_LUN_MISSING, "a LUN has left the volume");
+        return -ERROR_LUN_MISSING;
+    }
+    while (volume->lun_count > 0)
+        drop(volume);
+    return 0;
+}
+
+int volume_luns_follow(struct volume *volume, const struct geometry *geometry, uint32_t wanted,
+                       struct text *why)
+{
+    exchange_moved(volume, geometry);
+    int result = forget_left(volume, geometry);
+    while (result == 0 && volume->lun_count > known_count(volume, geometry))
         drop(volume);
     while (volume->lun_count < wanted && result == 0)
-        result = add(volume, geometry, false, why);
+        result = volume_luns_open_one(volume, geometry, false, why);
+    if (volume->lun_count >= geometry_used_lun_count(geometry) && has_used(volume, geometry))
+        volume->lun_epoch = geometry->lun_epoch;
     return result;
 }
 
 int volume_luns_open(struct volume *volume, const struct geometry *geometry)
 {
     TEXT(why, 512);
-    int result = follow(volume, geometry, geometry_used_lun_count(geometry), &why);
+    int result = volume_luns_follow(volume, geometry, geometry_used_lun_count(geometry), &why);
     if (result == 0 && geometry->block_count > volume->device->size_bytes / BLOCK_BYTES)
         result = -ERROR_VOLUME_SHRUNK;
     if (result != 0)
@@ -104,27 +176,30 @@ static void adopt_names(struct geometry *geometry, const struct geometry *now)
 {
     geometry->further_lun_count = now->further_lun_count;
     memcpy(geometry->further_luns, now->further_luns, sizeof(geometry->further_luns));
+    geometry->moving_lun = now->moving_lun;
+    geometry->lun_epoch = now->lun_epoch;
 }
 
+// Also while this node is suspended: others may wait for it to know (lun_move_agree).
 static int look_once(struct volume_luns *luns)
 {
     struct volume *volume = luns->volume;
     struct format_superblock_finding found;
     TEXT(why, 512);
     luns->must_look = false;
-    int result = format_superblock_find(volume->device, volume->scheduler, &found);
+    int result = format_superblock_find(volume->recovery_device, volume->scheduler, &found);
     const struct geometry *now = &found.places[found.chosen < 0 ? 0 : found.chosen].geometry;
     if (result != 0 || memcmp(now->format_id, volume->geometry.format_id, 16) != 0)
         return result;
     if (now->block_count == volume->geometry.block_count)
         adopt_names(&volume->geometry, now);
-    result = follow(volume, now, now->further_lun_count, &why);
+    result = volume_luns_follow(volume, now, now->further_lun_count, &why);
     if (result != 0 && volume->failure == 0)
         tell(luns, now, &why);
     return result;
 }
 
-static void finish(struct volume_luns *luns)
+void volume_luns_finish(struct volume_luns *luns)
 {
     luns->is_working = false;
     wait_queue_wake_all(luns->volume->scheduler, &luns->idle);
@@ -140,7 +215,7 @@ static void look(void *argument)
     if (result != 0 && !luns->is_stopped && volume_check(luns->volume) == 0)
         environment_timer_arm(environment, &luns->timer,
                               environment_boot_ns(environment) + retry_ns);
-    finish(luns);
+    volume_luns_finish(luns);
 }
 
 static void start(struct volume_luns *luns)
@@ -163,140 +238,6 @@ static void fire(struct environment_timer *timer)
     volume_luns_look((struct volume_luns *)timer);
 }
 
-// --- adding one --------------------------------------------------------------------------------
-
-struct name_change {
-    struct volume_change change; // first
-    uint64_t lun_id;
-    uint64_t start_block; // where it was opened
-    struct text *why;
-};
-
-static int set_name(struct volume_change *change, struct volume *volume, struct geometry *geometry)
-{
-    const struct name_change *name = (const struct name_change *)change;
-    (void)volume;
-    return geometry->block_count == name->start_block
-               ? geometry_name_lun(geometry, name->lun_id, name->why)
-               : -ESTALE;
-}
-
-struct forget_change {
-    struct volume_change change; // first
-    uint64_t lun_id;
-    bool is_used;
-};
-
-static int forget_name(struct volume_change *change, struct volume *volume,
-                       struct geometry *geometry)
-{
-    struct forget_change *forget = (struct forget_change *)change;
-    (void)volume;
-    geometry_forget_lun(geometry);
-    for (uint32_t i = 0; i < geometry->further_lun_count; i++)
-        forget->is_used = forget->is_used || geometry->further_luns[i].id == forget->lun_id;
-    return 0;
-}
-
-// Opened here before anybody else hears of it: what others had on it is cleared away.
-static int open_and_name(struct volume *volume, uint64_t lun_id, struct text *why)
-{
-    struct format_superblock_finding found;
-    int result = format_superblock_find(volume->device, volume->scheduler, &found);
-    if (result != 0)
-        return result;
-    struct geometry named = found.places[found.chosen].geometry;
-    geometry_forget_lun(&named);
-    result = follow(volume, &named, named.further_lun_count, why);
-    if (result == 0)
-        result = geometry_name_lun(&named, lun_id, why);
-    if (result == 0)
-        result = add(volume, &named, true, why);
-    if (result != 0)
-        return result;
-    struct name_change change = {
-        .change.run = set_name, .lun_id = lun_id, .start_block = named.block_count, .why = why};
-    return volume_change_superblock(volume, &change.change);
-}
-
-int volume_luns_name(struct volume *volume, uint64_t lun_id, struct text *why)
-{
-    struct volume_luns *luns = volume->luns;
-    while (luns->is_working)
-        wait_queue_wait(volume->scheduler, &luns->idle);
-    luns->is_working = true;
-    int result = open_and_name(volume, lun_id, why);
-    finish(luns);
-    return result;
-}
-
-static int grow_on_to(struct volume *volume, uint64_t lun_id, struct volume_laggard *laggard,
-                      struct text *why)
-{
-    uint64_t until_ns = environment_boot_ns(volume->environment) + patience_ns;
-    int result;
-    while ((result = volume_change_size_onto(volume, lun_id, laggard, why)) == -EAGAIN &&
-           !volume->luns->is_stopped && environment_boot_ns(volume->environment) < until_ns)
-        environment_sleep(volume->environment, look_again_ns);
-    return result;
-}
-
-// Whether the superblock speaks of the LUN no more. The write that let the volume have it may have
-// failed, and have been done all the same.
-static bool forget(struct volume *volume, uint64_t lun_id)
-{
-    struct forget_change change = {.change.run = forget_name, .lun_id = lun_id};
-    return volume_change_superblock(volume, &change.change) == 0 && !change.is_used;
-}
-
-int volume_luns_add(struct volume *volume, uint64_t lun_id, struct volume_laggard *laggard,
-                    struct text *why)
-{
-    struct volume_luns *luns = volume->luns;
-    *laggard = (struct volume_laggard){.node_name = ""};
-    if (luns->is_adding || luns->is_stopped)
-        return -EBUSY;
-    luns->is_adding = true;
-    int result = volume_luns_name(volume, lun_id, why);
-    if (result == 0)
-        result = grow_on_to(volume, lun_id, laggard, why);
-    luns->last.is_free = result != 0 && forget(volume, lun_id);
-    luns->is_adding = false;
-    volume_luns_look(luns); // what was not taken is given back
-    wait_queue_wake_all(volume->scheduler, &luns->idle);
-    return result;
-}
-
-static void add_as_asked(void *argument)
-{
-    struct volume_luns *luns = argument;
-    struct volume_luns_status *last = &luns->last;
-    struct volume_laggard laggard;
-    struct text why;
-    text_init(&why, last->why, sizeof(last->why));
-    last->result = volume_luns_add(luns->volume, last->lun_id, &laggard, &why);
-    memcpy(last->node_name, laggard.node_name, sizeof(last->node_name));
-    last->is_adding = false;
-    wait_queue_wake_all(luns->volume->scheduler, &luns->idle);
-}
-
-int volume_luns_add_start(struct volume *volume, uint64_t lun_id)
-{
-    struct volume_luns *luns = volume->luns;
-    if (volume->journal == NULL)
-        return -EROFS;
-    if (luns->last.is_adding || luns->is_stopped)
-        return -EBUSY;
-    luns->last = (struct volume_luns_status){.is_adding = true, .lun_id = lun_id};
-    coroutine_start(volume->scheduler, "add a LUN", add_as_asked, luns);
-    return 0;
-}
-
-void volume_luns_status_get(const struct volume_luns *luns, struct volume_luns_status *status)
-{
-    *status = luns->last;
-}
-
 // --- life --------------------------------------------------------------------------------------
 
 struct volume_luns *volume_luns_new(struct volume *volume)
@@ -308,11 +249,19 @@ struct volume_luns *volume_luns_new(struct volume *volume)
     return luns;
 }
 
+void volume_luns_stop_changes(struct volume_luns *luns)
+{
+    luns->is_closing = true;
+    luns->last.progress.must_stop = true;
+    while (luns->is_adding || luns->last.is_adding)
+        wait_queue_wait(luns->volume->scheduler, &luns->idle);
+}
+
 void volume_luns_stop(struct volume_luns *luns)
 {
     luns->is_stopped = true;
     environment_timer_disarm(luns->volume->environment, &luns->timer);
-    while (luns->is_working || luns->is_adding || luns->last.is_adding)
+    while (luns->is_working)
         wait_queue_wait(luns->volume->scheduler, &luns->idle);
 }
 

@@ -25,6 +25,9 @@ struct lun_access {
     // whoever had it before is to lose it. 0, -ERROR_LUN_MISSING, -errno, with a sentence in `why`.
     int (*add)(struct lun_access *access, const struct geometry *geometry, uint32_t number,
                bool is_new, struct text *why);
+    // LUN `number` and the last one change places. Both hold the same, and nobody writes to either.
+    // Does not wait. NULL: no LUN can leave.
+    void (*exchange)(struct lun_access *access, uint32_t number);
     // Gives the last one back; the volume has nothing on it.
     void (*drop)(struct lun_access *access, uint32_t number);
 };
@@ -37,13 +40,16 @@ static inline struct lun_sight volume_sight(const struct volume *volume,
                                             const struct block_device *device)
 {
     uint32_t count = volume->lun_count;
+    uint64_t last = count > 0 ? volume->lun_ids[count - 1] : 0;
     return (struct lun_sight){device->size_bytes / BLOCK_BYTES,
-                              count > 0 ? volume->lun_ids[count - 1] : 0};
+                              last != volume->lost_lun_id ? last : 0, volume->lun_epoch};
 }
 
 // Part of the volume's core (fs/volume/volume.c). Follows the superblock until it is stopped.
 struct volume_luns *volume_luns_new(struct volume *volume);
-void volume_luns_stop(struct volume_luns *luns); // waits
+// This node adds and exchanges no LUN any more. Waits.
+void volume_luns_stop_changes(struct volume_luns *luns);
+void volume_luns_stop(struct volume_luns *luns); // after that; waits
 void volume_luns_free(struct volume_luns *luns);
 // The superblock may name other LUNs than this node has: looks soon. Does not wait.
 void volume_luns_look(struct volume_luns *luns);
@@ -51,6 +57,10 @@ void volume_luns_look(struct volume_luns *luns);
 // The first half of what follows: opens the LUN here and has the superblock name it, as the next
 // one. Whoever goes no further leaves the volume as it was.
 int volume_luns_name(struct volume *volume, uint64_t lun_id, struct text *why);
+// The same for a LUN that takes the place of the one with the id `leaving_id` (lun_move.h): also
+// -EINVAL, -ENOSPC.
+int volume_luns_name_for(struct volume *volume, uint64_t lun_id, uint64_t leaving_id,
+                         struct text *why);
 // Ids are fresh: who has opened a LUN that was named before must not be taken for one who sees
 // this.
 //
@@ -62,14 +72,32 @@ int volume_luns_name(struct volume *volume, uint64_t lun_id, struct text *why);
 int volume_luns_add(struct volume *volume, uint64_t lun_id, struct volume_laggard *laggard,
                     struct text *why);
 
-// The same in a coroutine of its own. 0; -EROFS; -EBUSY: one is being added.
-int volume_luns_add_start(struct volume *volume, uint64_t lun_id);
+// Moves what the LUN `lun_id` holds to the one whose label says `onto_id`, which takes its place:
+// lun_move, and then no superblock speaks of the old one any more.
+int volume_luns_remove(struct volume *volume, uint64_t lun_id, uint64_t onto_id,
+                       struct volume_laggard *laggard, struct text *why);
+
+// Either in a coroutine of its own: LUN `lun_id` joins, or takes the place of `leaving_id`, if that
+// is not 0. 0; -EROFS; -EBUSY: this node does so already.
+int volume_luns_start(struct volume *volume, uint64_t lun_id, uint64_t leaving_id);
+
+// What this node does ends soon, if it is no LUN's joining; if it does nothing the superblock
+// forgets a LUN that was named and holds nothing. 0 or an error of volume_change_superblock. Waits.
+int volume_luns_cancel(struct volume *volume);
 
 enum { VOLUME_LUNS_WHY_BYTES = 256 };
+
+struct lun_move_progress {
+    uint64_t copied_blocks, all_blocks; // of this round
+    unsigned round; // from 1: each node that came or went meanwhile means another
+    bool must_stop; // set by whoever wants it to end
+};
 
 struct volume_luns_status {
     bool is_adding;
     uint64_t lun_id;                        // that is being added, or was last; 0: none
+    uint64_t leaving_id;                    // whose place it takes; 0: it joins
+    struct lun_move_progress progress;      // of that
     int result;                             // of that one
     bool is_free;                           // it was not added, and is nobody's any more
     char node_name[FORMAT_NODE_NAME_BYTES]; // of the laggard, if there was one

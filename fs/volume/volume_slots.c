@@ -35,7 +35,7 @@ static void find_places(void *context, const struct extent_report *extent)
 {
     struct adding *adding = context;
     uint64_t size = geometry_added_slot_blocks(&adding->volume->geometry);
-    uint64_t first_lun = geometry_first_lun_blocks(&adding->volume->geometry);
+    uint64_t first_lun = geometry_head_blocks(&adding->volume->geometry);
     uint64_t block = extent->volume_offset / BLOCK_BYTES, count = extent->length / BLOCK_BYTES;
     if (block + count > first_lun)
         count = block < first_lun ? first_lun - block : 0;

@@ -53,7 +53,8 @@ static void fuzz_init(struct fuzz *fuzz)
 {
     struct sim_disk_options options = {
         .size_bytes = VOLUME_BYTES, .sector_bytes = 512, .latency_ns_min = 1, .latency_ns_max = 9};
-    struct ring2_geometry geometry = {VOLUME_BYTES, SLOT_COUNT, JOURNAL_BYTES};
+    struct ring2_geometry geometry = {
+        .size_bytes = VOLUME_BYTES, .slot_count = SLOT_COUNT, .journal_bytes = JOURNAL_BYTES};
     struct ring2_node node;
     fuzz->scheduler = scheduler_new();
     world_init(&fuzz->world, 1, fuzz->scheduler);

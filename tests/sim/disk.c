@@ -42,6 +42,7 @@ struct path {
     bool writes_through;
     uint64_t paused_until_ns;
     uint64_t slow_ns_max; // 0: as the disk's options say
+    unsigned twin;        // of the disk's, that the node finds in the first range
 };
 TAILQ_HEAD(path_list, path);
 
@@ -51,6 +52,8 @@ struct sim_disk {
     struct disk_pages pages;
     struct path_list paths;
     struct flight_list free_flights;
+    uint64_t twin_first, twin_second, twin_length; // two LUNs; a length of 0: none
+    unsigned twin;                                 // that stands in the first range
     void (*hook)(void *context, const struct sim_disk_write *write);
     void *hook_context;
     sim_disk_admits *admits;
@@ -76,6 +79,50 @@ static void tell_hook(struct sim_disk *disk, const struct flight *flight)
     disk->hook(disk->hook_context, &write);
 }
 
+// Where on the disk the path's node finds what it calls `*offset`; how much of `length` there.
+static size_t find_place(const struct path *path, uint64_t *offset, size_t length)
+{
+    const struct sim_disk *disk = path->disk;
+    uint64_t to_second = disk->twin_second - disk->twin_first, end = *offset + length;
+    if (path->twin == disk->twin || disk->twin_length == 0)
+        return length;
+    bool is_first = *offset >= disk->twin_first && *offset < disk->twin_first + disk->twin_length;
+    bool is_second =
+        *offset >= disk->twin_second && *offset < disk->twin_second + disk->twin_length;
+    uint64_t range_end = is_first    ? disk->twin_first + disk->twin_length
+                         : is_second ? disk->twin_second + disk->twin_length
+                                     : disk->twin_first;
+    if (*offset < range_end && end > range_end)
+        length = (size_t)(range_end - *offset);
+    *offset += is_first ? to_second : is_second ? -to_second : 0;
+    return length;
+}
+
+static void write_pages(const struct path *path, struct disk_pages *pages, uint64_t offset,
+                        const uint8_t *bytes, size_t length)
+{
+    while (length > 0) {
+        uint64_t place = offset;
+        size_t run = find_place(path, &place, length);
+        disk_pages_write(pages, place, bytes, run);
+        bytes = bytes == NULL ? NULL : bytes + run;
+        offset += run;
+        length -= run;
+    }
+}
+
+static void read_pages(const struct path *path, uint64_t offset, uint8_t *bytes, size_t length)
+{
+    while (length > 0) {
+        uint64_t place = offset;
+        size_t run = find_place(path, &place, length);
+        disk_pages_read(&path->disk->pages, place, bytes, run);
+        bytes += run;
+        offset += run;
+        length -= run;
+    }
+}
+
 static const uint8_t *discard_or_bytes(const struct flight *flight, size_t done)
 {
     return flight->operation == BLOCK_DISCARD ? NULL : flight->bytes + done;
@@ -86,7 +133,8 @@ static void land_whole(struct sim_disk *disk, struct flight *flight)
     bool has_cache = disk->pages.has_volatile_cache;
     if (flight->path->writes_through)
         disk->pages.has_volatile_cache = false;
-    disk_pages_write(&disk->pages, flight->offset, discard_or_bytes(flight, 0), flight->length);
+    write_pages(flight->path, &disk->pages, flight->offset, discard_or_bytes(flight, 0),
+                flight->length);
     disk->pages.has_volatile_cache = has_cache;
     tell_hook(disk, flight);
 }
@@ -100,7 +148,8 @@ static bool tear_into(struct disk_pages *pages, const struct flight *flight, str
     for (size_t done = 0; done < flight->length; done += sector) {
         if (random_below(random, 4) >= share)
             continue;
-        disk_pages_write(pages, flight->offset + done, discard_or_bytes(flight, done), sector);
+        write_pages(flight->path, pages, flight->offset + done, discard_or_bytes(flight, done),
+                    sector);
         is_any = true;
     }
     return is_any;
@@ -156,7 +205,7 @@ static int land(struct sim_disk *disk, struct flight *flight)
     else if (flight->operation == BLOCK_FLUSH)
         disk_pages_flush(&disk->pages, flight->flush_order);
     else
-        disk_pages_read(&disk->pages, flight->offset, flight->request->buffer, flight->length);
+        read_pages(flight->path, flight->offset, flight->request->buffer, flight->length);
     return 0;
 }
 
@@ -309,9 +358,31 @@ struct block_device *sim_disk_attach(struct sim_disk *disk, const char *name)
     path->device.has_volatile_cache = disk->options.has_volatile_cache;
     strncpy(path->device.name, name, sizeof(path->device.name) - 1);
     path->disk = disk;
+    path->twin = disk->twin;
     TAILQ_INIT(&path->flights);
     TAILQ_INSERT_TAIL(&disk->paths, path, link);
     return &path->device;
+}
+
+void sim_disk_set_twins(struct sim_disk *disk, uint64_t first, uint64_t second, uint64_t length)
+{
+    CHECK(first + length <= second && second + length <= disk->options.size_bytes);
+    disk->twin_first = first;
+    disk->twin_second = second;
+    disk->twin_length = length;
+}
+
+void sim_disk_place_twin(struct sim_disk *disk, unsigned which)
+{
+    if (disk->twin == which)
+        return;
+    disk_pages_exchange(&disk->pages, disk->twin_first, disk->twin_second, disk->twin_length);
+    disk->twin = which;
+}
+
+void sim_disk_use_twin(struct block_device *device, unsigned which)
+{
+    ((struct path *)device)->twin = which;
 }
 
 // The buffer goes back to the node, so what may still land is copied.

@@ -68,6 +68,15 @@ unsigned sim_disk_in_flight(const struct block_device *path);
 // After it nothing of a stopped path lands: what is left of its writes lands now, torn, or never.
 void sim_disk_fence(struct block_device *path);
 
+// Two ranges of the disk that stand for two LUNs, of which a node takes one for part of its volume:
+// that is LUN 0 for everybody, and stands at `first`. Nothing is in flight.
+void sim_disk_set_twins(struct sim_disk *disk, uint64_t first, uint64_t second, uint64_t length);
+// From now on LUN `which` stands at `first`, for whoever looks at the disk and for paths to come;
+// all that there are find the LUNs where they found them.
+void sim_disk_place_twin(struct sim_disk *disk, unsigned which);
+// The path's node finds LUN `which` at `first`, and the other one at `second`.
+void sim_disk_use_twin(struct block_device *path, unsigned which);
+
 // Requests whose operation is in the mask (1u << BLOCK_WRITE ...) fail with `error` (negative), one
 // in `one_in` of those that touch bytes [first, last]; a write may have landed in part. Replaces
 // the fault that was set; mask 0: none.

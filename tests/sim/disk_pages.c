@@ -363,3 +363,32 @@ bool disk_pages_are_in(const struct disk_pages *pages, const struct disk_pages *
     }
     return true;
 }
+
+// --- ranges that change places -------------------------------------------------------------------
+
+static struct disk_page *page_take(struct disk_pages *pages, uint64_t number)
+{
+    struct disk_page *page = page_find(pages, number);
+    if (page != NULL)
+        HASH_DELETE(hash, pages->by_number, page);
+    return page;
+}
+
+static void page_put(struct disk_pages *pages, struct disk_page *page, uint64_t number)
+{
+    if (page == NULL)
+        return;
+    page->number = number;
+    HASH_ADD(hash, pages->by_number, number, sizeof(page->number), page);
+}
+
+void disk_pages_exchange(struct disk_pages *pages, uint64_t first, uint64_t second, uint64_t length)
+{
+    CHECK((first | second | length) % PAGE_BYTES == 0);
+    for (uint64_t i = 0; i < length / PAGE_BYTES; i++) {
+        uint64_t a = first / PAGE_BYTES + i, b = second / PAGE_BYTES + i;
+        struct disk_page *page_a = page_take(pages, a), *page_b = page_take(pages, b);
+        page_put(pages, page_a, b);
+        page_put(pages, page_b, a);
+    }
+}

@@ -31,6 +31,10 @@ void disk_pages_write(struct disk_pages *pages, uint64_t offset, const uint8_t *
                       size_t length);
 void disk_pages_read(const struct disk_pages *pages, uint64_t offset, void *buffer, size_t length);
 
+// What stands in two ranges changes places, durable or not.
+void disk_pages_exchange(struct disk_pages *pages, uint64_t first, uint64_t second,
+                         uint64_t length);
+
 // Everything up to `landed` is durable.
 void disk_pages_flush(struct disk_pages *pages, uint64_t landed);
 // What was not flushed survives as `random` says: all, nothing, or by luck.

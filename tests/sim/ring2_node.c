@@ -85,6 +85,8 @@ void ring2_format(struct world *world, struct sim_disk *disk, const struct ring2
     formatting.layout.environment = &node.environment;
     formatting.layout.log = &log;
     mkfs_layout_identify(&formatting.layout);
+    if (geometry->plan != NULL)
+        geometry->plan(geometry->context, &formatting.layout.geometry);
     ring2_run(world, format_body, &formatting);
     CHECK(formatting.result == 0);
     block_device_close(formatting.layout.device);

@@ -56,6 +56,8 @@ struct ring2_geometry {
     uint64_t size_bytes; // of the disk
     uint32_t slot_count;
     uint64_t journal_bytes;
+    void (*plan)(void *context, struct geometry *geometry); // changes it; NULL: nothing
+    void *context;
 };
 
 // Runs `body` as a coroutine until it has ended, with all events that come up to then.

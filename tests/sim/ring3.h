@@ -17,7 +17,7 @@
 //   ring3_guard.c      fs/daemon/guard_rules.c over events       ring3_faults*.c what goes wrong
 //   ring3_freeze.c     freezes, and copies made meanwhile
 //   ring3_grow.c       the LUN becomes larger             ring3_still.c   machines that stand still
-//   ring3_luns.c       the volume gets another LUN
+//   ring3_luns.c       the volume gets another LUN        ring3_move.c  one leaves
 //   ring3_reservation.c  the LUN's reservations, where a history has them
 //   ring3_machine.c    power, network, clocks             ring3_history.c a history
 //   ring3_end.c        how they leave, and what
@@ -33,6 +33,7 @@
 #include "fs/base/coroutine.h"
 #include "fs/base/log.h"
 #include "fs/base/lun_map.h"
+#include "fs/base/write_log.h"
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/volume_luns.h"
@@ -147,6 +148,7 @@ struct ring3_life {
     struct block_device *gated, *recovery;
     int description;          // of the machine's LUN, for the byte lock; -1 once all I/O has landed
     struct lun_map luns;      // that one
+    struct write_log writes;  // to the LUNs
     struct lun_access access; // to the volume's others (ring3_luns.c)
     struct gate gate;
     struct ring3_log log;
@@ -383,12 +385,15 @@ struct ring3 {
     struct ring3_memories memories;
     struct world_node client_node; // a clock for those who wait for a node
     struct ring3_tree *tree;
-    uint64_t block_count; // of the volume, as statfs says; 0: nobody has asked
-    uint64_t lun_bytes;   // that the LUN has in the end
-    uint64_t lun_labels;  // that others were given (ring3_luns.c)
-    uint64_t grown_inode; // the file in the new groups,
-    uint64_t grown_from;  // which begin there
-    unsigned deaths;      // lives that ended otherwise than cleanly
+    uint64_t block_count;      // of the volume, as statfs says; 0: nobody has asked
+    uint64_t lun_bytes;        // that the LUN has in the end
+    uint64_t lun_labels;       // that others were given (ring3_luns.c, ring3_move.c)
+    uint32_t lun_epoch;        // of the volume's superblock, as some node has seen it
+    struct ring3_life *mover;  // leads a move
+    struct world_event strike; // ring3_move.c
+    uint64_t grown_inode;      // the file in the new groups,
+    uint64_t grown_from;       // which begin there
+    unsigned deaths;           // lives that ended otherwise than cleanly
     unsigned client_count;
     struct ring3_client *clients[RING3_CLIENTS_MAX];
     unsigned clients_at_work;
@@ -453,6 +458,15 @@ void ring3_luns_begin(struct ring3_machine *machine);
 void ring3_luns_show(struct ring3_machine *machine, bool is_last);
 int ring3_luns_add(struct ring3_life *life, bool is_last);
 bool ring3_luns_agree(const struct ring3_life *life, const struct ring3_life *other);
+// ring3_move.c: a LUN leaves, and another one takes its place, if the seed says so.
+struct ring2_geometry;
+bool ring3_has_moves(const struct ring3 *ring3);
+uint64_t ring3_moves_room(const struct ring3 *ring3, uint64_t volume_bytes); // on the disk
+void ring3_moves_format(struct ring3 *ring3, struct ring2_geometry *request);
+void ring3_moves_slow(const struct ring3 *ring3, struct sim_disk_options *options);
+void ring3_moves_init(struct ring3_life *life);
+void ring3_moves_work(struct ring3 *ring3);
+void ring3_moves_once_more(struct ring3 *ring3, struct ring3_life *life); // when all is quiet
 // ring3_grow.c: the LUN becomes larger, if the seed says so; by how much (0: it does not)
 uint64_t ring3_grow_rest(const struct ring3 *ring3);
 // The life sees as much of the LUN as its machine does; a new one from the beginning.

@@ -26,7 +26,8 @@ void ring3_copy_init(struct ring3_copy *copy, struct ring3 *ring3, const struct 
         .log = new_zeroed(sizeof(*copy->log)),
         .geometry = geometry,
     };
-    still_device_init(copy->device, copy->disk, geometry->block_count * BLOCK_BYTES, 512);
+    // All of the LUN: the volume may have grown since `geometry` was read.
+    still_device_init(copy->device, copy->disk, ring3->lun_bytes, 512);
     memcpy(copy->context->format_id, geometry->format_id, sizeof(copy->context->format_id));
     world_node_init(&copy->node, ring3->world);
     log_init_null(copy->log);

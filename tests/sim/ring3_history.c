@@ -86,17 +86,22 @@ static void format_volume(struct ring3 *ring3)
     };
     geometry.size_bytes = geometry.slot_count * journal_bytes + (96u << 20);
     struct sim_disk_options options = {
-        .size_bytes = geometry.size_bytes + ring3_grow_rest(ring3),
+        .size_bytes = geometry.size_bytes + ring3_grow_rest(ring3) +
+                      ring3_moves_room(ring3, geometry.size_bytes),
         .sector_bytes = random_one_in(random, 3) ? 4096 : 512,
         .has_volatile_cache = !random_one_in(random, 4),
         .latency_ns_min = 10000,
         .latency_ns_max = 800000,
         .late_ns_max = ring3->late_ns_max,
     };
-    ring3->lun_bytes = options.size_bytes;
+    ring3->lun_bytes = geometry.size_bytes + ring3_grow_rest(ring3);
     ring3_grow_slow(ring3, &options);
+    ring3_moves_slow(ring3, &options);
     ring3->disk = sim_disk_new(ring3->world, &options);
-    ring2_format(ring3->world, ring3->disk, &geometry);
+    if (ring3_has_moves(ring3))
+        ring3_moves_format(ring3, &geometry);
+    else
+        ring2_format(ring3->world, ring3->disk, &geometry);
 }
 
 // All must go on within twice what is promised.
@@ -343,6 +348,13 @@ static void look_at_grown(void *argument)
     job->is_done = true;
 }
 
+static void move(void *argument)
+{
+    struct job *job = argument;
+    ring3_moves_once_more(job->ring3, job->life);
+    job->is_done = true;
+}
+
 static bool use_new_groups(struct ring3 *ring3)
 {
     if (ring3_grow_rest(ring3) == 0)
@@ -368,6 +380,7 @@ static void run_parts(struct ring3 *ring3)
     ring3_freezes_start(ring3);
     ring3_quota_start(ring3);
     ring3_grow_start(ring3);
+    ring3_moves_work(ring3);
     ring3_faults_start(ring3);
     ring3_run_until(ring3, 4 * ring3->work_ns, faults_may_end);
     if (ring3->result.is_failed)
@@ -378,6 +391,9 @@ static void run_parts(struct ring3 *ring3)
         ring3_say_who_waits(ring3, "all is well and somebody waits for ever");
         return;
     }
+    if (ring3_has_moves(ring3) &&
+        !do_in_coroutine(ring3, ring3->machines[0].life, "a LUN leaves", move))
+        return;
     for (unsigned i = 0; i < ring3->machine_count; i++) {
         if (!do_in_coroutine(ring3, ring3->machines[i].life, "the look at everything", verify))
             return;

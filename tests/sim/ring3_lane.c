@@ -4,6 +4,7 @@
 
 #include "fs/base/block_device.h"
 #include "fs/files/open_file.h"
+#include "fs/lanes/lane.h"
 #include "fs/lanes/pass.h"
 #include "tests/sim/ring3_client.h"
 
@@ -17,6 +18,8 @@ static long transfer_piece(struct ring3_life *life, bool is_write, uint64_t at, 
         memcpy(aligned, bytes, length);
     long result = is_write ? block_device_write(life->path, scheduler, at, aligned, length)
                            : block_device_read(life->path, scheduler, at, aligned, length);
+    if (is_write)
+        lane_note_written(&life->writes, at, length);
     if (!is_write && result == 0)
         memcpy(bytes, aligned, length);
     free(aligned);

@@ -112,12 +112,16 @@ static void open_device(struct ring3_life *life)
     sim_disk_write_through(life->beat_path);
     ring3_grow_show(life, true);
     ring3_luns_init(life);
+    ring3_moves_init(life);
     ring3_machine_apply_path(life);
     life->description = ring3_machine_open_lun(life->machine);
     lun_map_init(&life->luns, life->description);
     life->gated = gated_device_new(life->path, &life->gate, environment_of(life), GATED_ORDINARY);
     life->recovery =
         gated_device_new(life->path, &life->gate, environment_of(life), GATED_RECOVERY);
+    write_log_init(&life->writes);
+    gated_device_note_writes(life->gated, &life->writes);
+    gated_device_note_writes(life->recovery, &life->writes);
 }
 
 static int make_volume(struct ring3_life *life)
@@ -131,6 +135,7 @@ static int make_volume(struct ring3_life *life)
         .device = life->gated,
         .recovery_device = life->recovery,
         .lun_access = &life->access,
+        .writes = &life->writes,
         .log = &life->log.log,
         .gate = &life->gate,
         .options = {.discards = true, .shown_extents = RING2_SHOWN_EXTENTS},
@@ -361,5 +366,6 @@ void ring3_life_free(struct ring3_life *life)
     if (life->description >= 0)
         close(life->description);
     LIST_REMOVE(life, link);
+    write_log_deinit(&life->writes);
     free(life);
 }

@@ -41,6 +41,17 @@ static bool run_reserved(uint64_t seed, void **context, char failure[HUNT_FAILUR
     };
     return run_with(options, context, failure);
 }
+// Histories in which LUNs leave the volume, and those in which whoever leads that dies in the
+// middle, or somebody mounts late (tests/sim/ring3_move.c).
+static bool run_moving(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    return run(8 * seed + 5, context, failure);
+}
+
+static bool run_striking(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    return run(32 * (seed / 2) + 8 * (seed % 2) + 5, context, failure);
+}
 _Static_assert(sizeof(((struct ring3_result *)0)->failure) <= HUNT_FAILURE_BYTES, "failure");
 
 // Each checker of ring3_check*.c, with a switch that it must find by itself.
@@ -89,8 +100,22 @@ int main(int argc, char **argv)
                                          .prefixes = reservations,
                                          .seconds_max = 600,
                                          .run = run_reserved};
+    static const char *const moves[] = {"lun_copy_", "lun_move_forgets_dead",
+                                        "lun_move_thaws_early", NULL};
+    static const struct hunt moving = {.subject = "whole nodes: LUNs that leave",
+                                       .prefixes = moves,
+                                       .seconds_max = 600,
+                                       .run = run_moving};
+    static const char *const strikes[] = {"lun_move_unrecovered", "lun_move_joiner_replays", NULL};
+    static const struct hunt striking = {.subject =
+                                             "whole nodes: a LUN leaves, and its leader dies",
+                                         .prefixes = strikes,
+                                         .seconds_max = 600,
+                                         .run = run_striking};
     int status = hunt_main(&hunt, argc, argv);
     status |= hunt_main(&reserved, argc, argv);
+    status |= hunt_main(&moving, argc, argv);
+    status |= hunt_main(&striking, argc, argv);
     for (unsigned i = 0; i < sizeof(checkers) / sizeof(checkers[0]); i++) {
         const char *const one[] = {checkers[i].name, NULL};
         const struct hunt proof = {.subject = checkers[i].subject,

@@ -24,6 +24,7 @@
 
 #include "fs/base/environment_event.h"
 #include "fs/base/lun_map.h"
+#include "fs/base/write_log.h"
 #include "fs/daemon/run_lock.h"
 #include "fs/export/export.h"
 #include "fs/export/vhost_user.h"
@@ -240,6 +241,25 @@ static void data_takes_the_lanes(void **state)
     assert_int_equal(world.status.lane_writes, 4);
     assert_int_equal(world.status.lane_write_bytes, 512 + BLOCK + 3 * 512 + (1 << 20));
     assert_int_equal(world.status.core_requests, 0);
+}
+
+// So that it is copied when its LUN leaves the volume (rule 44).
+static void guests_writes_are_noted(void **state)
+{
+    struct write_log writes;
+    uint64_t offset, length, end = 0;
+    (void)state;
+    write_log_init(&writes);
+    write_log_begin(&writes, 0, LUN_BYTES);
+    world.fake.volume.writes = &writes;
+    run(client_moves_data);
+    assert_int_equal(world.status.core_requests, 0);
+    while (write_log_take(&writes, &offset, &length)) {
+        assert_int_equal(offset, end);
+        end += length;
+    }
+    assert_int_equal(end, 3 * BLOCK + (1 << 20));
+    write_log_deinit(&writes);
 }
 
 static void old_drivers_are_served(void **state)
@@ -757,6 +777,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(data_takes_the_lanes),
+        TEST(guests_writes_are_noted),
         TEST(old_drivers_are_served),
         TEST(every_kind_is_answered),
         TEST(a_device_is_served),

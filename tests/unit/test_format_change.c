@@ -158,6 +158,36 @@ static void test_luns_join_one_after_the_other(void **state)
     assert_non_null(strstr(why.bytes, "13 LUNs"));
 }
 
+static void test_lun_leaves(void **state)
+{
+    struct geometry g = geometry_of(UINT64_C(1) << 30, 4);
+    TEXT(why, 256);
+    (void)state;
+    for (uint64_t i = 1; i <= 2; i++) {
+        assert_int_equal(geometry_name_lun(&g, i, &why), 0);
+        assert_int_equal(geometry_grow(&g, g.block_count + 10000 * i, &why), 0);
+    }
+    struct geometry before = g;
+    assert_int_equal(geometry_name_lun(&g, 3, &why), 0);
+    assert_int_equal(geometry_move_lun(&g, 3, &why), -EINVAL); // it holds nothing
+    assert_int_equal(geometry_move_lun(&g, 1, &why), 1);
+    assert_int_equal(geometry_lun_end(&g, 0) - g.further_luns[0].start_block, 10000);
+    assert_int_equal(geometry_lun_end(&g, 1) - g.further_luns[1].start_block, 20000);
+    read_back(&g);
+    struct geometry forgotten = g;
+    geometry_forget_lun(&forgotten);
+    assert_memory_equal(&forgotten, &before, sizeof(before));
+    geometry_exchange_lun(&g);
+    assert_true(g.further_luns[0].id == 3 && g.further_luns[2].id == 1);
+    assert_int_equal(g.further_luns[0].start_block, before.further_luns[0].start_block);
+    read_back(&g);
+    geometry_forget_lun(&g);
+    assert_true(g.lun_epoch == 1 && g.further_lun_count == 2);
+    read_back(&g);
+    g.moving_lun = 1; // to where?
+    assert_int_equal(geometry_check(&g, NULL), -ERROR_SUPERBLOCK_GEOMETRY);
+}
+
 static void test_table_that_cannot_be(void **state)
 {
     struct geometry good = geometry_of(UINT64_C(1) << 30, 4), bad;
@@ -197,6 +227,7 @@ int main(void)
         cmocka_unit_test(test_nothing_to_gain),
         cmocka_unit_test(test_grows_as_far_as_the_map),
         cmocka_unit_test(test_luns_join_one_after_the_other),
+        cmocka_unit_test(test_lun_leaves),
         cmocka_unit_test(test_table_that_cannot_be),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "fs/base/write_log.h"
 #include "tests/unit/fuse_world.h"
 
 static void read_and_write_lun(void)
@@ -34,6 +35,24 @@ static void test_lane_serves_mapped_data(void **state)
     assert_true(world.counters.lane_reads >= 8);
     assert_true(world.counters.lane_writes >= 1);
     assert_int_equal(world.counters.lane_errors, 0);
+}
+
+// So that it is copied when its LUN leaves the volume (rule 44).
+static void test_lane_notes_what_it_writes(void **state)
+{
+    struct write_log writes;
+    uint64_t offset, length;
+    (void)state;
+    write_log_init(&writes);
+    write_log_begin(&writes, 0, LUN_BYTES);
+    world.fake.volume.writes = &writes;
+    fuse_world_run(read_and_write_lun, NULL);
+    assert_int_equal(world.counters.core_writes, 0);
+    assert_true(write_log_take(&writes, &offset, &length));
+    assert_int_equal(length, 8192);
+    assert_true(write_log_is_empty(&writes));
+    world.fake.volume.writes = NULL;
+    write_log_deinit(&writes);
 }
 
 static void write_what_lanes_may_not(void)
@@ -86,9 +105,8 @@ static void test_write_drops_set_id(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        FUSE_TEST(test_lane_serves_mapped_data),
-        FUSE_TEST(test_core_gets_the_rest),
-        FUSE_TEST(test_revoked_pass_goes_to_core),
+        FUSE_TEST(test_lane_serves_mapped_data), FUSE_TEST(test_lane_notes_what_it_writes),
+        FUSE_TEST(test_core_gets_the_rest),      FUSE_TEST(test_revoked_pass_goes_to_core),
         FUSE_TEST(test_write_drops_set_id),
     };
     return fuse_world_run_tests("test_fuse_data", tests);

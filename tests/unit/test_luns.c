@@ -20,6 +20,7 @@
 #include "fs/base/block_device_aio.h"
 #include "fs/base/error.h"
 #include "fs/base/random.h"
+#include "fs/base/write_log.h"
 #include "fs/format/format_find.h"
 #include "fs/format/lun_find.h"
 #include "fs/format/volume_file.h"
@@ -195,6 +196,30 @@ static void test_tools_device(void **state)
     free(model);
 }
 
+// LUN 1 holds what the first blocks of LUN 2 do: reads find the same before and after.
+static void exchange_and_back(struct transfer *transfer, const uint8_t *model)
+{
+    const uint64_t first = blocks_of[0], second = blocks_of[0] + blocks_of[1];
+    uint8_t *buffer = block_buffer_new(blocks_of[1] * BLOCK_BYTES);
+    uint8_t *kept = block_buffer_new(blocks_of[1] * BLOCK_BYTES);
+    assert_int_equal(run(transfer, BLOCK_READ, second, kept, blocks_of[1]), 0);
+    memcpy(buffer, model + first * BLOCK_BYTES, blocks_of[1] * BLOCK_BYTES);
+    assert_int_equal(run(transfer, BLOCK_WRITE, second, buffer, blocks_of[1]), 0);
+    block_device_aio_exchange(transfer->device, 1);
+    memset(buffer, 0x77, BLOCK_BYTES);
+    assert_int_equal(run(transfer, BLOCK_WRITE, second, buffer, 1), 0); // to LUN 1
+    assert_int_equal(run(transfer, BLOCK_READ, first, buffer, blocks_of[1]), 0);
+    assert_memory_equal(buffer, model + first * BLOCK_BYTES, blocks_of[1] * BLOCK_BYTES);
+    block_device_aio_exchange(transfer->device, 1);
+    assert_int_equal(run(transfer, BLOCK_READ, first, buffer, 1), 0);
+    assert_int_equal(buffer[0], 0x77);
+    memcpy(buffer, model + first * BLOCK_BYTES, BLOCK_BYTES);
+    assert_int_equal(run(transfer, BLOCK_WRITE, first, buffer, 1), 0);
+    assert_int_equal(run(transfer, BLOCK_WRITE, second, kept, blocks_of[1]), 0);
+    free(buffer);
+    free(kept);
+}
+
 static void test_daemons_device(void **state)
 {
     struct fixture *fixture = *state;
@@ -211,6 +236,7 @@ static void test_daemons_device(void **state)
     }
     use_at_random(&transfer, model);
     check_files(fixture, model);
+    exchange_and_back(&transfer, model);
     close(block_device_aio_drop(transfer.device));
     assert_int_equal(transfer.device->size_bytes, (blocks_of[0] + blocks_of[1]) * BLOCK_BYTES);
     make_file(fixture->paths[1], blocks_of[1] + SKIP_BLOCKS + 5); // the last one may grow
@@ -218,6 +244,52 @@ static void test_daemons_device(void **state)
     assert_int_equal(transfer.device->size_bytes, (blocks_of[0] + blocks_of[1] + 5) * BLOCK_BYTES);
     block_device_close(transfer.device);
     free(model);
+}
+
+// --- what is written -----------------------------------------------------------------------------
+
+enum { LOG_START = 10 * BLOCK_BYTES, LOG_BLOCKS = 1000 };
+
+static void expect_taken(struct write_log *log, uint64_t block, uint64_t count)
+{
+    uint64_t offset, length;
+    assert_true(write_log_take(log, &offset, &length));
+    assert_int_equal(offset, LOG_START + block * BLOCK_BYTES);
+    assert_int_equal(length, count * BLOCK_BYTES);
+}
+
+static void test_log_has_what_was_written(void **state)
+{
+    struct write_log log;
+    uint64_t offset, length;
+    (void)state;
+    write_log_init(&log);
+    write_log_note(&log, LOG_START, BLOCK_BYTES); // nobody asks
+    assert_true(write_log_is_empty(&log));
+    write_log_begin(&log, LOG_START, LOG_START + LOG_BLOCKS * BLOCK_BYTES);
+    write_log_note(&log, 0, LOG_START);                                    // before it
+    write_log_note(&log, LOG_START + LOG_BLOCKS * BLOCK_BYTES, 1);         // behind it
+    write_log_note(&log, 0, LOG_START + 1);                                // into it
+    write_log_note(&log, LOG_START + 3 * BLOCK_BYTES + 512, 512);          // part of a block
+    write_log_note(&log, LOG_START + 4 * BLOCK_BYTES - 1, 2);              // over a boundary
+    write_log_note(&log, LOG_START + 70 * BLOCK_BYTES, 600 * BLOCK_BYTES); // more than a piece
+    write_log_note(&log, LOG_START + 999 * BLOCK_BYTES, 1 << 20);          // out of it
+    expect_taken(&log, 0, 1);
+    expect_taken(&log, 3, 2);
+    write_log_note(&log, LOG_START + 3 * BLOCK_BYTES, 1); // once more
+    expect_taken(&log, 3, 1);
+    expect_taken(&log, 70, 256);
+    expect_taken(&log, 326, 256);
+    expect_taken(&log, 582, 88);
+    expect_taken(&log, 999, 1);
+    assert_true(write_log_is_empty(&log) && !write_log_take(&log, &offset, &length));
+    write_log_note(&log, LOG_START, 1);
+    write_log_begin(&log, LOG_START, LOG_START + BLOCK_BYTES); // forgets it
+    assert_true(write_log_is_empty(&log));
+    write_log_end(&log);
+    write_log_note(&log, LOG_START, 1);
+    assert_true(write_log_is_empty(&log));
+    write_log_deinit(&log);
 }
 
 // --- labels ----------------------------------------------------------------------------------
@@ -302,12 +374,33 @@ static void test_block_devices_are_looked_at(void **state)
     assert_string_equal(path, fixture->paths[2]);
 }
 
+static void test_stripes_take_turns(void **state)
+{
+    const uint64_t mib = STRIPE_BYTES;
+    // For each MiB of the volume: a head of 2, 2 rows on 3 LUNs, a tail.
+    static const int luns[] = {0, 0, 0, 1, 2, 0, 1, 2, 2}, places[] = {0, 1, 2, 1, 1, 3, 2, 2, 3};
+    struct lun_map map;
+    (void)state;
+    lun_map_init(&map, 0);
+    map.stripes = (struct stripes){.start = 2 * mib, .row_count = 2, .lun_count = 3};
+    lun_map_add(&map, 4 * mib, mib, 1);
+    lun_map_add(&map, 6 * mib, mib, 2);
+    for (unsigned i = 0; i < sizeof(luns) / sizeof(luns[0]); i++) {
+        uint64_t on_lun, run = mib;
+        assert_int_equal(lun_map_find(&map, i * mib + 512, &on_lun, &run), luns[i]);
+        assert_int_equal(on_lun, places[i] * mib + 512);
+        assert_int_equal(run, i == 0 || i == 8 ? mib : mib - 512);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_map_cuts_at_seams),
+        cmocka_unit_test(test_stripes_take_turns),
         cmocka_unit_test_setup_teardown(test_tools_device, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_daemons_device, set_up, tear_down),
+        cmocka_unit_test(test_log_has_what_was_written),
         cmocka_unit_test_setup_teardown(test_label_survives_one_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_lun_is_found_by_its_label, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_block_devices_are_looked_at, set_up, tear_down),

@@ -15,6 +15,7 @@
 #include "fs/cluster/recovery.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
+#include "fs/volume/lun_move.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 #include "journal/journal.h"
@@ -46,6 +47,12 @@ int journal_replay(const struct journal_config *configs, size_t count,
                    struct journal_replay_report *report)
 {
     (void)configs, (void)count, (void)report;
+    return 0;
+}
+
+int lun_move_agree(struct volume *volume, uint32_t victim_slot)
+{
+    (void)volume, (void)victim_slot;
     return 0;
 }
 

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunfs device remove: another LUN takes the place of one, while the volume is in use. The daemon
+// does it (fs/volume/lun_move.h); this shows how far it is. Whoever asks again after a node died in
+// the middle has only that copied which differs.
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "fs/base/block_device_file.h"
+#include "fs/base/progress.h"
+#include "fs/base/stop_request.h"
+#include "fs/tool/tool.h"
+#include "fs/tool/tool_lun.h"
+
+enum { LOOK_EVERY_MS = 200 };
+
+// --- the one that leaves -------------------------------------------------------------------------
+
+static bool read_label(const char *path, struct lun_label *label)
+{
+    struct block_device *device;
+    if (block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
+                               &device) != 0)
+        return false;
+    bool result = lun_label_read(device, NULL, label) == 0;
+    block_device_close(device);
+    return result;
+}
+
+// By its label, or by its id, should this node not have it any more. NULL: the volume has none
+// such.
+static struct json_object *find(struct json_object *state, const char *path, const char *id)
+{
+    for (unsigned i = 1; i < tool_count(state, "devices"); i++) {
+        struct json_object *device = tool_element(state, "devices", i);
+        if (strcmp(tool_text(device, "id"), id) == 0 || strcmp(tool_text(device, "id"), path) == 0)
+            return device;
+    }
+    return NULL;
+}
+
+static struct json_object *find_lun(struct json_object *state, const char *path,
+                                    struct lun_label *label)
+{
+    TEXT(id, 20);
+    if (read_label(path, label))
+        text_add(&id, "%016llx", (unsigned long long)label->lun_id);
+    return find(state, path, id.length > 0 ? id.bytes : "-");
+}
+
+static int refuse(const struct tool_target *target, struct json_object *device, const char *path)
+{
+    TEXT(size, 32);
+    if (device == NULL)
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: %s is no LUN of the volume that can leave; the first one, with the "
+                         "superblock and the nodes' journals, stays",
+                         target->name, path);
+    text_add_size(&size, tool_number(device, "size_bytes") + FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES);
+    return tool_fail(TOOL_EXIT_FAILURE,
+                     "%s: what %s holds needs another place: name a LUN of at least %s that the "
+                     "volume does not have: lunfs device remove %s %s NEWLUN",
+                     target->name, path, size.bytes, target->name, path);
+}
+
+// --- watching ------------------------------------------------------------------------------------
+
+static uint64_t now_ns(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_BOOTTIME, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+static struct json_object *watch(const struct tool_target *target, struct stop_request *stop)
+{
+    const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
+    struct progress progress;
+    progress_init(&progress);
+    progress_begin(&progress, target->name, "MiB");
+    struct json_object *state = tool_target_ask(target, "device-list", NULL);
+    while (state != NULL && tool_flag(state, "adding")) {
+        progress_update(&progress, now_ns(), tool_number(state, "copied_bytes") >> 20,
+                        tool_number(state, "all_bytes") >> 20);
+        json_object_put(state);
+        nanosleep(&pause, NULL);
+        if (stop_request_has_come(stop))
+            json_object_put(tool_target_ask(target, "device-cancel", NULL));
+        state = tool_target_ask(target, "device-list", NULL);
+    }
+    progress_clear(&progress);
+    return state;
+}
+
+static int blame(const struct tool_target *target, const char *path, const char *onto,
+                 struct json_object *state)
+{
+    const char *node = tool_text(state, "waits_for");
+    if (node[0] != '\0')
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: %s stays: node %s does not have %s, or cannot write to it: see its "
+                         "log, then repeat this",
+                         target->name, path, node, onto);
+    return tool_fail(TOOL_EXIT_FAILURE, "%s: %s stays: %s", target->name, path,
+                     tool_text(state, "ended_by"));
+}
+
+// --- the verb ------------------------------------------------------------------------------------
+
+// One that was to take a LUN's place, when the node that saw to it died.
+static bool take_back(const struct tool_target *target, struct json_object *state, const char *onto)
+{
+    struct tool_lun lun = {.path = onto};
+    struct json_object *device = find_lun(state, onto, &lun.label);
+    if (device == NULL || !tool_flag(device, "joins") || tool_flag(state, "adding"))
+        return true;
+    struct json_object *answer = tool_target_ask(target, "device-cancel", NULL);
+    if (answer == NULL)
+        return false;
+    json_object_put(answer);
+    tool_lun_give_back(&lun);
+    return true;
+}
+
+static int remove_found(const struct tool_target *target, struct tool_lun *old,
+                        struct tool_lun *new, const char *id, bool is_forced)
+{
+    uint8_t format_id[16];
+    struct stop_request stop;
+    TEXT(why, 1024);
+    if (!tool_device_format_id(target, format_id))
+        return TOOL_EXIT_FAILURE;
+    if (tool_lun_prepare(new, format_id, is_forced, &why) != 0)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    stop_request_init(&stop);
+    struct json_object *answer = tool_device_begin(target, new, id);
+    if (answer == NULL) {
+        tool_lun_give_back(new);
+        return TOOL_EXIT_FAILURE;
+    }
+    json_object_put(answer);
+    struct json_object *state = watch(target, &stop);
+    if (state == NULL)
+        return TOOL_EXIT_FAILURE;
+    bool is_done = tool_text(state, "ended_by")[0] == '\0';
+    if (tool_flag(state, "free"))
+        tool_lun_give_back(is_done ? old : new);
+    int exit_code = is_done ? TOOL_EXIT_OK : blame(target, old->path, new->path, state);
+    if (is_done)
+        printf("%s holds nothing of %s any more: %s has taken its place\n", old->path, target->name,
+               new->path);
+    json_object_put(state);
+    return exit_code;
+}
+
+int tool_device_remove(const struct tool_target *target, const char *path, const char *onto,
+                       bool is_forced)
+{
+    struct tool_lun old = {.path = path}, new = {.path = onto};
+    if (!target->is_mounted)
+        return tool_fail(
+            TOOL_EXIT_FAILURE,
+            "%s: a LUN leaves a volume that is mounted: mount it, on one node at least",
+            target->name);
+    struct json_object *state = tool_target_ask(target, "device-list", NULL);
+    if (state == NULL)
+        return TOOL_EXIT_FAILURE;
+    struct json_object *device = find_lun(state, path, &old.label);
+    int exit_code;
+    if (device == NULL || onto == NULL || tool_flag(device, "joins"))
+        exit_code =
+            refuse(target, device != NULL && tool_flag(device, "joins") ? NULL : device, path);
+    else if (!take_back(target, state, onto))
+        exit_code = TOOL_EXIT_FAILURE;
+    else
+        exit_code = remove_found(target, &old, &new, tool_text(device, "id"), is_forced);
+    json_object_put(state);
+    return exit_code;
+}

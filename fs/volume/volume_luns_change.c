@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+// This node lets a LUN join the volume, or take the place of another one; all nodes, this one among
+// them, follow the superblock (volume_luns.c).
+#include <errno.h>
+#include <string.h>
+
+#include "fs/base/error.h"
+#include "fs/base/text.h"
+#include "fs/format/format_change.h"
+#include "fs/format/format_find.h"
+#include "fs/volume/lun_copier.h"
+#include "fs/volume/lun_move.h"
+#include "fs/volume/volume_change.h"
+#include "fs/volume/volume_luns_private.h"
+
+static const uint64_t patience_ns = UINT64_C(12000000000); // with the other nodes
+static const uint64_t look_again_ns = UINT64_C(250000000);
+
+// --- adding one --------------------------------------------------------------------------------
+
+struct name_change {
+    struct volume_change change; // first
+    uint64_t lun_id;
+    uint64_t start_block; // where it was opened
+    uint64_t leaving_id;  // of the LUN whose place it takes; 0: it joins
+    struct text *why;
+};
+
+// The next LUN of `geometry`, in place of another one if `leaving_id` is not 0.
+static int name_lun(struct geometry *geometry, uint64_t lun_id, uint64_t leaving_id,
+                    struct text *why)
+{
+    int result = geometry_name_lun(geometry, lun_id, why);
+    if (result == 0 && leaving_id != 0)
+        result = geometry_move_lun(geometry, leaving_id, why);
+    return result < 0 ? result : 0;
+}
+
+static int set_name(struct volume_change *change, struct volume *volume, struct geometry *geometry)
+{
+    const struct name_change *name = (const struct name_change *)change;
+    (void)volume;
+    return geometry->block_count == name->start_block
+               ? name_lun(geometry, name->lun_id, name->leaving_id, name->why)
+               : -ESTALE;
+}
+
+struct forget_change {
+    struct volume_change change; // first
+    uint64_t lun_id;
+    bool is_used;
+};
+
+static int forget_name(struct volume_change *change, struct volume *volume,
+                       struct geometry *geometry)
+{
+    struct forget_change *forget = (struct forget_change *)change;
+    (void)volume;
+    geometry_forget_lun(geometry);
+    for (uint32_t i = 0; i < geometry->further_lun_count; i++)
+        forget->is_used = forget->is_used || geometry->further_luns[i].id == forget->lun_id;
+    return 0;
+}
+
+// What it has to take must have room there.
+static int check_room(const struct volume *volume, struct text *why)
+{
+    const struct lun_move_range *move = &volume->move;
+    uint64_t needed = move->end_block - move->first_block;
+    uint64_t size = volume->device->size_bytes / BLOCK_BYTES;
+    if (needed == 0 || size >= move->target_block + needed)
+        return 0;
+    text_add(why, "the new LUN has room for ");
+    text_add_size(why, (size - move->target_block) * BLOCK_BYTES);
+    text_add(why, ", and ");
+    text_add_size(why, needed * BLOCK_BYTES);
+    text_add(why, " are to move there");
+    return -ENOSPC;
+}
+
+// Opened here before anybody else hears of it: what others had on it is cleared away.
+static int open_and_name(struct volume *volume, uint64_t lun_id, uint64_t leaving_id,
+                         struct text *why)
+{
+    struct format_superblock_finding found;
+    int result = format_superblock_find(volume->device, volume->scheduler, &found);
+    if (result != 0)
+        return result;
+    struct geometry named = found.places[found.chosen].geometry;
+    geometry_forget_lun(&named);
+    result = volume_luns_follow(volume, &named, named.further_lun_count, why);
+    if (result == 0)
+        result = name_lun(&named, lun_id, leaving_id, why);
+    if (result == 0)
+        result = volume_luns_open_one(volume, &named, true, why);
+    if (result == 0)
+        result = check_room(volume, why);
+    if (result != 0)
+        return result;
+    struct name_change change = {.change.run = set_name,
+                                 .lun_id = lun_id,
+                                 .start_block = named.block_count,
+                                 .leaving_id = leaving_id,
+                                 .why = why};
+    return volume_change_superblock(volume, &change.change);
+}
+
+int volume_luns_name_for(struct volume *volume, uint64_t lun_id, uint64_t leaving_id,
+                         struct text *why)
+{
+    struct volume_luns *luns = volume->luns;
+    while (luns->is_working)
+        wait_queue_wait(volume->scheduler, &luns->idle);
+    luns->is_working = true;
+    int result = open_and_name(volume, lun_id, leaving_id, why);
+    volume_luns_finish(luns);
+    return result;
+}
+
+int volume_luns_name(struct volume *volume, uint64_t lun_id, struct text *why)
+{
+    return volume_luns_name_for(volume, lun_id, 0, why);
+}
+
+static int grow_on_to(struct volume *volume, uint64_t lun_id, struct volume_laggard *laggard,
+                      struct text *why)
+{
+    uint64_t until_ns = environment_boot_ns(volume->environment) + patience_ns;
+    int result;
+    while ((result = volume_change_size_onto(volume, lun_id, laggard, why)) == -EAGAIN &&
+           !volume->luns->is_closing && environment_boot_ns(volume->environment) < until_ns)
+        environment_sleep(volume->environment, look_again_ns);
+    return result;
+}
+
+// Whether the superblock speaks of the LUN no more. The write that let the volume have it may have
+// failed, and have been done all the same.
+static bool forget(struct volume *volume, uint64_t lun_id)
+{
+    struct forget_change change = {.change.run = forget_name, .lun_id = lun_id};
+    return volume_change_superblock(volume, &change.change) == 0 && !change.is_used;
+}
+
+int volume_luns_add(struct volume *volume, uint64_t lun_id, struct volume_laggard *laggard,
+                    struct text *why)
+{
+    struct volume_luns *luns = volume->luns;
+    *laggard = (struct volume_laggard){.node_name = ""};
+    if (luns->is_adding || luns->is_closing)
+        return -EBUSY;
+    luns->is_adding = true;
+    int result = volume_luns_name(volume, lun_id, why);
+    if (result == 0)
+        result = grow_on_to(volume, lun_id, laggard, why);
+    luns->last.is_free = result != 0 && forget(volume, lun_id);
+    luns->is_adding = false;
+    volume_luns_look(luns); // what was not taken is given back
+    wait_queue_wake_all(volume->scheduler, &luns->idle);
+    return result;
+}
+
+int volume_luns_remove(struct volume *volume, uint64_t lun_id, uint64_t onto_id,
+                       struct volume_laggard *laggard, struct text *why)
+{
+    struct volume_luns *luns = volume->luns;
+    struct lun_move_progress *progress = &luns->last.progress;
+    *laggard = (struct volume_laggard){.node_name = ""};
+    if (luns->is_adding || luns->is_closing)
+        return -EBUSY;
+    luns->is_adding = true;
+    *progress = (struct lun_move_progress){0};
+    int result = lun_move(volume, lun_id, onto_id, progress, laggard, why);
+    uint64_t free_id = result == 0 ? lun_id : onto_id;
+    luns->last.is_free = forget(volume, free_id);
+    volume_luns_look(luns);
+    if (luns->last.is_free)
+        lun_move_wait_until_closed(volume, free_id);
+    luns->is_adding = false;
+    wait_queue_wake_all(volume->scheduler, &luns->idle);
+    return result;
+}
+
+static void add_as_asked(void *argument)
+{
+    struct volume_luns *luns = argument;
+    struct volume_luns_status *last = &luns->last;
+    struct volume_laggard laggard;
+    struct text why;
+    text_init(&why, last->why, sizeof(last->why));
+    last->result =
+        last->leaving_id == 0
+            ? volume_luns_add(luns->volume, last->lun_id, &laggard, &why)
+            : volume_luns_remove(luns->volume, last->leaving_id, last->lun_id, &laggard, &why);
+    memcpy(last->node_name, laggard.node_name, sizeof(last->node_name));
+    last->is_adding = false;
+    wait_queue_wake_all(luns->volume->scheduler, &luns->idle);
+}
+
+int volume_luns_start(struct volume *volume, uint64_t lun_id, uint64_t leaving_id)
+{
+    struct volume_luns *luns = volume->luns;
+    if (volume->journal == NULL)
+        return -EROFS;
+    if (luns->last.is_adding || luns->is_closing)
+        return -EBUSY;
+    luns->last =
+        (struct volume_luns_status){.is_adding = true, .lun_id = lun_id, .leaving_id = leaving_id};
+    coroutine_start(volume->scheduler, "add a LUN", add_as_asked, luns);
+    return 0;
+}
+
+int volume_luns_cancel(struct volume *volume)
+{
+    struct volume_luns *luns = volume->luns;
+    struct forget_change change = {.change.run = forget_name};
+    luns->last.progress.must_stop = true;
+    return luns->is_adding ? 0 : volume_change_superblock(volume, &change.change);
+}
+
+void volume_luns_status_get(const struct volume_luns *luns, struct volume_luns_status *status)
+{
+    *status = luns->last;
+}

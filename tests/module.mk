@@ -17,7 +17,7 @@ tests/entries_SOURCES   := tests/bench/entries.c
 tests/hold_open_SOURCES := tests/cluster/hold_open.c
 
 tests/pretended_machine_SOURCES   := tests/cluster/pretended_machine.c \
-                                     $(addprefix hypervisor/,console_line.c control_socket.c far_group.c far_lines.c qmp.c vm.c vm_lock.c)
+                                     $(addprefix hypervisor/,keeper/console_line.c keeper/control_socket.c keeper/far_group.c keeper/far_lines.c keeper/qmp.c vm/vm.c vm/vm_lock.c)
 tests/pretended_machine_LIBRARIES := machine base
 tests/pretended_machine_LDLIBS    := -ljson-c -levent_core -lcpg
 

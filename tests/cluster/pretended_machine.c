@@ -13,10 +13,10 @@
 
 #include "fs/base/check.h"
 #include "fs/base/text.h"
-#include "hypervisor/console_line.h"
-#include "hypervisor/control_socket.h"
-#include "hypervisor/far_line.h"
-#include "hypervisor/vm.h"
+#include "hypervisor/keeper/console_line.h"
+#include "hypervisor/keeper/control_socket.h"
+#include "hypervisor/keeper/far_line.h"
+#include "hypervisor/vm/vm.h"
 
 static struct event_base *base;
 

@@ -13,12 +13,12 @@
 
 #include "fs/base/check.h"
 #include "fs/base/text.h"
-#include "hypervisor/guest_ram.h"
-#include "hypervisor/interrupts.h"
-#include "hypervisor/virtio_balloon.h"
-#include "hypervisor/virtio_console.h"
-#include "hypervisor/virtio_mem.h"
-#include "hypervisor/virtio_rng.h"
+#include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/devices/interrupts.h"
+#include "hypervisor/devices/virtio_balloon.h"
+#include "hypervisor/devices/virtio_console.h"
+#include "hypervisor/devices/virtio_mem.h"
+#include "hypervisor/devices/virtio_rng.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { RING_SIZE = 4, QUEUES = 8, MEMORY_BYTES = 4096, NOTIFY_AT = 0x3000, STEPS_MAX = 64 };

@@ -6,10 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "hypervisor/guest_ram.h"
-#include "hypervisor/interrupts.h"
-#include "hypervisor/pci.h"
-#include "hypervisor/virtio_served.h"
+#include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/devices/interrupts.h"
+#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/virtio_served.h"
 
 enum { GUEST_DRIVER_RING_SIZE = 8, GUEST_DRIVER_QUEUES = 4, GUEST_DRIVER_MEMORY_BYTES = 4 << 20 };
 

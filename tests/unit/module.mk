@@ -488,12 +488,12 @@ tests/unit/test_machine_slots_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_keeper_devices
 tests/unit/test_keeper_devices_SOURCES   := tests/unit/test_keeper_devices.c \
-    $(addprefix hypervisor/,card_pool.c control_socket.c disk_exports.c keeper_devices.c machine_files.c program.c qmp.c vm.c vm_lock.c vm_parts.c vm_save.c)
+    $(addprefix hypervisor/,vm/card_pool.c keeper/control_socket.c vm/disk_exports.c keeper/keeper_devices.c vm/machine_files.c vm/program.c keeper/qmp.c vm/vm.c vm/vm_lock.c vm/vm_parts.c vm/vm_save.c)
 tests/unit/test_keeper_devices_LIBRARIES := machine base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka -levent_core -ljson-c
 
 UNIT_TESTS += tests/unit/test_control_socket
-tests/unit/test_control_socket_SOURCES   := tests/unit/test_control_socket.c hypervisor/control_socket.c hypervisor/qmp.c
+tests/unit/test_control_socket_SOURCES   := tests/unit/test_control_socket.c hypervisor/keeper/control_socket.c hypervisor/keeper/qmp.c
 tests/unit/test_control_socket_LIBRARIES := base
 tests/unit/test_control_socket_LDLIBS    := -lcmocka -levent_core -ljson-c
 

@@ -17,7 +17,7 @@
 #include <json-c/json.h>
 
 #include "fs/base/local_socket.h"
-#include "hypervisor/control_socket.h"
+#include "hypervisor/keeper/control_socket.h"
 
 enum { SLOWLY = 5 };
 

@@ -18,8 +18,8 @@
 #include <cmocka.h>
 
 #include "fs/base/text.h"
-#include "hypervisor/keeper_devices.h"
-#include "hypervisor/keeper_state.h"
+#include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_state.h"
 
 enum { FIRST = MACHINE_DISK_SLOT, SECOND };
 

@@ -12,10 +12,10 @@
 #include <cmocka.h>
 
 #include "fs/base/text.h"
-#include "hypervisor/acpi.h"
-#include "hypervisor/boot.h"
-#include "hypervisor/disk_firmware.h"
-#include "hypervisor/guest_ram.h"
+#include "hypervisor/boot/acpi.h"
+#include "hypervisor/boot/boot.h"
+#include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/vm/disk_firmware.h"
 
 enum { MEMORY_BYTES = 64 << 20, ENTRY = 0x1000040, INITRD_BYTES = 5000 };
 

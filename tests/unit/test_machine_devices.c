@@ -9,13 +9,13 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/acpi.h"
-#include "hypervisor/guest_ram.h"
-#include "hypervisor/port_bus.h"
-#include "hypervisor/power.h"
-#include "hypervisor/pvpanic.h"
-#include "hypervisor/rtc.h"
-#include "hypervisor/serial.h"
+#include "hypervisor/boot/acpi.h"
+#include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/devices/port_bus.h"
+#include "hypervisor/devices/power.h"
+#include "hypervisor/devices/pvpanic.h"
+#include "hypervisor/devices/rtc.h"
+#include "hypervisor/devices/serial.h"
 
 // --- serial --------------------------------------------------------------------------------------
 

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/pci.h"
-#include "hypervisor/watchdog.h"
+#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/watchdog.h"
 
 // --- the PCI bus ---------------------------------------------------------------------------------
 

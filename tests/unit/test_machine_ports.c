@@ -15,8 +15,8 @@
 #include <cmocka.h>
 
 #include "fs/base/text.h"
-#include "hypervisor/device_state.h"
-#include "hypervisor/virtio_console.h"
+#include "hypervisor/devices/device_state.h"
+#include "hypervisor/devices/virtio_console.h"
 #include "tests/unit/guest_driver.h"
 
 enum { BUFFER = 0x100000 };

@@ -12,10 +12,10 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/device_state.h"
-#include "hypervisor/virtio_balloon.h"
-#include "hypervisor/virtio_mem.h"
-#include "hypervisor/virtio_rng.h"
+#include "hypervisor/devices/device_state.h"
+#include "hypervisor/devices/virtio_balloon.h"
+#include "hypervisor/devices/virtio_mem.h"
+#include "hypervisor/devices/virtio_rng.h"
 #include "tests/unit/guest_driver.h"
 
 enum { BUFFER = 0x100000 };

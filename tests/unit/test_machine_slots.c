@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/device_state.h"
-#include "hypervisor/pci_slots.h"
-#include "hypervisor/virtio_rng.h"
+#include "hypervisor/devices/device_state.h"
+#include "hypervisor/devices/pci_slots.h"
+#include "hypervisor/devices/virtio_rng.h"
 #include "tests/unit/guest_driver.h"
 
 enum { SLOT = 20, OTHER = 9 };

@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/firmware.h"
-#include "hypervisor/port_bus.h"
-#include "hypervisor/power.h"
-#include "hypervisor/rtc.h"
+#include "hypervisor/boot/firmware.h"
+#include "hypervisor/devices/port_bus.h"
+#include "hypervisor/devices/power.h"
+#include "hypervisor/devices/rtc.h"
 
 static uint32_t le32_at(const uint8_t *bytes)
 {

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a machine's ACPI tables say of its devices, in ACPI's machine language (the DSDT).
+#pragma once
+
+#include "hypervisor/boot/acpi.h"
+
+struct aml;
+
+// Returns where in `aml` the address of the machine's generation goes (hypervisor/boot/acpi.h).
+size_t acpi_describe_devices(struct aml *aml, const struct acpi_machine *machine);

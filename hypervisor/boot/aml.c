@@ -1,0 +1,313 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/boot/aml.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/base/check.h"
+
+// ACPI 6.4, 20.3 and 6.4.2.
+enum {
+    OP_NAME = 0x08,
+    OP_BYTE = 0x0a,
+    OP_WORD = 0x0b,
+    OP_DWORD = 0x0c,
+    OP_TEXT = 0x0d,
+    OP_SCOPE = 0x10,
+    OP_BUFFER = 0x11,
+    OP_PACKAGE = 0x12,
+    OP_METHOD = 0x14,
+    OP_TWO_NAMES = 0x2e,
+    OP_NAMES = 0x2f,
+    OP_EXTENDED = 0x5b,
+    OP_REGION = 0x80, // this and the next two are extended
+    OP_FIELD = 0x81,
+    OP_DEVICE = 0x82,
+    OP_VALUE = 0x60, // a method's first variable
+    OP_STORE = 0x70,
+    OP_AND = 0x7b,
+    OP_NOTIFY = 0x86,
+    OP_IF = 0xa0,
+
+    LENGTH_BYTES = 3, // of a length: enough for all that we build
+
+    RESOURCE_IRQ = 0x22,
+    RESOURCE_PORTS = 0x47,
+    RESOURCE_END = 0x79,
+    RESOURCE_MEMORY = 0x86,
+    RESOURCE_WINDOW = 0x87,
+    RESOURCE_BUSES = 0x88,
+    RESOURCE_EVENT = 0x89,
+    ON_RISING_EDGE = 3, // and the device's own
+    ENDS_ARE_FIXED = 0x0c,
+    WRITABLE = 1,
+};
+
+static void add(struct aml *aml, const void *bytes, size_t count)
+{
+    CHECK(count <= sizeof(aml->bytes) - aml->length);
+    memcpy(aml->bytes + aml->length, bytes, count);
+    aml->length += count;
+}
+
+static void add_byte(struct aml *aml, uint8_t byte)
+{
+    add(aml, &byte, 1);
+}
+
+static void add_segment(struct aml *aml, const char *name)
+{
+    CHECK(strlen(name) == 4);
+    add(aml, name, 4);
+}
+
+// Its length is known when it ends.
+static size_t begin(struct aml *aml)
+{
+    size_t begun = aml->length;
+    add(aml, "\0\0", LENGTH_BYTES);
+    return begun;
+}
+
+// The first byte has the lowest four bits, and how many bytes follow.
+void aml_end(struct aml *aml, size_t begun)
+{
+    size_t length = aml->length - begun;
+    aml->bytes[begun] = (uint8_t)((LENGTH_BYTES - 1) << 6 | (length & 15));
+    aml->bytes[begun + 1] = (uint8_t)(length >> 4);
+    aml->bytes[begun + 2] = (uint8_t)(length >> 12);
+}
+
+size_t aml_begin_scope(struct aml *aml, const char *name)
+{
+    add_byte(aml, OP_SCOPE);
+    size_t begun = begin(aml);
+    add_byte(aml, '\\');
+    add_segment(aml, name);
+    return begun;
+}
+
+size_t aml_begin_device(struct aml *aml, const char *name)
+{
+    add_byte(aml, OP_EXTENDED);
+    add_byte(aml, OP_DEVICE);
+    size_t begun = begin(aml);
+    add_segment(aml, name);
+    return begun;
+}
+
+static void add_name(struct aml *aml, const char *name)
+{
+    add_byte(aml, OP_NAME);
+    add_segment(aml, name);
+}
+
+static void add_raw_dword(struct aml *aml, uint32_t value)
+{
+    for (int shift = 0; shift < 32; shift += 8)
+        add_byte(aml, (uint8_t)(value >> shift));
+}
+
+static void add_dword(struct aml *aml, uint32_t value)
+{
+    add_byte(aml, OP_DWORD);
+    add_raw_dword(aml, value);
+}
+
+void aml_name_number(struct aml *aml, const char *name, uint32_t value)
+{
+    add_name(aml, name);
+    add_dword(aml, value);
+}
+
+// Three letters of five bits each, then the digits: the most significant byte first.
+void aml_name_id(struct aml *aml, const char *name, const char *id)
+{
+    CHECK(strlen(id) == 7);
+    uint32_t letters =
+        (uint32_t)(id[0] - '@') << 10 | (uint32_t)(id[1] - '@') << 5 | (uint32_t)(id[2] - '@');
+    uint32_t value = letters << 16 | (uint32_t)strtoul(id + 3, NULL, 16);
+    add_name(aml, name);
+    add_dword(aml, __builtin_bswap32(value));
+}
+
+void aml_name_text(struct aml *aml, const char *name, const char *text)
+{
+    add_name(aml, name);
+    add_byte(aml, OP_TEXT);
+    add(aml, text, strlen(text) + 1);
+}
+
+size_t aml_name_address(struct aml *aml, const char *name)
+{
+    enum { HALVES = 2 };
+    add_name(aml, name);
+    add_byte(aml, OP_PACKAGE);
+    size_t begun = begin(aml);
+    add_byte(aml, HALVES);
+    add_dword(aml, 0);
+    size_t lower = aml->length - sizeof(uint32_t);
+    add_dword(aml, 0);
+    aml_end(aml, begun);
+    return lower;
+}
+
+void aml_name_package(struct aml *aml, const char *name, const uint8_t *numbers, uint8_t count)
+{
+    add_name(aml, name);
+    add_byte(aml, OP_PACKAGE);
+    size_t begun = begin(aml);
+    add_byte(aml, count);
+    for (uint8_t i = 0; i < count; i++) {
+        add_byte(aml, OP_BYTE);
+        add_byte(aml, numbers[i]);
+    }
+    aml_end(aml, begun);
+}
+
+// --- methods -------------------------------------------------------------------------------------
+
+static void add_path(struct aml *aml, const char *path)
+{
+    size_t count = (strlen(path) + 1) / 5;
+    add_byte(aml, '\\');
+    add_byte(aml, count == 2 ? OP_TWO_NAMES : OP_NAMES);
+    if (count != 2)
+        add_byte(aml, (uint8_t)count);
+    for (size_t i = 0; i < count; i++)
+        add(aml, path + 5 * i, 4);
+}
+
+// A region of ports, and in it one field that is read and written at once.
+void aml_name_ports(struct aml *aml, const char *name, uint16_t port)
+{
+    enum { PORTS = 1, COUNT = 4, BY_FOUR = 3, BITS = 32 };
+    char region[] = {name[0], name[1], name[2], '_', '\0'};
+    add_byte(aml, OP_EXTENDED);
+    add_byte(aml, OP_REGION);
+    add_segment(aml, region);
+    add_byte(aml, PORTS);
+    add_dword(aml, port);
+    add_dword(aml, COUNT);
+    add_byte(aml, OP_EXTENDED);
+    add_byte(aml, OP_FIELD);
+    size_t begun = begin(aml);
+    add_segment(aml, region);
+    add_byte(aml, BY_FOUR);
+    add_segment(aml, name);
+    add_byte(aml, BITS);
+    aml_end(aml, begun);
+}
+
+size_t aml_begin_method(struct aml *aml, const char *name, uint8_t argument_count)
+{
+    add_byte(aml, OP_METHOD);
+    size_t begun = begin(aml);
+    add_segment(aml, name);
+    add_byte(aml, argument_count);
+    return begun;
+}
+
+void aml_read(struct aml *aml, const char *path)
+{
+    add_byte(aml, OP_STORE);
+    add_path(aml, path);
+    add_byte(aml, OP_VALUE);
+}
+
+size_t aml_begin_if(struct aml *aml, uint32_t bits)
+{
+    add_byte(aml, OP_IF);
+    size_t begun = begin(aml);
+    add_byte(aml, OP_AND);
+    add_byte(aml, OP_VALUE);
+    add_dword(aml, bits);
+    add_byte(aml, 0); // the result goes nowhere else
+    return begun;
+}
+
+void aml_write(struct aml *aml, const char *path, uint32_t value)
+{
+    add_byte(aml, OP_STORE);
+    add_dword(aml, value);
+    add_path(aml, path);
+}
+
+void aml_notify(struct aml *aml, const char *path, uint8_t what)
+{
+    add_byte(aml, OP_NOTIFY);
+    add_path(aml, path);
+    add_byte(aml, OP_BYTE);
+    add_byte(aml, what);
+}
+
+// --- resources -----------------------------------------------------------------------------------
+
+// A buffer says its size once more, after the length of what it is written with.
+size_t aml_begin_resources(struct aml *aml)
+{
+    add_name(aml, "_CRS");
+    add_byte(aml, OP_BUFFER);
+    size_t begun = begin(aml);
+    add_byte(aml, OP_WORD);
+    add(aml, "\0", 2);
+    return begun;
+}
+
+void aml_end_resources(struct aml *aml, size_t begun)
+{
+    size_t size_at = begun + LENGTH_BYTES + 1;
+    add_byte(aml, RESOURCE_END);
+    add_byte(aml, 0); // a checksum of 0 counts as right
+    size_t size = aml->length - size_at - 2;
+    aml->bytes[size_at] = (uint8_t)size;
+    aml->bytes[size_at + 1] = (uint8_t)(size >> 8);
+    aml_end(aml, begun);
+}
+
+void aml_add_ports(struct aml *aml, uint16_t first, uint8_t count)
+{
+    uint8_t low = (uint8_t)first, high = (uint8_t)(first >> 8);
+    const uint8_t bytes[] = {RESOURCE_PORTS, 1, low, high, low, high, 1, count};
+    add(aml, bytes, sizeof(bytes));
+}
+
+void aml_add_interrupt(struct aml *aml, uint8_t line)
+{
+    const uint8_t bytes[] = {RESOURCE_IRQ, (uint8_t)(1u << line), (uint8_t)((1u << line) >> 8)};
+    CHECK(line < 16);
+    add(aml, bytes, sizeof(bytes));
+}
+
+void aml_add_event(struct aml *aml, uint32_t interrupt)
+{
+    const uint8_t head[] = {RESOURCE_EVENT, 6, 0, ON_RISING_EDGE, 1};
+    add(aml, head, sizeof(head));
+    add_raw_dword(aml, interrupt);
+}
+
+void aml_add_memory(struct aml *aml, uint32_t first, uint32_t bytes)
+{
+    const uint8_t head[] = {RESOURCE_MEMORY, 9, 0, WRITABLE};
+    add(aml, head, sizeof(head));
+    add_raw_dword(aml, first);
+    add_raw_dword(aml, bytes);
+}
+
+// Kind, flags; then granularity, first, last, translation, length, of 16 bits each.
+void aml_add_first_bus(struct aml *aml)
+{
+    const uint8_t bytes[] = {
+        RESOURCE_BUSES, 13, 0, 2, ENDS_ARE_FIXED, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0};
+    add(aml, bytes, sizeof(bytes));
+}
+
+// The same of 32 bits.
+void aml_add_window(struct aml *aml, uint32_t first, uint32_t bytes)
+{
+    const uint8_t head[] = {RESOURCE_WINDOW, 23, 0, 0, ENDS_ARE_FIXED, WRITABLE};
+    const uint32_t numbers[] = {0, first, first + bytes - 1, 0, bytes};
+    add(aml, head, sizeof(head));
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        add_raw_dword(aml, numbers[i]);
+}

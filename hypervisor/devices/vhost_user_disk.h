@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// A disk that another process serves: `lunfs export`, or any back end of vhost-user-blk. It maps
+// the guest's memory and does the I/O of the guest's queues; we tell it where these are.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "fs/export/vhost_user.h"
+#include "hypervisor/devices/virtio_pci.h"
+
+struct guest_ram;
+struct text;
+
+struct vhost_user_disk {
+    const char *path; // of the socket
+    int socket;       // -1: it is not there any more
+    int news;         // of the other process: readable, vhost_user_disk_hear has something to do
+    int its_news;     // its end
+    const struct guest_ram *ram;
+    struct virtio_work work;
+    struct virtio_pci pci;
+    uint64_t backend_features, protocol_features;
+    uint64_t features; // of the guest's driver, if it has started the device
+    bool is_started;
+    int inflight; // the region's descriptor; -1: none
+    struct vhost_user_inflight region;
+};
+
+// Connects, and puts the disk on the bus. False with one sentence in `why`, and nothing is left.
+bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path,
+                          const struct virtio_place *place, struct text *why);
+// The other process has hung up, or has been gone for a while: goes on with the one that is there
+// now; if there is none yet `socket` is -1. Standard error is told of both.
+void vhost_user_disk_resume(struct vhost_user_disk *disk);
+// `news` is readable: the disk may have grown.
+void vhost_user_disk_hear(struct vhost_user_disk *disk);
+void vhost_user_disk_deinit(struct vhost_user_disk *disk);

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/control_call.h"
+
+#include <json-c/json.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include "fs/base/check.h"
+#include "fs/base/cleanup.h"
+#include "fs/base/text.h"
+
+enum { AGENT_MARK = 0xff, AGENT_SYNC_SECONDS = 5, AGENT_WORK_SECONDS = 60 };
+
+// The member of the next message that has one of these names: events may come between. NULL: none
+// will come.
+static struct json_object *receive(FILE *answers, const char *good, const char *bad, bool *is_good)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t capacity = 0;
+    while (getline(&line, &capacity, answers) > 0) {
+        const char *mark = strrchr(line, AGENT_MARK);
+        struct json_object *message = json_tokener_parse(mark != NULL ? mark + 1 : line),
+                           *found = NULL;
+        *is_good = json_object_object_get_ex(message, good, &found);
+        if (!*is_good)
+            json_object_object_get_ex(message, bad, &found);
+        json_object_get(found);
+        json_object_put(message);
+        if (found != NULL)
+            return found;
+    }
+    return NULL;
+}
+
+static bool send_request(int socket, const char *command, struct json_object *arguments)
+{
+    struct json_object *request = json_object_new_object();
+    json_object_object_add(request, "execute", json_object_new_string(command));
+    if (arguments != NULL)
+        json_object_object_add(request, "arguments", json_object_get(arguments));
+    size_t length;
+    const char *text = json_object_to_json_string_length(request, JSON_C_TO_STRING_PLAIN, &length);
+    bool is_sent = send(socket, text, length, MSG_NOSIGNAL) == (ssize_t)length;
+    json_object_put(request);
+    return is_sent;
+}
+
+static bool execute(int socket, FILE *answers, const char *command, struct json_object *arguments,
+                    struct json_object **result, struct text *why)
+{
+    struct json_object *description;
+    bool is_done = false;
+    if (!send_request(socket, command, arguments))
+        return false;
+    struct json_object *answer = receive(answers, "return", "error", &is_done);
+    if (!is_done && json_object_object_get_ex(answer, "desc", &description))
+        text_add(why, "%s", json_object_get_string(description));
+    if (is_done && result != NULL)
+        *result = json_object_get(answer);
+    json_object_put(answer);
+    return is_done;
+}
+
+static bool talk(int socket, FILE *answers, const char *command, struct json_object *arguments,
+                 struct json_object **result, struct text *why)
+{
+    bool is_one;
+    struct json_object *greeting = receive(answers, "QMP", "error", &is_one);
+    json_object_put(greeting);
+    return greeting != NULL && execute(socket, answers, "qmp_capabilities", NULL, NULL, why) &&
+           execute(socket, answers, command, arguments, result, why);
+}
+
+bool control_call(int socket, const char *command, struct json_object *arguments,
+                  struct json_object **result, struct text *why)
+{
+    FILE *answers = fdopen(socket, "r");
+    CHECK(answers != NULL);
+    bool is_done = talk(socket, answers, command, arguments, result, why);
+    fclose(answers);
+    if (!is_done && why->length == 0)
+        text_add(why, "the machine has ended");
+    return is_done;
+}
+
+// --- the guest's agent ---------------------------------------------------------------------------
+
+static void limit_patience(int socket, int seconds)
+{
+    const struct timeval patience = {.tv_sec = seconds};
+    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+}
+
+// Somebody else may have left before his answer came: what is before ours is not for us. The mark
+// makes the agent forget half a request.
+static bool find_agent(int socket, FILE *answers)
+{
+    const char mark = (char)AGENT_MARK;
+    uint32_t number = 0;
+    bool is_good = getrandom(&number, sizeof(number), 0) == sizeof(number) &&
+                   send(socket, &mark, 1, MSG_NOSIGNAL) == 1;
+    struct json_object *arguments = json_object_new_object(), *answer = NULL;
+    json_object_object_add(arguments, "id", json_object_new_int64(number));
+    is_good = is_good && send_request(socket, "guest-sync-delimited", arguments);
+    while (is_good && json_object_get_int64(answer) != number) {
+        json_object_put(answer);
+        answer = receive(answers, "return", "error", &is_good);
+        is_good = answer != NULL;
+    }
+    json_object_put(answer);
+    json_object_put(arguments);
+    return is_good;
+}
+
+bool agent_call(int socket, const char *command, struct json_object **result, struct text *why)
+{
+    FILE *answers = fdopen(socket, "r");
+    CHECK(answers != NULL);
+    limit_patience(socket, AGENT_SYNC_SECONDS);
+    bool is_there = find_agent(socket, answers);
+    limit_patience(socket, AGENT_WORK_SECONDS);
+    bool is_done = is_there && execute(socket, answers, command, NULL, result, why);
+    fclose(answers);
+    if (!is_done && why->length == 0)
+        text_add(why, is_there ? "the guest's agent has not answered in time"
+                               : "no agent answers in the guest (qemu-guest-agent)");
+    return is_done;
+}

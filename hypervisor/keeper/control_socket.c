@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/control_socket.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <json-c/json.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "fs/base/check.h"
+#include "fs/base/local_socket.h"
+#include "fs/base/memory.h"
+#include "fs/base/text.h"
+
+struct client {
+    struct control_socket *control;
+    int descriptor; // -1: entry unused
+    struct event *readable;
+    bool is_ready;          // has named its capabilities
+    bool is_over;           // will be dropped by the loop
+    int awaited;            // 0: nothing; else its request is being carried out
+    struct json_object *id; // of that request
+    size_t received;
+    char bytes[QMP_REQUEST_BYTES_MAX];
+};
+
+struct control_socket {
+    struct control_socket_config config;
+    char path[PATH_MAX];
+    int listener;
+    struct event *comes;
+    struct client clients[CONTROL_SOCKET_CLIENTS_MAX];
+};
+
+// --- what they are told --------------------------------------------------------------------------
+
+static void drop(struct client *client)
+{
+    event_free(client->readable);
+    close(client->descriptor);
+    json_object_put(client->id);
+    client->id = NULL;
+    client->descriptor = -1;
+}
+
+static void end(struct client *client)
+{
+    client->is_over = true;
+    event_active(client->readable, EV_READ, 0);
+}
+
+static void tell(struct client *client, struct json_object *message)
+{
+    size_t length;
+    const char *text = json_object_to_json_string_length(
+        message, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE, &length);
+    struct iovec parts[] = {{(char *)text, length}, {(char *)"\r\n", 2}};
+    struct msghdr line = {.msg_iov = parts, .msg_iovlen = 2};
+    ssize_t sent = sendmsg(client->descriptor, &line, MSG_DONTWAIT | MSG_NOSIGNAL);
+    json_object_put(message);
+    if (sent != (ssize_t)length + 2)
+        end(client);
+}
+
+// --- what they want ------------------------------------------------------------------------------
+
+static void refuse(struct client *client, const struct qmp_request *request, int error,
+                   const char *why)
+{
+    const char *class = error == -ENOSYS ? "CommandNotFound" : "GenericError";
+    tell(client, qmp_error(class, why, request->id));
+}
+
+static void carry_out(struct client *client, const struct qmp_request *request)
+{
+    const struct control_socket_config *config = &client->control->config;
+    struct json_object *result = NULL;
+    const char *why = "it cannot be done";
+    bool is_first = strcmp(request->command, "qmp_capabilities") == 0;
+    if (is_first != !client->is_ready) {
+        refuse(client, request, -ENOSYS,
+               is_first ? "qmp_capabilities comes once" : "qmp_capabilities comes first");
+        return;
+    }
+    client->is_ready = true;
+    int status = is_first ? 0 : config->handle(config->context, request, &result, &why);
+    client->awaited = status > 0 ? status : 0;
+    if (status < 0)
+        refuse(client, request, status, why);
+    else if (status == 0)
+        tell(client, qmp_return(result, request->id));
+    else
+        client->id = json_object_get(request->id);
+}
+
+// False: the next one is not there yet, or must wait.
+static bool take_request(struct client *client)
+{
+    struct qmp_request request;
+    const char *why;
+    if (client->is_over || client->awaited != 0 || client->received == 0)
+        return false;
+    int taken = qmp_take(client->bytes, client->received, &request, &why);
+    if (taken < 0 || (taken == 0 && client->received == sizeof(client->bytes))) {
+        tell(client, qmp_error("GenericError",
+                               taken < 0 ? "this is no JSON" : "the request is too long", NULL));
+        end(client);
+    }
+    if (taken <= 0)
+        return false;
+    if (request.command != NULL)
+        carry_out(client, &request);
+    else
+        refuse(client, &request, -EINVAL, why);
+    qmp_request_deinit(&request);
+    client->received -= (size_t)taken;
+    memmove(client->bytes, client->bytes + taken, client->received);
+    return true;
+}
+
+// While a request is carried out the next ones stay in the socket once our buffer is full.
+static void go_on(struct client *client)
+{
+    while (take_request(client))
+        continue;
+    if (client->is_over)
+        return;
+    if (client->received < sizeof(client->bytes))
+        event_add(client->readable, NULL);
+    else
+        event_del(client->readable);
+}
+
+static void on_readable(int descriptor, short what, void *context)
+{
+    struct client *client = context;
+    (void)what;
+    ssize_t got = client->is_over ? 0
+                                  : recv(descriptor, client->bytes + client->received,
+                                         sizeof(client->bytes) - client->received, MSG_DONTWAIT);
+    if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
+        drop(client);
+        return;
+    }
+    client->received += got > 0 ? (size_t)got : 0;
+    go_on(client);
+}
+
+void control_socket_settle(struct control_socket *control, int awaited, const char *why)
+{
+    for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
+        struct client *client = &control->clients[i];
+        if (client->descriptor < 0 || client->awaited == 0 ||
+            (awaited != 0 && client->awaited != awaited))
+            continue;
+        tell(client, why == NULL ? qmp_return(NULL, client->id)
+                                 : qmp_error("GenericError", why, client->id));
+        json_object_put(client->id);
+        client->id = NULL;
+        client->awaited = 0;
+        go_on(client);
+    }
+}
+
+void control_socket_announce(struct control_socket *control, const char *event,
+                             struct json_object *data)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    struct json_object *message = qmp_event(event, data, now);
+    for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
+        if (control->clients[i].descriptor >= 0 && control->clients[i].is_ready)
+            tell(&control->clients[i], json_object_get(message));
+    }
+    json_object_put(message);
+}
+
+// --- life ----------------------------------------------------------------------------------------
+
+static void on_client(int listener, short what, void *context)
+{
+    struct control_socket *control = context;
+    struct client *client = control->clients;
+    (void)what;
+    int descriptor = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    if (descriptor < 0)
+        return;
+    while (client < control->clients + CONTROL_SOCKET_CLIENTS_MAX && client->descriptor >= 0)
+        client++;
+    if (client == control->clients + CONTROL_SOCKET_CLIENTS_MAX ||
+        !local_socket_is_root(descriptor)) {
+        close(descriptor);
+        return;
+    }
+    client->descriptor = descriptor;
+    client->received = 0;
+    client->awaited = 0;
+    client->is_ready = client->is_over = false;
+    client->readable =
+        event_new(control->config.base, descriptor, EV_READ | EV_PERSIST, on_readable, client);
+    CHECK(client->readable != NULL && event_add(client->readable, NULL) == 0);
+    tell(client, qmp_greeting());
+}
+
+int control_socket_open(const struct control_socket_config *config, struct control_socket **out)
+{
+    int listener = local_socket_listen(config->path, CONTROL_SOCKET_CLIENTS_MAX);
+    if (listener < 0)
+        return listener;
+    struct control_socket *control = memory_new(sizeof(*control));
+    control->config = *config;
+    control->listener = listener;
+    text_copy(control->path, sizeof(control->path), config->path);
+    for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++)
+        control->clients[i] = (struct client){.control = control, .descriptor = -1};
+    control->comes = event_new(config->base, listener, EV_READ | EV_PERSIST, on_client, control);
+    CHECK(control->comes != NULL && event_add(control->comes, NULL) == 0);
+    *out = control;
+    return 0;
+}
+
+void control_socket_close(struct control_socket *control)
+{
+    if (control == NULL)
+        return;
+    for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
+        if (control->clients[i].descriptor >= 0)
+            drop(&control->clients[i]);
+    }
+    event_free(control->comes);
+    close(control->listener);
+    unlink(control->path);
+    free(control);
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// A machine's control socket: QMP (hypervisor/keeper/qmp.h) for processes of root's on its node.
+// Requests of one client are carried out one after another. A client that does not read what it is
+// told has to go, so that nobody waits for it.
+#pragma once
+
+#include <stdbool.h>
+
+#include "hypervisor/keeper/qmp.h"
+
+struct event_base;
+
+enum { CONTROL_SOCKET_CLIENTS_MAX = 8 };
+
+struct control_socket_config {
+    struct event_base *base; // its loop calls us
+    const char *path;
+    // 0: done; *result, if it is set, is the answer. Less: refused, with a sentence in *why, and
+    // -ENOSYS if there is no such command. More: it is answered by control_socket_settle with that
+    // number.
+    int (*handle)(void *context, const struct qmp_request *request, struct json_object **result,
+                  const char **why);
+    void *context;
+};
+
+struct control_socket;
+
+// 0 or -errno.
+int control_socket_open(const struct control_socket_config *config, struct control_socket **out);
+void control_socket_close(struct control_socket *control); // NULL is ignored
+// Answers all who wait for `awaited`; 0: all who wait. `why`: NULL, it has come; else why not.
+void control_socket_settle(struct control_socket *control, int awaited, const char *why);
+// Tells everyone; `data` is given away and may be NULL.
+void control_socket_announce(struct control_socket *control, const char *event,
+                             struct json_object *data);

@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <json-c/json.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/base/check.h"
+#include "fs/base/text.h"
+#include "hypervisor/keeper/far_line.h"
+#include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/machine/life.h"
+#include "hypervisor/machine/orders.h"
+
+static struct event *watch(struct keeper *keeper, int file, event_callback_fn call)
+{
+    struct event *event = event_new(keeper->base, file, EV_READ | EV_PERSIST, call, keeper);
+    CHECK(event != NULL && event_add(event, NULL) == 0);
+    return event;
+}
+
+// --- signals -------------------------------------------------------------------------------------
+
+static int take_signals(void)
+{
+    sigset_t ours;
+    sigemptyset(&ours);
+    sigaddset(&ours, SIGCHLD);
+    sigaddset(&ours, SIGTERM);
+    CHECK(sigprocmask(SIG_BLOCK, &ours, NULL) == 0);
+    int signals = signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
+    CHECK(signals >= 0);
+    return signals;
+}
+
+void keeper_cut(struct keeper *keeper)
+{
+    keeper->is_cut = true;
+    if (keeper->life > 0)
+        kill(keeper->life, SIGKILL);
+}
+
+static void on_signal(int signals, short what, void *context)
+{
+    struct keeper *keeper = context;
+    struct signalfd_siginfo signal;
+    int waited;
+    (void)what;
+    if (read(signals, &signal, sizeof(signal)) != sizeof(signal))
+        return;
+    if (signal.ssi_signo == SIGTERM) {
+        keeper->begins = false;
+        keeper_cut(keeper);
+    }
+    if (keeper->life > 0 && waitpid(keeper->life, &waited, WNOHANG) == keeper->life) {
+        keeper->status = life_status(waited);
+        keeper->life = -1;
+        event_base_loopbreak(keeper->base);
+    }
+}
+
+// --- one life ------------------------------------------------------------------------------------
+
+bool keeper_order(const struct keeper *keeper, enum order order, uint64_t number)
+{
+    return message_send(keeper->channel, &(struct message){(uint8_t)order, 0, number});
+}
+
+// What happens to the guest then.
+static void announce_action(const struct keeper *keeper, const char *event, const char *action)
+{
+    struct json_object *data = json_object_new_object();
+    json_object_object_add(data, "action", json_object_new_string(action));
+    control_socket_announce(keeper->control, event, data);
+}
+
+// What the guest asks its disk for waits in any case; whether the guest does is the machine's
+// policy.
+static void on_disk_gone(struct keeper *keeper)
+{
+    static const char *const actions[] = {
+        [VM_LOSS_PAUSE] = "stop", [VM_LOSS_RUN] = "report", [VM_LOSS_STOP] = "quit"};
+    enum vm_loss policy = keeper->vm->on_disk_loss;
+    announce_action(keeper, "BLOCK_IO_ERROR", actions[policy]);
+    if (policy == VM_LOSS_PAUSE && keeper->state == KEEPER_RUNS)
+        keeper->is_held = keeper_order(keeper, ORDER_PAUSE, 0);
+    if (policy == VM_LOSS_STOP)
+        keeper_cut(keeper);
+}
+
+static void on_disks_back(struct keeper *keeper)
+{
+    vm_lock_again(keeper->vm, &keeper->runner);
+    if (keeper->is_held)
+        keeper_order(keeper, ORDER_RESUME, 0);
+    keeper->is_held = false;
+}
+
+static void take_state(struct keeper *keeper, uint8_t report)
+{
+    enum keeper_state before = keeper->state;
+    keeper->state = report == REPORT_PAUSED ? KEEPER_PAUSED : KEEPER_RUNS;
+    if (keeper->started >= 0) {
+        CHECK(write(keeper->started, "", 1) == 1);
+        close(keeper->started);
+        keeper->started = -1;
+    }
+    if (before != keeper->state && before != KEEPER_STARTS)
+        control_socket_announce(keeper->control, report == REPORT_PAUSED ? "STOP" : "RESUME", NULL);
+    control_socket_settle(keeper->control, report, NULL);
+}
+
+static void on_report(int channel, short what, void *context)
+{
+    struct keeper *keeper = context;
+    struct message report;
+    (void)what;
+    while (message_receive(channel, &report)) {
+        if (report.what == REPORT_PANICKED)
+            announce_action(keeper, "GUEST_PANICKED", "run");
+        else if (report.what == REPORT_WATCHDOG)
+            announce_action(keeper, "WATCHDOG", "reset");
+        else if (report.what == REPORT_MEMORY && report.index < VIRTIO_MEM_KINDS)
+            keeper->memory[report.index] = report.number;
+        else if (report.what == REPORT_DISK_GONE)
+            on_disk_gone(keeper);
+        else if (report.what == REPORT_DISKS_BACK)
+            on_disks_back(keeper);
+        else if (report.what == REPORT_PLUGGED || report.what == REPORT_REFUSED ||
+                 report.what == REPORT_LEFT)
+            keeper_devices_hear(keeper, report.what, report.index);
+        else
+            take_state(keeper, report.what);
+    }
+}
+
+static void live(struct keeper *keeper)
+{
+    int pair[2];
+    CHECK(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == 0);
+    const struct life_files files = {
+        keeper->line.its_end, pair[1], {keeper->vm->lock, keeper->vm->here}};
+    keeper->state = KEEPER_STARTS;
+    keeper->is_held = keeper->is_cut = keeper->begins = false;
+    keeper->status = EXIT_FAILURE;
+    memset(keeper->memory, 0, sizeof(keeper->memory));
+    keeper->channel = pair[0];
+    keeper_devices_begin(keeper);
+    keeper->life = life_begin(&keeper->vm->machine, &files);
+    close(pair[1]);
+    struct event *reports = watch(keeper, keeper->channel, on_report);
+    while (keeper->life > 0)
+        event_base_loop(keeper->base, EVLOOP_ONCE);
+    on_report(keeper->channel, EV_READ, keeper); // what it said last
+    keeper_devices_end(keeper);
+    event_free(reports);
+    close(keeper->channel);
+}
+
+// True: another one follows.
+static bool tell_end(struct keeper *keeper)
+{
+    bool begins = keeper->is_cut ? keeper->begins : keeper->status == LIFE_RESET;
+    const char *why = begins && keeper->is_cut ? "host-qmp-system-reset"
+                      : begins                 ? "guest-reset"
+                      : keeper->is_cut         ? "host-qmp-quit"
+                      : keeper->status == 0    ? "guest-shutdown"
+                                               : "host-error";
+    struct json_object *data = json_object_new_object();
+    json_object_object_add(data, "guest", json_object_new_boolean(strncmp(why, "guest", 5) == 0));
+    json_object_object_add(data, "reason", json_object_new_string(why));
+    control_socket_settle(keeper->control, 0, "the machine has ended");
+    control_socket_announce(keeper->control, begins ? "RESET" : "SHUTDOWN", data);
+    return begins;
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+static bool report_socket(const char *path, int error)
+{
+    if (error != 0)
+        fprintf(stderr, "lunvm: %s: %s\n", path, strerror(-error));
+    return error == 0;
+}
+
+static void keep(struct keeper *keeper)
+{
+    char folder[VM_RUN_PATH_BYTES];
+    TEXT(why, PATH_MAX + 500);
+    vm_find_runner(keeper->vm, &keeper->runner);
+    vm_run_path(keeper->vm, "", folder);
+    keeper->far = far_lines_new(keeper->base, keeper->runner.group, folder);
+    if (disk_exports_begin(&keeper->exports, keeper->vm, &why)) {
+        do {
+            live(keeper);
+        } while (tell_end(keeper));
+    } else {
+        fprintf(stderr, "lunvm: %s\n", why.bytes);
+    }
+    disk_exports_end(&keeper->exports);
+}
+
+_Noreturn void keeper_run(struct vm *vm, int started)
+{
+    static struct keeper keeper;
+    char console[VM_RUN_PATH_BYTES], control[VM_RUN_PATH_BYTES], agent[VM_RUN_PATH_BYTES];
+    keeper = (struct keeper){.vm = vm,
+                             .base = event_base_new(),
+                             .started = started,
+                             .status = EXIT_FAILURE,
+                             .guest_patience_s = KEEPER_GUEST_PATIENCE_S};
+    CHECK(keeper.base != NULL);
+    vm_run_path(vm, "console", console);
+    vm_run_path(vm, "control", control);
+    vm_run_path(vm, "agent", agent);
+    vm->machine.ports[0] = (struct virtio_console_options){KEEPER_AGENT_PORT, agent};
+    const struct control_socket_config config = {keeper.base, control, keeper_command, &keeper};
+    watch(&keeper, take_signals(), on_signal);
+    if (report_socket(console, console_line_open(&keeper.line, keeper.base, console))) {
+        if (report_socket(control, control_socket_open(&config, &keeper.control)))
+            keep(&keeper);
+        far_lines_free(keeper.far);
+        control_socket_close(keeper.control);
+        console_line_close(&keeper.line, console);
+    }
+    unlink(agent);
+    exit(keeper.status);
+}

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/machine/orders.h"
+
+static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
+                       const char **why)
+{
+    *why = "the machine's process does not listen";
+    return keeper_order(keeper, order, number) ? 0 : -EIO;
+}
+
+static int give(const struct keeper *keeper, enum order order, const char **why)
+{
+    return give_number(keeper, order, 0, why);
+}
+
+static int query_status(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    static const char *const names[] = {
+        [KEEPER_STARTS] = "prelaunch", [KEEPER_RUNS] = "running", [KEEPER_PAUSED] = "paused"};
+    (void)why;
+    *result = json_object_new_object();
+    const char *name = keeper->is_held ? "io-error" : names[keeper->state];
+    json_object_object_add(*result, "status", json_object_new_string(name));
+    json_object_object_add(*result, "running",
+                           json_object_new_boolean(keeper->state == KEEPER_RUNS));
+    return 0;
+}
+
+static int64_t now_ns(clockid_t clock)
+{
+    struct timespec now = {0, 0};
+    clock_gettime(clock, &now);
+    return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+// What the host gives it of its memory, the guest's included.
+static int64_t resident_bytes(pid_t process)
+{
+    long long all = 0, resident = 0;
+    TEXT(path, 40);
+    text_add(&path, "/proc/%d/statm", process);
+    FILE *file = fopen(path.bytes, "re");
+    if (file == NULL || fscanf(file, "%lld %lld", &all, &resident) != 2)
+        resident = 0;
+    if (file != NULL)
+        fclose(file);
+    return resident * sysconf(_SC_PAGESIZE);
+}
+
+static int query_usage(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    clockid_t clock;
+    if (clock_getcpuclockid(keeper->life, &clock) != 0) {
+        *why = "the machine's process has just ended";
+        return -ESRCH;
+    }
+    query_status(keeper, result, why);
+    json_object_object_add(*result, "clock_ns", json_object_new_int64(now_ns(CLOCK_MONOTONIC)));
+    json_object_object_add(*result, "cpu_ns", json_object_new_int64(now_ns(clock)));
+    json_object_object_add(*result, "memory_bytes",
+                           json_object_new_int64(resident_bytes(keeper->life)));
+    json_object_object_add(*result, "disks", disk_exports_count(&keeper->exports));
+    return 0;
+}
+
+static int stop(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)result;
+    keeper->is_held = false; // it is not ours to resume
+    if (keeper->state == KEEPER_PAUSED)
+        return 0;
+    int error = give(keeper, ORDER_PAUSE, why);
+    return error != 0 ? error : REPORT_PAUSED;
+}
+
+static int go_on(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)result;
+    keeper->is_held = false;
+    if (keeper->state == KEEPER_RUNS)
+        return 0;
+    int error = give(keeper, ORDER_RESUME, why);
+    return error != 0 ? error : REPORT_RUNS;
+}
+
+static int reset(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)result;
+    (void)why;
+    keeper->begins = true;
+    keeper_cut(keeper);
+    return 0;
+}
+
+static int press_button(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)result;
+    if (keeper->state == KEEPER_PAUSED) {
+        *why = "the machine is paused, and would not notice its button";
+        return -EBUSY;
+    }
+    int error = give(keeper, ORDER_BUTTON, why);
+    if (error == 0)
+        control_socket_announce(keeper->control, "POWERDOWN", NULL);
+    return error;
+}
+
+// --- memory --------------------------------------------------------------------------------------
+
+// What the guest knows of it is as old as the question before, which each one renews.
+static int query_balloon(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    static const char *const names[] = VIRTIO_BALLOON_S_NAMES;
+    struct json_object *statistics = json_object_new_object();
+    uint64_t all = keeper->vm->machine.memory_bytes;
+    for (unsigned i = 0; i < VIRTIO_BALLOON_S_NR; i++)
+        json_object_object_add(statistics, names[i],
+                               json_object_new_int64((int64_t)keeper->memory[i]));
+    uint64_t has = all - keeper->memory[VIRTIO_BALLOON_LENT] + keeper->memory[VIRTIO_MEM_PLUGGED];
+    *result = json_object_new_object();
+    json_object_object_add(*result, "actual", json_object_new_int64((int64_t)has));
+    json_object_object_add(*result, "statistics", statistics);
+    return give(keeper, ORDER_ASK, why);
+}
+
+// Below what it started with the guest lends some of it, above it gets more.
+static int balloon(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const struct machine_options *machine = &keeper->vm->machine;
+    struct json_object *value = json_object_object_get(arguments, "value");
+    int64_t given = json_object_is_type(value, json_type_int) ? json_object_get_int64(value) : 0;
+    uint64_t wanted = given > 0 ? (uint64_t)given : 0, all = machine->memory_bytes;
+    if (wanted == 0 || (wanted > all && wanted > machine->memory_max_bytes) ||
+        json_object_object_length(arguments) != 1) {
+        *why = "its one argument is value: how many bytes of memory the guest has, up to what the "
+               "machine was made with (--memory, --memory-max)";
+        return -EINVAL;
+    }
+    int error = give_number(keeper, ORDER_LEND, wanted < all ? all - wanted : 0, why);
+    return error != 0 ? error
+                      : give_number(keeper, ORDER_GROW, wanted > all ? wanted - all : 0, why);
+}
+
+// --- disks ---------------------------------------------------------------------------------------
+
+// {"device": its file, "size": bytes}
+static int resize(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct json_object *device, *size;
+    TEXT(bytes, 24);
+    *why = "the arguments are device, a disk's file, and size, in bytes";
+    if (!json_object_object_get_ex(arguments, "device", &device) ||
+        !json_object_object_get_ex(arguments, "size", &size) ||
+        !json_object_is_type(size, json_type_int))
+        return -EINVAL;
+    *why = "lunfs does not resize the disk: the machine's log says why";
+    text_add(&bytes, "%" PRId64, json_object_get_int64(size));
+    return disk_exports_resize(&keeper->exports, json_object_get_string(device), bytes.bytes)
+               ? 0
+               : -EIO;
+}
+
+static int quit(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)result;
+    (void)why;
+    keeper->begins = false;
+    keeper_cut(keeper);
+    return 0;
+}
+
+static int query_commands(struct keeper *keeper, struct json_object **result, const char **why);
+
+static const struct {
+    const char *name;
+    int (*run)(struct keeper *keeper, struct json_object **result, const char **why);
+    int (*run_with)(struct keeper *keeper, struct json_object *arguments, const char **why);
+} commands[] = {
+    {"query-commands", query_commands, NULL},
+    {"query-status", query_status, NULL},
+    {"query-usage", query_usage, NULL},
+    {"stop", stop, NULL},
+    {"cont", go_on, NULL},
+    {"system_reset", reset, NULL},
+    {"system_powerdown", press_button, NULL},
+    {"quit", quit, NULL},
+    {"query-balloon", query_balloon, NULL},
+    {"balloon", NULL, balloon},
+    {"block_resize", NULL, resize},
+    {"device_add", NULL, keeper_device_add},
+    {"device_del", NULL, keeper_device_del},
+};
+
+enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
+
+static int query_commands(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)keeper;
+    (void)why;
+    *result = json_object_new_array();
+    for (size_t i = 0; i < COMMANDS; i++) {
+        struct json_object *command = json_object_new_object();
+        json_object_object_add(command, "name", json_object_new_string(commands[i].name));
+        json_object_array_add(*result, command);
+    }
+    return 0;
+}
+
+int keeper_command(void *context, const struct qmp_request *request, struct json_object **result,
+                   const char **why)
+{
+    struct keeper *keeper = context;
+    for (size_t i = 0; i < COMMANDS; i++) {
+        if (strcmp(commands[i].name, request->command) != 0)
+            continue;
+        if (commands[i].run_with != NULL)
+            return commands[i].run_with(keeper, request->arguments, why);
+        if (request->arguments == NULL || json_object_object_length(request->arguments) == 0)
+            return commands[i].run(keeper, result, why);
+        *why = "the command takes no arguments";
+        return -EINVAL;
+    }
+    *why = "there is no such command: query-commands names them";
+    return -ENOSYS;
+}

@@ -1,0 +1,349 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_devices.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/base/check.h"
+#include "fs/base/text.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/vm_parts.h"
+
+// What whoever asked waits for (control_socket_config): no number of a report's.
+static int answer_of(unsigned slot)
+{
+    return 256 + (int)slot;
+}
+
+static bool is_disk(unsigned slot)
+{
+    return slot < MACHINE_CARD_SLOT;
+}
+
+// --- who is where --------------------------------------------------------------------------------
+
+static unsigned slot_of_disk(const struct keeper *keeper, unsigned index)
+{
+    unsigned place = 0;
+    while (keeper->vm->machine.disks[place] != keeper->exports.used[index])
+        place++;
+    return MACHINE_DISK_SLOT + place;
+}
+
+// -1: none.
+static int find_in_slot(const struct keeper *keeper, unsigned slot)
+{
+    const struct vm *vm = keeper->vm;
+    for (unsigned i = 0; is_disk(slot) && i < vm->disk_count; i++) {
+        if (slot_of_disk(keeper, i) == slot)
+            return (int)i;
+    }
+    for (unsigned i = 0; !is_disk(slot) && i < vm->machine.card_count; i++) {
+        if (keeper->card_slots[i] == slot)
+            return (int)i;
+    }
+    return -1;
+}
+
+// Not the one that was freed last: the guest may not have seen yet that its card is gone.
+static uint8_t choose_card_slot(struct keeper *keeper)
+{
+    do {
+        keeper->last_card = (keeper->last_card + 1) % MACHINE_CARDS_MAX;
+    } while (find_in_slot(keeper, MACHINE_CARD_SLOT + keeper->last_card) >= 0);
+    return (uint8_t)(MACHINE_CARD_SLOT + keeper->last_card);
+}
+
+void keeper_devices_begin(struct keeper *keeper)
+{
+    disk_exports_name(&keeper->exports, &keeper->vm->machine);
+    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++)
+        keeper->card_slots[i] = (uint8_t)(MACHINE_CARD_SLOT + i);
+    keeper->last_card = MACHINE_CARDS_MAX - 1;
+    keeper->unwanted = 0;
+}
+
+// --- what the description says -------------------------------------------------------------------
+
+static bool save(const struct keeper *keeper, struct text *why)
+{
+    return vm_save(keeper->vm, keeper->vm->directory, why);
+}
+
+// Its address is free for others when the description does not have it any more.
+static bool forget_card(struct keeper *keeper, unsigned index, struct text *why)
+{
+    uint8_t mac[VHOST_NET_MAC_BYTES];
+    memcpy(mac, keeper->vm->machine.cards[index].mac, sizeof(mac));
+    vm_remove_card(keeper->vm, index);
+    memmove(keeper->card_slots + index, keeper->card_slots + index + 1,
+            keeper->vm->machine.card_count - index);
+    if (!save(keeper, why))
+        return false;
+    vm_release_card(keeper->vm, mac);
+    return true;
+}
+
+static void remove_disk(struct keeper *keeper, unsigned index)
+{
+    disk_exports_remove(&keeper->exports, index);
+    vm_remove_disk(keeper->vm, index);
+}
+
+// The description has it no more, or `why` says why it still does.
+static bool forget(struct keeper *keeper, unsigned slot, struct text *why)
+{
+    unsigned index = (unsigned)find_in_slot(keeper, slot);
+    if (!is_disk(slot))
+        return forget_card(keeper, index, why);
+    remove_disk(keeper, index);
+    return save(keeper, why);
+}
+
+// --- coming --------------------------------------------------------------------------------------
+
+static const char *text_of(struct json_object *arguments, const char *name)
+{
+    struct json_object *value = json_object_object_get(arguments, name);
+    return json_object_is_type(value, json_type_string) ? json_object_get_string(value) : NULL;
+}
+
+static bool send_plug(struct keeper *keeper, unsigned slot, const struct vhost_net_files *files,
+                      const uint8_t *mac, struct text *why)
+{
+    struct message order = {ORDER_PLUG, (uint8_t)slot, 0};
+    const int both[] = {files != NULL ? files->tap : -1, files != NULL ? files->vhost : -1};
+    if (mac != NULL)
+        memcpy(&order.number, mac, VHOST_NET_MAC_BYTES);
+    bool is_sent = message_send_files(keeper->channel, &order, both, files != NULL ? 2 : 0);
+    if (!is_sent)
+        text_add(why, "the machine's process does not listen");
+    return is_sent;
+}
+
+// A new disk's file goes with its entry: not before.
+static void take_back_disk(struct keeper *keeper, unsigned index)
+{
+    char file[PATH_MAX];
+    TEXT(ignored, PATH_MAX + 100);
+    text_copy(file, sizeof(file), keeper->vm->disks[index]);
+    remove_disk(keeper, index);
+    if (save(keeper, &ignored) && keeper->change.is_new)
+        unlink(file);
+}
+
+static bool add_disk(struct keeper *keeper, struct json_object *arguments, struct text *why)
+{
+    struct vm *vm = keeper->vm;
+    const char *drive = text_of(arguments, "drive");
+    bool *is_new = &keeper->change.is_new;
+    if (drive == NULL || json_object_object_length(arguments) != 2) {
+        text_add(why, "a disk is added with drive: its file, or the size of a new one");
+        return false;
+    }
+    if (!vm_add_disk(vm, drive, is_new, why))
+        return false;
+    unsigned index = vm->disk_count - 1;
+    if (!disk_exports_add(&keeper->exports, why)) {
+        if (*is_new)
+            unlink(vm->disks[index]);
+        vm_remove_disk(vm, index);
+        return false;
+    }
+    keeper->change.slot = slot_of_disk(keeper, index);
+    if (save(keeper, why) && send_plug(keeper, keeper->change.slot, NULL, NULL, why))
+        return true;
+    take_back_disk(keeper, index);
+    return false;
+}
+
+static bool take_card(struct keeper *keeper, const struct vhost_net_options *card, struct text *why)
+{
+    if (!vm_add_card(keeper->vm, card, why))
+        return false;
+    uint8_t *slot = &keeper->card_slots[keeper->vm->machine.card_count - 1];
+    *slot = 0; // it is in none yet
+    *slot = choose_card_slot(keeper);
+    keeper->change.slot = *slot;
+    return true;
+}
+
+static bool add_card(struct keeper *keeper, struct json_object *arguments, struct text *why)
+{
+    const char *tap = text_of(arguments, "tap"), *mac = text_of(arguments, "mac");
+    struct vhost_net_options card = {.tap = tap};
+    struct vhost_net_files files;
+    TEXT(ignored, PATH_MAX + 100);
+    if (tap == NULL || mac == NULL || json_object_object_length(arguments) != 3 ||
+        !vhost_net_parse_mac(mac, card.mac)) {
+        text_add(why, "a card is added with tap, a device of the host, and mac, its address");
+        return false;
+    }
+    if (!vhost_net_open(&files, tap, why))
+        return false;
+    bool is_taken = take_card(keeper, &card, why);
+    bool is_done = is_taken && card_pool_claim(keeper->vm, why) && save(keeper, why) &&
+                   send_plug(keeper, keeper->change.slot, &files, card.mac, why);
+    vhost_net_close(&files);
+    if (is_taken && !is_done)
+        forget(keeper, keeper->change.slot, &ignored);
+    return is_done;
+}
+
+// NULL: something can come or go.
+static const char *find_hindrance(const struct keeper *keeper)
+{
+    return keeper->state == KEEPER_STARTS ? "the machine is only beginning"
+           : keeper->change.slot != 0     ? "another device is just coming or going"
+                                          : NULL;
+}
+
+int keeper_device_add(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const char *driver = text_of(arguments, "driver");
+    struct text text;
+    text_init(&text, keeper->why, sizeof(keeper->why));
+    *why = find_hindrance(keeper);
+    if (*why != NULL)
+        return -EBUSY;
+    *why = keeper->why;
+    bool is_begun = false;
+    if (driver != NULL && strcmp(driver, "virtio-blk-pci") == 0)
+        is_begun = add_disk(keeper, arguments, &text);
+    else if (driver != NULL && strcmp(driver, "virtio-net-pci") == 0)
+        is_begun = add_card(keeper, arguments, &text);
+    else
+        text_add(&text, "driver is virtio-blk-pci or virtio-net-pci");
+    if (!is_begun)
+        keeper->change = (struct keeper_change){.slot = 0};
+    return is_begun ? answer_of(keeper->change.slot) : -EINVAL;
+}
+
+// --- going ---------------------------------------------------------------------------------------
+
+static void end_change(struct keeper *keeper, const char *why)
+{
+    unsigned slot = keeper->change.slot;
+    if (keeper->change.patience != NULL)
+        event_free(keeper->change.patience);
+    keeper->change = (struct keeper_change){.slot = 0};
+    control_socket_settle(keeper->control, answer_of(slot), why);
+}
+
+// Should it let go in this moment the device is gone all the same, which DEVICE_DELETED says.
+static void on_no_answer(int none, short what, void *context)
+{
+    struct keeper *keeper = context;
+    (void)none;
+    (void)what;
+    message_send(keeper->channel, &(struct message){ORDER_KEEP, (uint8_t)keeper->change.slot, 0});
+    end_change(keeper, "the guest has not let go of it in 30 seconds, and keeps it: is its kernel "
+                       "up? --force takes it away all the same");
+}
+
+static void be_patient(struct keeper *keeper)
+{
+    const struct timeval patience = {.tv_sec = keeper->guest_patience_s};
+    keeper->change.patience = event_new(keeper->base, -1, 0, on_no_answer, keeper);
+    CHECK(keeper->change.patience != NULL && event_add(keeper->change.patience, &patience) == 0);
+}
+
+// 0: none.
+static unsigned find_slot(const struct keeper *keeper, const char *id)
+{
+    TEXT(ignored, PATH_MAX + 100);
+    int disk = vm_find_disk(keeper->vm, id);
+    int card = disk < 0 ? vm_find_card(keeper->vm, id, &ignored) : -1;
+    return disk >= 0   ? slot_of_disk(keeper, (unsigned)disk)
+           : card >= 0 ? keeper->card_slots[card]
+                       : 0;
+}
+
+int keeper_device_del(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const char *id = text_of(arguments, "id");
+    bool is_forced = json_object_get_boolean(json_object_object_get(arguments, "force"));
+    unsigned slot = id != NULL ? find_slot(keeper, id) : 0;
+    *why = find_hindrance(keeper);
+    if (*why != NULL)
+        return -EBUSY;
+    *why = "id names none of the machine's disks, by its file, or cards, by its address";
+    if (slot == 0)
+        return -ENODEV;
+    *why = "the machine is paused, and would not let go of it";
+    if (keeper->state == KEEPER_PAUSED && !is_forced)
+        return -EBUSY;
+    *why = "the machine's process does not listen";
+    const struct message order = {is_forced ? ORDER_PULL : ORDER_EJECT, (uint8_t)slot, 0};
+    if (!message_send(keeper->channel, &order))
+        return -EIO;
+    keeper->change.slot = slot;
+    keeper->change.is_leaving = true;
+    keeper->unwanted |= 1u << slot;
+    if (!is_forced)
+        be_patient(keeper);
+    return answer_of(slot);
+}
+
+static void announce_gone(const struct keeper *keeper, const char *id)
+{
+    struct json_object *data = json_object_new_object();
+    json_object_object_add(data, "device", json_object_new_string(id));
+    control_socket_announce(keeper->control, "DEVICE_DELETED", data);
+}
+
+static void on_left(struct keeper *keeper, unsigned slot)
+{
+    int index = find_in_slot(keeper, slot);
+    TEXT(id, PATH_MAX);
+    TEXT(why, PATH_MAX + 200);
+    if (index < 0)
+        return;
+    keeper->unwanted &= ~(1u << slot);
+    if (is_disk(slot))
+        text_add(&id, "%s", keeper->vm->disks[index]);
+    else
+        vhost_net_add_mac(&id, keeper->vm->machine.cards[index].mac);
+    text_add(&why, "it is gone, but not from the machine's description: ");
+    bool is_forgotten = forget(keeper, slot, &why);
+    announce_gone(keeper, id.bytes);
+    if (keeper->change.slot == slot)
+        end_change(keeper, is_forgotten ? NULL : why.bytes);
+}
+
+// --- what the machine's process says -------------------------------------------------------------
+
+static void on_refused(struct keeper *keeper, unsigned slot)
+{
+    TEXT(ignored, PATH_MAX + 100);
+    if (is_disk(slot))
+        take_back_disk(keeper, (unsigned)find_in_slot(keeper, slot));
+    else
+        forget(keeper, slot, &ignored);
+    end_change(keeper, "the machine's process cannot use it: the machine's log says why");
+}
+
+// A guest that has broken out into the process cannot change its description by what it says: what
+// was never to go stays.
+void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot)
+{
+    bool is_awaited = keeper->change.slot == slot && !keeper->change.is_leaving;
+    if (report == REPORT_LEFT && slot < MACHINE_SLOTS_END && (keeper->unwanted >> slot & 1) != 0)
+        on_left(keeper, slot);
+    else if (report == REPORT_REFUSED && is_awaited)
+        on_refused(keeper, slot);
+    else if (report == REPORT_PLUGGED && is_awaited)
+        end_change(keeper, NULL);
+}
+
+void keeper_devices_end(struct keeper *keeper)
+{
+    if (keeper->change.slot != 0 && keeper->change.is_leaving)
+        on_left(keeper, keeper->change.slot);
+    else if (keeper->change.slot != 0)
+        end_change(keeper, NULL);
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a keeper knows of its machine: for keeper.c, and for keeper_commands.c, which does what
+// others ask for.
+#pragma once
+
+#include <limits.h>
+#include <sys/types.h>
+
+#include "hypervisor/keeper/console_line.h"
+#include "hypervisor/keeper/control_socket.h"
+#include "hypervisor/machine/orders.h"
+#include "hypervisor/vm/disk_exports.h"
+
+#include "hypervisor/devices/virtio_mem.h"
+
+enum keeper_state { KEEPER_STARTS, KEEPER_RUNS, KEEPER_PAUSED };
+
+// A disk or card that is coming or going: one at a time.
+struct keeper_change {
+    unsigned slot;          // of the PCI bus; 0: there is none
+    bool is_leaving;        // else it comes,
+    bool is_new;            // and its file was made for it
+    struct event *patience; // with the guest, which was asked to let go; NULL: it was not
+};
+
+struct keeper {
+    struct vm *vm;
+    struct vm_runner runner; // us
+    struct event_base *base;
+    struct console_line line;
+    struct control_socket *control;
+    struct far_lines *far; // for other nodes; NULL: there are none
+    struct disk_exports exports;
+    int started; // whom to tell that the first life has begun; -1: done
+    enum keeper_state state;
+    pid_t life;                            // -1: it is over
+    int channel;                           // to it: hypervisor/machine/orders.h
+    int status;                            // of the last one
+    uint64_t memory[VIRTIO_MEM_KINDS];     // what the guest has told of it
+    uint8_t card_slots[MACHINE_CARDS_MAX]; // of the PCI bus, for each of vm->machine.cards
+    unsigned last_card;                    // of these slots, the one that was taken last
+    uint32_t unwanted;                     // slots whose device was to go, a bit each
+    struct keeper_change change;
+    int guest_patience_s;
+    char why[PATH_MAX + 300]; // the answer to the last wish for a device
+    bool is_held;             // paused by us, until its disks are back
+    bool is_cut;              // its end is our doing,
+    bool begins;              // and another one follows
+};
+
+// The handler of control_socket_config; `context` is a struct keeper.
+int keeper_command(void *context, const struct qmp_request *request, struct json_object **result,
+                   const char **why);
+// False: the machine's process does not listen.
+bool keeper_order(const struct keeper *keeper, enum order order, uint64_t number);
+// Ends the machine's process, as if its power failed.
+void keeper_cut(struct keeper *keeper);

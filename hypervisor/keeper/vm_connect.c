@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+#include <string.h>
+
+#include "fs/base/local_socket.h"
+#include "fs/base/text.h"
+#include "hypervisor/keeper/far_line.h"
+#include "hypervisor/vm/vm.h"
+
+int vm_connect(const struct vm *vm, const char *name, struct text *why)
+{
+    struct vm_runner runner;
+    char path[VM_RUN_PATH_BYTES];
+    vm_find_runner(vm, &runner);
+    vm_run_path(vm, name, path);
+    if (!runner.is_running) {
+        text_add(why, "%s: the machine does not run", vm->name);
+        return -1;
+    }
+    int socket = local_socket_connect(path);
+    if (socket < 0)
+        socket = far_line_open(runner.group, name);
+    if (socket >= 0)
+        return socket;
+    text_add(why, "%s: the machine runs on %s, which %s", vm->name, runner.node,
+             socket == -EHOSTUNREACH ? "is reached through corosync, and that does not run here"
+                                     : "does not answer");
+    return -1;
+}

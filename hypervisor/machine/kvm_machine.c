@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/machine/kvm_machine.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/kvm.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "fs/base/check.h"
+#include "fs/base/text.h"
+#include "hypervisor/devices/guest_ram.h"
+
+int kvm_machine_open(struct text *why)
+{
+    int system = open("/dev/kvm", O_RDWR | O_CLOEXEC);
+    if (system >= 0 && ioctl(system, KVM_GET_API_VERSION, 0) == KVM_API_VERSION)
+        return system;
+    text_add(why,
+             "this host runs no virtual machines: /dev/kvm cannot be used (is virtualisation on in "
+             "the firmware, and kvm_intel or kvm_amd loaded?): %s",
+             strerror(errno));
+    if (system >= 0)
+        close(system);
+    return -1;
+}
+
+// Four pages that Intel's processors need, where the guest has neither memory nor firmware.
+static int set_hidden_pages(int machine)
+{
+    uint64_t identity_map = 0xfeffc000;
+    int result = ioctl(machine, KVM_SET_IDENTITY_MAP_ADDR, &identity_map);
+    return result != 0 ? result : ioctl(machine, KVM_SET_TSS_ADDR, 0xfeffd000);
+}
+
+static int add_memory(int machine, const struct kvm_machine_options *options)
+{
+    const struct guest_ram *ram = options->ram;
+    int result = 0;
+    for (unsigned i = 0; i < ram->region_count && result == 0; i++) {
+        struct kvm_userspace_memory_region slot = {
+            .slot = i,
+            .guest_phys_addr = ram->regions[i].address,
+            .memory_size = ram->regions[i].length,
+            .userspace_addr = (uint64_t)(uintptr_t)ram->regions[i].bytes,
+        };
+        result = ioctl(machine, KVM_SET_USER_MEMORY_REGION, &slot);
+    }
+    struct kvm_userspace_memory_region rom = {
+        .slot = ram->region_count,
+        .flags = KVM_MEM_READONLY,
+        .guest_phys_addr = GUEST_RAM_HIGH_BEGIN - options->rom_bytes,
+        .memory_size = options->rom_bytes,
+        .userspace_addr = (uint64_t)(uintptr_t)options->rom,
+    };
+    if (result == 0 && options->rom != NULL)
+        result = ioctl(machine, KVM_SET_USER_MEMORY_REGION, &rom);
+    return result;
+}
+
+int kvm_machine_make(int system, const struct kvm_machine_options *options)
+{
+    struct kvm_pit_config timer = {.flags = KVM_PIT_SPEAKER_DUMMY};
+    int machine = ioctl(system, KVM_CREATE_VM, 0);
+    if (machine < 0 ||
+        (set_hidden_pages(machine) == 0 && ioctl(machine, KVM_CREATE_IRQCHIP, 0) == 0 &&
+         (!options->has_timer || ioctl(machine, KVM_CREATE_PIT2, &timer) == 0) &&
+         add_memory(machine, options) == 0))
+        return machine;
+    int error = errno;
+    close(machine);
+    errno = error;
+    return -1;
+}
+
+void kvm_machine_interrupt(int machine, uint32_t line, bool is_high)
+{
+    struct kvm_irq_level level = {.irq = line, .level = is_high};
+    CHECK(ioctl(machine, KVM_IRQ_LINE, &level) == 0);
+}
+
+void kvm_machine_pulse(int machine, uint32_t line)
+{
+    kvm_machine_interrupt(machine, line, true);
+    kvm_machine_interrupt(machine, line, false);
+}

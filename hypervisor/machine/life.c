@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/machine/life.h"
+
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/machine/machine.h"
+
+enum { WHY_BYTES = 1024 };
+
+// The parent may have kept its signals for a descriptor.
+static void begin_as_new(void)
+{
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+}
+
+// A guest that breaks out finds nothing of the keeper's.
+static void close_others(const int *kept, unsigned count)
+{
+    int next = STDERR_FILENO + 1, first = 0;
+    while (first < INT_MAX) {
+        first = INT_MAX;
+        for (unsigned i = 0; i < count; i++) {
+            if (kept[i] >= next && kept[i] < first)
+                first = kept[i];
+        }
+        if (first > next)
+            close_range((unsigned)next, (unsigned)first - 1, 0);
+        next = first < INT_MAX ? first + 1 : first;
+    }
+}
+
+_Noreturn static void live(const struct machine_options *machine, const struct life_files *files)
+{
+    static const int statuses[] = {[MACHINE_OFF] = EXIT_SUCCESS,
+                                   [MACHINE_RESET] = LIFE_RESET,
+                                   [MACHINE_LEFT] = EXIT_FAILURE,
+                                   [MACHINE_FAILED] = EXIT_FAILURE};
+    TEXT(why, WHY_BYTES);
+    begin_as_new();
+    if (files->console >= 0 &&
+        (dup2(files->console, STDIN_FILENO) < 0 || dup2(files->console, STDOUT_FILENO) < 0))
+        _exit(EXIT_FAILURE);
+    const int kept[] = {files->channel, files->locks[0], files->locks[1]};
+    close_others(kept, 3);
+    enum machine_end end = machine_run(machine, files->channel, &why);
+    if (end == MACHINE_FAILED)
+        fprintf(stderr, "lunvm: %s\n", why.bytes);
+    _exit(statuses[end]);
+}
+
+pid_t life_begin(const struct machine_options *machine, const struct life_files *files)
+{
+    fflush(NULL);
+    pid_t child = fork();
+    if (child == 0)
+        live(machine, files);
+    return child;
+}
+
+int life_status(int waited)
+{
+    return WIFEXITED(waited) ? WEXITSTATUS(waited) : EXIT_FAILURE;
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// A virtual machine, from its parts to its end.
+//
+//   thread of each processor ─► KVM_RUN ─► a port ─► port_bus ─► serial, rtc, power
+//                                     │ memory of a device ─► pci ─► virtio_pci
+//   the caller's thread      ─► what is typed ─► serial
+//   another process          ─► I/O of the disks, on the guest's memory
+//   the host's kernel        ─► packets, the same way
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "hypervisor/boot/boot.h"
+#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/vhost_net.h"
+#include "hypervisor/devices/virtio_console.h"
+
+struct text;
+
+enum {
+    MACHINE_VCPUS_MAX = 64,
+    MACHINE_DISKS_MAX = 16,
+    MACHINE_CARDS_MAX = 8,
+    // Where they stand on the PCI bus: each has a slot of its own, and can come and go.
+    MACHINE_DISK_SLOT = PCI_SLOT_FIRST,
+    MACHINE_CARD_SLOT = MACHINE_DISK_SLOT + MACHINE_DISKS_MAX,
+    MACHINE_SLOTS_END = MACHINE_CARD_SLOT + MACHINE_CARDS_MAX,
+};
+
+static inline bool machine_can_have_memory(uint64_t bytes)
+{
+    return bytes >= UINT64_C(64) << 20 && bytes <= UINT64_C(1) << 40 && bytes % (2 << 20) == 0;
+}
+
+struct machine_options {
+    uint64_t memory_bytes;     // machine_can_have_memory
+    uint64_t memory_max_bytes; // that it may get while it runs; 0: no more than it has
+    unsigned vcpu_count;       // 1 to MACHINE_VCPUS_MAX
+    struct boot_options boot;
+    // Sockets of vhost-user-blk; those behind the first `disk_count` are for disks that come later.
+    const char *disks[MACHINE_DISKS_MAX];
+    unsigned disk_count;
+    struct vhost_net_options cards[MACHINE_CARDS_MAX];
+    unsigned card_count;
+    uint32_t vsock_cid; // of the guest's sockets (hypervisor/devices/vhost_vsock.h); 0: it has none
+    struct virtio_console_options ports[VIRTIO_CONSOLE_PORTS_MAX];
+    bool is_unconfined; // the process keeps its rights (hypervisor/machine/confinement.h)
+};
+
+enum machine_end {
+    MACHINE_OFF,    // the guest has switched it off
+    MACHINE_RESET,  // the guest wants it to begin again
+    MACHINE_LEFT,   // Ctrl-] was typed
+    MACHINE_FAILED, // `why` has one sentence
+};
+
+// Of what it may get while it runs.
+static inline uint64_t machine_spare_memory(const struct machine_options *options)
+{
+    return options->memory_max_bytes > options->memory_bytes
+               ? options->memory_max_bytes - options->memory_bytes
+               : 0;
+}
+
+// Makes the machine, runs it with its console on standard input and output, and takes it down. The
+// process is confined from then on, and can make no other one. `channel`: its keeper's orders
+// (hypervisor/machine/orders.h); -1: it has none.
+enum machine_end machine_run(const struct machine_options *options, int channel, struct text *why);

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <stdio.h>
+#include <string.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/boot/acpi.h"
+#include "hypervisor/machine/kvm_machine.h"
+#include "hypervisor/machine/machine_state.h"
+
+void machine_report(const struct machine *machine, enum report what, unsigned index,
+                    uint64_t number)
+{
+    if (machine->channel >= 0)
+        message_send(machine->channel, &(struct message){(uint8_t)what, (uint8_t)index, number});
+}
+
+void machine_report_disks(struct machine *machine)
+{
+    bool is_gone = virtio_devices_lack_disk(&machine->devices);
+    if (is_gone != machine->is_disk_gone)
+        machine_report(machine, is_gone ? REPORT_DISK_GONE : REPORT_DISKS_BACK, 0, 0);
+    machine->is_disk_gone = is_gone;
+}
+
+// --- disks and cards that come and go ------------------------------------------------------------
+
+static bool add_device(struct machine *machine, const struct message *order,
+                       const struct vhost_net_files *files, struct text *why)
+{
+    uint8_t mac[VHOST_NET_MAC_BYTES];
+    memcpy(mac, &order->number, sizeof(mac));
+    return order->index < MACHINE_CARD_SLOT
+               ? virtio_devices_add_disk(&machine->devices, order->index,
+                                         machine->options->disks[order->index - MACHINE_DISK_SLOT],
+                                         why)
+               : virtio_devices_add_card(&machine->devices, order->index, files, mac, why);
+}
+
+// The guest waits meanwhile, if it speaks with a device.
+static void plug(struct machine *machine, const struct message *order,
+                 const struct vhost_net_files *files)
+{
+    TEXT(why, 300);
+    port_bus_lock(&machine->ports);
+    bool is_added = add_device(machine, order, files, &why);
+    if (is_added)
+        pci_slots_tell(&machine->slots);
+    port_bus_unlock(&machine->ports);
+    if (!is_added)
+        fprintf(stderr, "lunvm: %s\n", why.bytes);
+    machine_report(machine, is_added ? REPORT_PLUGGED : REPORT_REFUSED, order->index, 0);
+}
+
+static void pull(struct machine *machine, unsigned slot)
+{
+    port_bus_lock(&machine->ports);
+    virtio_devices_remove(&machine->devices, slot);
+    pci_slots_keep(&machine->slots, slot); // there is nothing more to ask for
+    pci_slots_tell(&machine->slots);
+    port_bus_unlock(&machine->ports);
+    machine_report(machine, REPORT_LEFT, slot, 0);
+}
+
+void machine_empty_slots(struct machine *machine)
+{
+    port_bus_lock(&machine->ports);
+    uint32_t left = pci_slots_take_left(&machine->slots);
+    for (unsigned i = MACHINE_DISK_SLOT; i < MACHINE_SLOTS_END; i++) {
+        if ((left >> i & 1) != 0)
+            virtio_devices_remove(&machine->devices, i);
+    }
+    port_bus_unlock(&machine->ports);
+    for (unsigned i = MACHINE_DISK_SLOT; i < MACHINE_SLOTS_END; i++) {
+        if ((left >> i & 1) != 0)
+            machine_report(machine, REPORT_LEFT, i, 0);
+    }
+}
+
+// --- orders --------------------------------------------------------------------------------------
+
+static void change_memory(struct machine *machine, const struct message *order)
+{
+    if (order->what == ORDER_LEND)
+        virtio_balloon_want(&machine->devices.served.balloon, order->number);
+    if (order->what == ORDER_GROW)
+        served_devices_grow(&machine->devices.served, order->number);
+    virtio_balloon_ask(&machine->devices.served.balloon);
+}
+
+// Those that are done at once, under the lock of the devices.
+static void tell_device(struct machine *machine, const struct message *order)
+{
+    port_bus_lock(&machine->ports);
+    if (order->what == ORDER_EJECT)
+        pci_slots_ask(&machine->slots, order->index);
+    else if (order->what == ORDER_KEEP)
+        pci_slots_keep(&machine->slots, order->index);
+    else
+        change_memory(machine, order);
+    port_bus_unlock(&machine->ports);
+}
+
+void machine_follow_order(struct machine *machine)
+{
+    struct message order;
+    int files[MESSAGE_FILES_MAX];
+    if (!message_receive_files(machine->channel, &order, files))
+        return; // the keeper is gone, and we with it
+    switch (order.what) {
+    case ORDER_BUTTON:
+        kvm_machine_pulse(machine->file, ACPI_BUTTON_INTERRUPT);
+        break;
+    case ORDER_PAUSE:
+        vcpus_pause(&machine->vcpus);
+        machine_report(machine, REPORT_PAUSED, 0, 0);
+        break;
+    case ORDER_RESUME:
+        vcpus_resume(&machine->vcpus);
+        machine_report(machine, REPORT_RUNS, 0, 0);
+        break;
+    case ORDER_PLUG:
+        plug(machine, &order, &(struct vhost_net_files){files[0], files[1]});
+        break;
+    case ORDER_PULL:
+        pull(machine, order.index);
+        break;
+    default:
+        tell_device(machine, &order);
+    }
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a machine is made of: for machine.c, which builds and runs it, and for machine_orders.c,
+// which does what its keeper asks for.
+#pragma once
+
+#include <stdatomic.h>
+
+#include "hypervisor/boot/firmware.h"
+#include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/devices/interrupts.h"
+#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/pci_slots.h"
+#include "hypervisor/devices/port_bus.h"
+#include "hypervisor/devices/power.h"
+#include "hypervisor/devices/pvpanic.h"
+#include "hypervisor/devices/rtc.h"
+#include "hypervisor/devices/serial.h"
+#include "hypervisor/devices/watchdog.h"
+#include "hypervisor/machine/machine.h"
+#include "hypervisor/machine/orders.h"
+#include "hypervisor/machine/vcpus.h"
+#include "hypervisor/machine/virtio_devices.h"
+
+struct machine {
+    const struct machine_options *options;
+    struct text *why;
+    int channel;      // to its keeper; -1: none
+    int system, file; // /dev/kvm, and what it made
+    struct guest_ram ram;
+    struct port_bus ports;
+    struct serial serial;
+    struct serial_wires serial_wires;
+    bool serial_interrupts;
+    struct rtc rtc;
+    struct power power;
+    struct pvpanic pvpanic;
+    struct firmware firmware;
+    struct watchdog watchdog;
+    int watchdog_timer; // a timerfd
+    struct interrupts interrupts;
+    struct pci pci;
+    struct pci_slots slots;
+    struct virtio_devices devices;
+    bool is_disk_gone; // as the keeper knows it
+    struct vcpus vcpus;
+    atomic_int end;       // enum machine_end, or less: it runs
+    unsigned failed_exit; // of KVM, if a processor failed
+    int wake;             // an eventfd: there is something to do for the caller's thread
+};
+
+// To its keeper, if there is one. Any thread.
+void machine_report(const struct machine *machine, enum report what, unsigned index,
+                    uint64_t number);
+
+// The rest is for the caller's thread, without the lock of the devices.
+void machine_follow_order(struct machine *machine); // one is there
+void machine_report_disks(struct machine *machine);
+void machine_empty_slots(struct machine *machine); // of which the guest has let go

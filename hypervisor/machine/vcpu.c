@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/machine/vcpu.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "fs/base/memory.h"
+#include "fs/base/text.h"
+#include "hypervisor/boot/boot.h"
+#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/port_bus.h"
+#include "hypervisor/machine/vcpus.h"
+
+// --- what it can do ------------------------------------------------------------------------------
+
+enum {
+    CPUID_ENTRIES_MAX = 256,
+    LEAF_FEATURES = 1, // Intel SDM, volume 2, CPUID
+    LEAF_TOPOLOGY = 0xb,
+    LEAF_TOPOLOGY_V2 = 0x1f,
+    FEATURE_TSC_DEADLINE = 1 << 24,
+    FEATURE_HYPERVISOR = 1u << 31,
+};
+
+static void fit(struct kvm_cpuid_entry2 *entry, unsigned index, bool has_deadline)
+{
+    if (entry->function == LEAF_FEATURES) {
+        entry->ebx = (entry->ebx & 0xffffff) | index << 24;
+        entry->ecx |= FEATURE_HYPERVISOR | (has_deadline ? FEATURE_TSC_DEADLINE : 0);
+    }
+    if (entry->function == LEAF_TOPOLOGY || entry->function == LEAF_TOPOLOGY_V2)
+        entry->edx = index;
+}
+
+static int set_cpuid(const struct vcpu *vcpu, int system, int machine)
+{
+    struct kvm_cpuid2 *cpuid =
+        memory_new(sizeof(*cpuid) + CPUID_ENTRIES_MAX * sizeof(cpuid->entries[0]));
+    cpuid->nent = CPUID_ENTRIES_MAX;
+    bool has_deadline = ioctl(machine, KVM_CHECK_EXTENSION, KVM_CAP_TSC_DEADLINE_TIMER) > 0;
+    int result = ioctl(system, KVM_GET_SUPPORTED_CPUID, cpuid);
+    for (uint32_t i = 0; result == 0 && i < cpuid->nent; i++)
+        fit(&cpuid->entries[i], vcpu->index, has_deadline);
+    if (result == 0)
+        result = ioctl(vcpu->file, KVM_SET_CPUID2, cpuid);
+    free(cpuid);
+    return result;
+}
+
+// Memory is cached but where the kernel says otherwise; without this it takes all of it for
+// uncached.
+static int set_memory_type(const struct vcpu *vcpu)
+{
+    enum { MSR_DEFAULT_TYPE = 0x2ff, ENABLED = 1 << 11, WRITE_BACK = 6 };
+    struct {
+        struct kvm_msrs head;
+        struct kvm_msr_entry entry;
+    } msrs = {{.nmsrs = 1}, {.index = MSR_DEFAULT_TYPE, .data = ENABLED | WRITE_BACK}};
+    return ioctl(vcpu->file, KVM_SET_MSRS, &msrs) == 1 ? 0 : -1;
+}
+
+static int set_registers(const struct vcpu *vcpu, const struct boot_entry *entry)
+{
+    struct kvm_regs registers;
+    struct kvm_sregs system;
+    if (vcpu->index != 0 || entry->mode == BOOT_AS_RESET)
+        return 0; // woken by the first one, or as KVM makes it
+    if (ioctl(vcpu->file, KVM_GET_SREGS, &system) != 0)
+        return -1;
+    boot_set_registers(entry, &registers, &system);
+    if (ioctl(vcpu->file, KVM_SET_SREGS, &system) != 0)
+        return -1;
+    return ioctl(vcpu->file, KVM_SET_REGS, &registers);
+}
+
+// --- life ----------------------------------------------------------------------------------------
+
+static int map_run(struct vcpu *vcpu, int system)
+{
+    int bytes = ioctl(system, KVM_GET_VCPU_MMAP_SIZE, 0);
+    if (bytes < 0)
+        return -1;
+    void *run = mmap(NULL, (size_t)bytes, PROT_READ | PROT_WRITE, MAP_SHARED, vcpu->file, 0);
+    if (run == MAP_FAILED)
+        return -1;
+    vcpu->run = run;
+    vcpu->run_bytes = (size_t)bytes;
+    return 0;
+}
+
+bool vcpu_init(struct vcpu *vcpu, int system, int machine, const struct boot_entry *entry,
+               struct text *why)
+{
+    vcpu->file = ioctl(machine, KVM_CREATE_VCPU, vcpu->index);
+    if (vcpu->file >= 0 && map_run(vcpu, system) == 0 && set_cpuid(vcpu, system, machine) == 0 &&
+        set_memory_type(vcpu) == 0 && set_registers(vcpu, entry) == 0)
+        return true;
+    text_add(why, "KVM does not make processor %u: %s", vcpu->index, strerror(errno));
+    vcpu_deinit(vcpu);
+    return false;
+}
+
+void vcpu_deinit(struct vcpu *vcpu)
+{
+    if (vcpu->run != NULL)
+        munmap(vcpu->run, vcpu->run_bytes);
+    if (vcpu->file >= 0)
+        close(vcpu->file);
+    vcpu->run = NULL;
+    vcpu->file = -1;
+}
+
+// --- running -------------------------------------------------------------------------------------
+
+static void answer_port(const struct vcpu *vcpu)
+{
+    struct kvm_run *run = vcpu->run;
+    uint8_t *bytes = (uint8_t *)run + run->io.data_offset;
+    for (uint32_t i = 0; i < run->io.count; i++, bytes += run->io.size) {
+        if (run->io.direction == KVM_EXIT_IO_OUT)
+            port_bus_write(vcpu->ports, run->io.port, bytes, run->io.size);
+        else
+            port_bus_read(vcpu->ports, run->io.port, bytes, run->io.size);
+    }
+}
+
+// Where nobody answers, ones are read; but zeros where devices of the PCI bus are. Linux's virtio
+// driver has its device reset when that was pulled out, and waits for ever until a register that is
+// not there any more says zero.
+static void answer_memory(const struct vcpu *vcpu)
+{
+    struct kvm_run *run = vcpu->run;
+    port_bus_lock(vcpu->ports);
+    if (run->mmio.is_write)
+        pci_write(vcpu->pci, run->mmio.phys_addr, run->mmio.data, run->mmio.len);
+    else if (!pci_read(vcpu->pci, run->mmio.phys_addr, run->mmio.data, run->mmio.len))
+        memset(run->mmio.data,
+               run->mmio.phys_addr < PCI_WINDOW_ADDRESS + PCI_WINDOW_BYTES ? 0 : 0xff,
+               sizeof(run->mmio.data));
+    port_bus_unlock(vcpu->ports);
+}
+
+// False: it will not run any more, and `*end` says why.
+static bool answer(const struct vcpu *vcpu, enum vcpu_end *end)
+{
+    struct kvm_run *run = vcpu->run;
+    switch (run->exit_reason) {
+    case KVM_EXIT_IO:
+        answer_port(vcpu);
+        return true;
+    case KVM_EXIT_MMIO:
+        answer_memory(vcpu);
+        return true;
+    case KVM_EXIT_SHUTDOWN: // a triple fault: how old kernels reset
+        *end = VCPU_RESET;
+        return false;
+    default:
+        *end = VCPU_FAILED;
+        return false;
+    }
+}
+
+// What KVM_RUN was left for is answered first; its next call completes that, and then leaves.
+static enum vcpu_end run(struct vcpu *vcpu)
+{
+    enum vcpu_end end;
+    for (;;) {
+        if (ioctl(vcpu->file, KVM_RUN, 0) == 0) {
+            if (!answer(vcpu, &end))
+                return end;
+        } else if (errno != EINTR && errno != EAGAIN) {
+            return VCPU_FAILED;
+        } else if (vcpu->run->immediate_exit && !vcpus_rest(vcpu->all, vcpu)) {
+            return VCPU_STOPPED;
+        }
+    }
+}
+
+static void *run_thread(void *argument)
+{
+    struct vcpu *vcpu = argument;
+    char name[16];
+    snprintf(name, sizeof(name), "vcpu %u", vcpu->index);
+    pthread_setname_np(pthread_self(), name);
+    vcpu->ended(vcpu->context, vcpu, run(vcpu));
+    return NULL;
+}
+
+static void on_signal(int number)
+{
+    (void)number; // interrupts KVM_RUN
+}
+
+bool vcpu_start(struct vcpu *vcpu)
+{
+    struct sigaction action = {.sa_handler = on_signal};
+    return sigaction(SIGUSR1, &action, NULL) == 0 &&
+           pthread_create(&vcpu->thread, NULL, run_thread, vcpu) == 0;
+}
+
+void vcpu_call_out(struct vcpu *vcpu)
+{
+    vcpu->run->immediate_exit = 1;
+    pthread_kill(vcpu->thread, SIGUSR1);
+}

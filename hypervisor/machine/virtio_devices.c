@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/machine/virtio_devices.h"
+
+#include "hypervisor/devices/pci.h"
+
+_Static_assert((int)MACHINE_SLOTS_END == (int)PCI_DEVICES_MAX, "each slot is a disk's or a card's");
+
+enum { SERVED, DISKS, NEWS = DISKS + MACHINE_DISKS_MAX, RETRY_MS = 100 };
+
+// --- disks and cards -----------------------------------------------------------------------------
+
+static bool has(const struct virtio_devices *devices, unsigned slot)
+{
+    return (devices->slots >> slot & 1) != 0;
+}
+
+static bool has_disk(const struct virtio_devices *devices, unsigned index)
+{
+    return has(devices, MACHINE_DISK_SLOT + index);
+}
+
+static struct virtio_place place_in(const struct virtio_devices *devices, unsigned slot)
+{
+    struct virtio_place place = devices->place;
+    place.slot = slot;
+    return place;
+}
+
+bool virtio_devices_add_disk(struct virtio_devices *devices, unsigned slot, const char *socket,
+                             struct text *why)
+{
+    const struct virtio_place place = place_in(devices, slot);
+    bool is_added =
+        vhost_user_disk_init(&devices->disks[slot - MACHINE_DISK_SLOT], socket, &place, why);
+    devices->slots |= (uint32_t)is_added << slot;
+    return is_added;
+}
+
+bool virtio_devices_add_card(struct virtio_devices *devices, unsigned slot,
+                             const struct vhost_net_files *files,
+                             const uint8_t mac[VHOST_NET_MAC_BYTES], struct text *why)
+{
+    const struct virtio_place place = place_in(devices, slot);
+    bool is_added =
+        vhost_net_init(&devices->cards[slot - MACHINE_CARD_SLOT], files, mac, &place, why);
+    devices->slots |= (uint32_t)is_added << slot;
+    return is_added;
+}
+
+void virtio_devices_remove(struct virtio_devices *devices, unsigned slot)
+{
+    if (!has(devices, slot))
+        return;
+    if (slot < MACHINE_CARD_SLOT)
+        vhost_user_disk_deinit(&devices->disks[slot - MACHINE_DISK_SLOT]);
+    else
+        vhost_net_deinit(&devices->cards[slot - MACHINE_CARD_SLOT]);
+    devices->slots &= ~(1u << slot);
+}
+
+static bool add_all(struct virtio_devices *devices, const struct machine_options *options,
+                    struct text *why)
+{
+    struct vhost_net_files files;
+    for (unsigned i = 0; i < options->disk_count; i++) {
+        if (!virtio_devices_add_disk(devices, MACHINE_DISK_SLOT + i, options->disks[i], why))
+            return false;
+    }
+    for (unsigned i = 0; i < options->card_count; i++) {
+        const struct vhost_net_options *card = &options->cards[i];
+        if (!vhost_net_open(&files, card->tap, why) ||
+            !virtio_devices_add_card(devices, MACHINE_CARD_SLOT + i, &files, card->mac, why))
+            return false;
+    }
+    return true;
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+bool virtio_devices_init(struct virtio_devices *devices, const struct machine_options *options,
+                         const struct virtio_place *place,
+                         const struct virtio_balloon_wires *balloon, struct text *why)
+{
+    devices->place = *place;
+    if (!add_all(devices, options, why))
+        return false;
+    devices->has_vsock = options->vsock_cid != 0 &&
+                         vhost_vsock_init(&devices->vsock, options->vsock_cid, place, why);
+    if (options->vsock_cid != 0 && !devices->has_vsock)
+        return false;
+    return served_devices_init(&devices->served, place, balloon, machine_spare_memory(options) > 0,
+                               options->ports, why);
+}
+
+void virtio_devices_deinit(struct virtio_devices *devices)
+{
+    for (unsigned i = MACHINE_DISK_SLOT; i < MACHINE_SLOTS_END; i++)
+        virtio_devices_remove(devices, i);
+    if (devices->has_vsock)
+        vhost_vsock_deinit(&devices->vsock);
+    served_devices_deinit(&devices->served);
+}
+
+int virtio_devices_list(const struct virtio_devices *devices,
+                        struct pollfd files[VIRTIO_DEVICES_FILES_MAX])
+{
+    int patience_ms = -1;
+    files[SERVED] = (struct pollfd){devices->served.news, POLLIN, 0};
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        int file = has_disk(devices, i) ? devices->disks[i].socket : -1;
+        int news = has_disk(devices, i) ? devices->disks[i].news : -1;
+        files[DISKS + i] = (struct pollfd){file, POLLRDHUP, 0};
+        files[NEWS + i] = (struct pollfd){news, POLLIN, 0};
+        if (has_disk(devices, i) && file < 0)
+            patience_ms = RETRY_MS;
+    }
+    return patience_ms;
+}
+
+void virtio_devices_work(struct virtio_devices *devices,
+                         const struct pollfd files[VIRTIO_DEVICES_FILES_MAX])
+{
+    if (files[SERVED].revents != 0)
+        served_devices_work(&devices->served);
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (!has_disk(devices, i))
+            continue;
+        if (files[DISKS + i].fd < 0 || files[DISKS + i].revents != 0)
+            vhost_user_disk_resume(&devices->disks[i]);
+        if (files[NEWS + i].revents != 0)
+            vhost_user_disk_hear(&devices->disks[i]);
+    }
+}
+
+bool virtio_devices_lack_disk(const struct virtio_devices *devices)
+{
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (has_disk(devices, i) && devices->disks[i].socket < 0)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// All virtio devices of a machine: disks and network cards, whose work others do, and those that
+// the machine's own thread serves. The lock of the machine's devices is held while the guest runs.
+#pragma once
+
+#include <poll.h>
+
+#include "hypervisor/devices/served_devices.h"
+#include "hypervisor/devices/vhost_net.h"
+#include "hypervisor/devices/vhost_user_disk.h"
+#include "hypervisor/devices/vhost_vsock.h"
+#include "hypervisor/machine/machine.h"
+
+enum { VIRTIO_DEVICES_FILES_MAX = 1 + 2 * MACHINE_DISKS_MAX };
+
+struct virtio_devices {
+    struct virtio_place place;
+    struct vhost_user_disk disks[MACHINE_DISKS_MAX];
+    struct vhost_net cards[MACHINE_CARDS_MAX];
+    uint32_t slots; // of the PCI bus that have one of these, a bit each
+    struct vhost_vsock vsock;
+    bool has_vsock;
+    struct served_devices served;
+};
+
+// False with one sentence in `why`; what there is so far waits for virtio_devices_deinit.
+bool virtio_devices_init(struct virtio_devices *devices, const struct machine_options *options,
+                         const struct virtio_place *place,
+                         const struct virtio_balloon_wires *balloon, struct text *why);
+void virtio_devices_deinit(struct virtio_devices *devices); // one of zeros has nothing
+// Into an empty slot (MACHINE_DISK_SLOT, MACHINE_CARD_SLOT), also while the guest runs. False with
+// one sentence in `why`: the slot is still empty. The files are the device's in any case.
+bool virtio_devices_add_disk(struct virtio_devices *devices, unsigned slot, const char *socket,
+                             struct text *why);
+bool virtio_devices_add_card(struct virtio_devices *devices, unsigned slot,
+                             const struct vhost_net_files *files,
+                             const uint8_t mac[VHOST_NET_MAC_BYTES], struct text *why);
+void virtio_devices_remove(struct virtio_devices *devices, unsigned slot); // which may be empty
+// What to wait for; returns for how long at most, in ms: disks without a process are looked for
+// again and again. -1: for ever.
+int virtio_devices_list(const struct virtio_devices *devices,
+                        struct pollfd files[VIRTIO_DEVICES_FILES_MAX]);
+// Nobody serves one of the disks.
+bool virtio_devices_lack_disk(const struct virtio_devices *devices);
+void virtio_devices_work(struct virtio_devices *devices,
+                         const struct pollfd files[VIRTIO_DEVICES_FILES_MAX]);

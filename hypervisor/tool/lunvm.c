@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm: virtual machines on KVM.
+#include <stdio.h>
+#include <string.h>
+
+#include "hypervisor/tool/tool.h"
+
+#define MACHINE_SETTINGS                                                                           \
+    "  --kernel FILE    a bzImage, as /boot/vmlinuz is, or a vmlinux; without it the machine\n"    \
+    "                   starts from its first disk\n"                                              \
+    "  --firmware FILE  what starts from a disk: " BOOT_FIRMWARE "\n"                              \
+    "  --initrd FILE    what the kernel unpacks as its first root\n"                               \
+    "  --append TEXT    the kernel's command line: console=ttyS0\n"                                \
+    "  --memory SIZE    64M to 1T: 512M\n"                                                         \
+    "  --memory-max SIZE  what it may get while it runs: no more than it has\n"                    \
+    "  --vcpus N        processors, 1 to 64: 1\n"                                                  \
+    "  --vsock CID      sockets between the guest, which has that number, and the host\n"
+
+#define MACHINE_CARD                                                                               \
+    "  --net TAP[,MAC]  a network card on a tap device of the host; up to 8 times\n"
+
+#define MACHINE_LOSS                                                                               \
+    "  --on-disk-loss pause|run|stop\n"                                                            \
+    "                   what it does while nobody serves one of its disks: pause\n"
+
+#define MACHINE_PARTS                                                                              \
+    MACHINE_CARD                                                                                   \
+    "  --disk SIZE      a thin disk of that size, or a file that is there: up to 16 times\n"
+
+static const struct tool_verb verbs[] = {
+    {"create", "DIRECTORY", "makes a machine: all that it is stands in the directory",
+     "kiFamxcsdNl",
+     MACHINE_SETTINGS MACHINE_PARTS MACHINE_LOSS
+     "Examples:\n"
+     "  lunvm create /vm/web --kernel /boot/vmlinuz-6.1.0-28-cloud-amd64 --disk 40G --net tap0\n",
+     tool_create},
+    {"import", "DIRECTORY", "makes a machine of disks that another hypervisor had", "kiFamxcsdNl",
+     MACHINE_SETTINGS MACHINE_CARD MACHINE_LOSS
+     "  --disk FILE      up to 16 times. VHD, VHDX and raw disks stay as they are, and where they "
+     "are\n"
+     "                   if that is on the volume; .qcow2, .vmdk, .vdi and .qed become raw ones\n"
+     "Examples:\n"
+     "  lunvm import /vm/web --disk /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n",
+     tool_import},
+    {"start", "DIRECTORY", "starts a machine in the background; it runs on one node at a time", "",
+     "Examples:\n"
+     "  lunvm start /vm/web && lunvm console /vm/web\n",
+     tool_start},
+    {"stop", "DIRECTORY", "presses a machine's power button, and waits until it is off", "f",
+     "  --force          cuts its power instead\n"
+     "Examples:\n"
+     "  lunvm stop /vm/web\n",
+     tool_stop},
+    {"pause", "DIRECTORY", "keeps a machine's processors from running, until `lunvm resume`", "",
+     "Examples:\n"
+     "  lunvm pause /vm/web\n",
+     tool_pause},
+    {"resume", "DIRECTORY", "lets a paused machine go on", "",
+     "Examples:\n"
+     "  lunvm resume /vm/web\n",
+     tool_resume},
+    {"reset", "DIRECTORY", "presses a machine's reset button: it begins again, whatever it does",
+     "",
+     "Examples:\n"
+     "  lunvm reset /vm/web\n",
+     tool_reset},
+    {"console", "DIRECTORY", "connects this terminal with a machine's serial port; Ctrl-] leaves",
+     "",
+     "Examples:\n"
+     "  lunvm console /vm/web\n",
+     tool_console},
+    {"list", "DIRECTORY", "shows the machines whose directories stand there, on all nodes", "jr",
+     "  --rates          how much processor time they take and what their disks do, of one second\n"
+     "  --json           as JSON\n"
+     "Examples:\n"
+     "  lunvm list /vm\n",
+     tool_list},
+    {"show", "DIRECTORY", "shows what a machine is, and who runs it", "j",
+     "  --json           as JSON\n"
+     "Examples:\n"
+     "  lunvm show /vm/web\n",
+     tool_show},
+    {"set", "DIRECTORY", "changes a machine that is off", "kiFamxcsl",
+     MACHINE_SETTINGS MACHINE_LOSS "Examples:\n"
+                                   "  lunvm set /vm/web --memory 4G --vcpus 4\n",
+     tool_set},
+    {"attach", "DIRECTORY", "gives disks and network cards to a machine, also while it runs", "dN",
+     MACHINE_PARTS "Examples:\n"
+                   "  lunvm attach /vm/web --disk 100G\n"
+                   "  lunvm attach /vm/web --net tap1\n",
+     tool_attach},
+    {"detach", "DIRECTORY", "takes disks and network cards from a machine, also while it runs",
+     "dNf",
+     "  --disk FILE      one of its disks; the file stays where it is\n"
+     "  --net TAP        or the card's address\n"
+     "  --force          does not ask the guest of a running machine to let go of them first\n"
+     "A running guest is asked, and has 30 seconds; what it still has mounted then is lost to it:\n"
+     "unmount first.\n"
+     "Examples:\n"
+     "  lunvm detach /vm/web --disk disk1.raw\n",
+     tool_detach},
+    {"resize", "DIRECTORY DISK SIZE", "makes a machine's disk larger, also while it runs", "",
+     "VHD and VHDX disks grow while the machine is off. The guest's partitions and file systems\n"
+     "are its own affair.\n"
+     "Examples:\n"
+     "  lunvm resize /vm/web disk0.raw 80G\n",
+     tool_resize},
+    {"edit", "DIRECTORY", "opens a machine's description in your editor (VISUAL, EDITOR, vi)", "",
+     "Examples:\n"
+     "  lunvm edit /vm/web\n",
+     tool_edit},
+    {"define", "DIRECTORY FILE", "gives a machine the description that stands in a file", "",
+     "The file says what `lunvm edit` shows. Files are named from the directory, which is made if\n"
+     "it is not there.\n"
+     "Examples:\n"
+     "  lunvm define /vm/web web.json\n",
+     tool_define},
+    {"clone", "DIRECTORY NEW", "makes a machine whose disks share their blocks with another's", "",
+     "It may run meanwhile: the clone begins as if the power had failed at that moment.\n"
+     "Examples:\n"
+     "  lunvm clone /vm/template /vm/web\n",
+     tool_clone},
+    {"freeze", "DIRECTORY", "has the guest's file systems written out, and held as they are", "",
+     "QEMU's agent does it, which runs in the guest (package qemu-guest-agent). What is cloned\n"
+     "meanwhile needs no repair.\n"
+     "Examples:\n"
+     "  lunvm freeze /vm/web && lunvm clone /vm/web /vm/copy; lunvm thaw /vm/web\n",
+     tool_freeze},
+    {"thaw", "DIRECTORY", "lets the guest's file systems go on", "",
+     "Examples:\n"
+     "  lunvm thaw /vm/web\n",
+     tool_thaw},
+    {"addresses", "DIRECTORY", "shows the guest's network addresses, as its agent knows them", "j",
+     "  --json           as JSON\n"
+     "Examples:\n"
+     "  lunvm addresses /vm/web\n",
+     tool_addresses},
+    {"delete", "DIRECTORY", "removes a machine that is off, with all that stands in its directory",
+     "",
+     "Examples:\n"
+     "  lunvm delete /vm/web\n",
+     tool_delete},
+    {"run", "", "runs a machine of no directory, its serial port is this terminal", "kiFamxcsdNpnu",
+     MACHINE_SETTINGS MACHINE_CARD
+     "  --disk SOCKET    a disk that `lunfs export` or another back end of vhost-user-blk serves\n"
+     "                   there; up to 16 times: vda, vdb ...\n"
+     "  --port NAME,SOCKET  /dev/virtio-ports/NAME in the guest is a socket here; up to 3 times\n"
+     "  --no-reset       a guest that resets ends the machine\n"
+     "  --unconfined     the machine's process keeps its rights and may make any system call\n"
+     "On a terminal Ctrl-] ends the machine, as if its power failed; all other keys are the\n"
+     "guest's.\n"
+     "Examples:\n"
+     "  lunvm run --kernel /boot/vmlinuz-$(uname -r) --initrd /boot/initrd.img-$(uname -r)\n",
+     tool_run},
+};
+
+enum { VERBS = sizeof(verbs) / sizeof(verbs[0]) };
+
+static void show_verbs(FILE *out)
+{
+    fputs("usage: lunvm VERB [ARGUMENT...]\n\n", out);
+    for (size_t i = 0; i < VERBS; i++)
+        fprintf(out, "  %-9s %-19s %s\n", verbs[i].name, verbs[i].arguments, verbs[i].summary);
+    fputs("\n`lunvm VERB --help` says more.\n"
+          "Exit status: 0 done, 1 it could not be done, 2 a mistake in the command.\n",
+          out);
+}
+
+int main(int argc, char **argv)
+{
+    for (size_t i = 0; i < VERBS && argc > 1; i++) {
+        if (strcmp(argv[1], verbs[i].name) == 0)
+            return verbs[i].run(&verbs[i], argc - 1, argv + 1);
+    }
+    bool is_asked = argc == 2 && strcmp(argv[1], "--help") == 0;
+    show_verbs(is_asked ? stdout : stderr);
+    return is_asked ? TOOL_EXIT_OK : TOOL_EXIT_USAGE;
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// Verbs that ask QEMU's agent in the guest.
+#include <json-c/json.h>
+#include <stdio.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm.h"
+
+// NULL: standard error has been told why.
+static struct json_object *ask(const struct vm *vm, const char *command)
+{
+    struct json_object *answer = NULL;
+    TEXT(why, 1024);
+    int socket = vm_connect(vm, "agent", &why);
+    if (socket < 0)
+        tool_fail("%s", why.bytes);
+    else if (!agent_call(socket, command, &answer, &why))
+        tool_fail("%s: %s", vm->name, why.bytes);
+    return answer;
+}
+
+// Both answer with how many file systems it were.
+static int switch_freeze(const struct vm *vm, const char *command, const char *what)
+{
+    struct json_object *count = ask(vm, command);
+    if (count == NULL)
+        return TOOL_EXIT_FAILURE;
+    printf("%s: %d file systems %s\n", vm->name, json_object_get_int(count), what);
+    json_object_put(count);
+    return TOOL_EXIT_OK;
+}
+
+static int freeze(struct vm *vm, const struct tool_options *options)
+{
+    (void)options;
+    return switch_freeze(vm, "guest-fsfreeze-freeze", "are frozen, until `lunvm thaw`");
+}
+
+static int thaw(struct vm *vm, const struct tool_options *options)
+{
+    (void)options;
+    return switch_freeze(vm, "guest-fsfreeze-thaw", "go on");
+}
+
+static const char *text_of(struct json_object *object, const char *name)
+{
+    const char *text = json_object_get_string(json_object_object_get(object, name));
+    return text != NULL ? text : "-";
+}
+
+static void print_interface(struct json_object *interface)
+{
+    struct json_object *addresses = json_object_object_get(interface, "ip-addresses");
+    size_t count =
+        json_object_is_type(addresses, json_type_array) ? json_object_array_length(addresses) : 0;
+    for (size_t i = 0; i < count; i++) {
+        struct json_object *address = json_object_array_get_idx(addresses, i);
+        printf("%-10s %s  %s/%s\n", text_of(interface, "name"),
+               text_of(interface, "hardware-address"), text_of(address, "ip-address"),
+               text_of(address, "prefix"));
+    }
+}
+
+static int show_addresses(struct vm *vm, const struct tool_options *options)
+{
+    struct json_object *interfaces = ask(vm, "guest-network-get-interfaces");
+    if (interfaces == NULL)
+        return TOOL_EXIT_FAILURE;
+    size_t count =
+        json_object_is_type(interfaces, json_type_array) ? json_object_array_length(interfaces) : 0;
+    if (options->json)
+        puts(json_object_to_json_string_ext(interfaces, JSON_C_TO_STRING_PRETTY));
+    for (size_t i = 0; i < count && !options->json; i++)
+        print_interface(json_object_array_get_idx(interfaces, i));
+    json_object_put(interfaces);
+    return TOOL_EXIT_OK;
+}
+
+int tool_freeze(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, freeze);
+}
+
+int tool_thaw(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, thaw);
+}
+
+int tool_addresses(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, show_addresses);
+}

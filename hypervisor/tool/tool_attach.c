@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+// Disks and network cards of a machine come and go. While it is off we change what it is, and
+// nobody can start it meanwhile; while it runs its keeper does it, on whichever node that is.
+#include <errno.h>
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_parts.h"
+
+static bool is_running(const struct vm *vm)
+{
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    return runner.is_running;
+}
+
+// --- a machine that is off -----------------------------------------------------------------------
+
+static bool attach_all(struct vm *vm, const struct tool_options *options,
+                       const char *made[MACHINE_DISKS_MAX], unsigned *made_count, struct text *why)
+{
+    const struct machine_options *wanted = &options->machine;
+    bool is_done = true, is_new;
+    for (unsigned i = 0; i < options->disk_count && is_done; i++) {
+        is_done = vm_add_disk(vm, options->disks[i], &is_new, why);
+        if (is_done && is_new)
+            made[(*made_count)++] = vm->disks[vm->disk_count - 1];
+    }
+    for (unsigned i = 0; i < wanted->card_count && is_done; i++)
+        is_done = vm_add_card(vm, &wanted->cards[i], why);
+    return is_done && card_pool_claim(vm, why) && vm_save(vm, vm->directory, why);
+}
+
+static bool attach_resting(struct vm *vm, const struct tool_options *options, struct text *why)
+{
+    const char *made[MACHINE_DISKS_MAX];
+    unsigned made_count = 0;
+    bool is_done = vm_take(vm, why) && attach_all(vm, options, made, &made_count, why);
+    while (!is_done && made_count > 0)
+        unlink(made[--made_count]);
+    return is_done;
+}
+
+static bool detach_resting(struct vm *vm, const struct tool_options *options, struct text *why)
+{
+    const struct machine_options *wanted = &options->machine;
+    struct vhost_net_options gone[MACHINE_CARDS_MAX];
+    if (!vm_take(vm, why))
+        return false;
+    for (unsigned i = 0; i < options->disk_count; i++) {
+        int index = vm_find_disk(vm, options->disks[i]);
+        if (index < 0) {
+            text_add(why, "%s: the machine has no such disk", options->disks[i]);
+            return false;
+        }
+        vm_remove_disk(vm, (unsigned)index);
+    }
+    for (unsigned i = 0; i < wanted->card_count; i++) {
+        int index = vm_find_card(vm, wanted->cards[i].tap, why);
+        if (index < 0)
+            return false;
+        gone[i] = vm->machine.cards[index];
+        vm_remove_card(vm, (unsigned)index);
+    }
+    if (!vm_save(vm, vm->directory, why))
+        return false;
+    for (unsigned i = 0; i < wanted->card_count; i++)
+        vm_release_card(vm, gone[i].mac);
+    return true;
+}
+
+// --- a machine that runs -------------------------------------------------------------------------
+
+// `arguments` are given away.
+static bool ask(const struct vm *vm, const char *command, struct json_object *arguments,
+                struct text *why)
+{
+    int socket = vm_connect(vm, "control", why);
+    bool is_done = socket >= 0 && control_call(socket, command, arguments, NULL, why);
+    json_object_put(arguments);
+    return is_done;
+}
+
+static void add_text(struct json_object *object, const char *name, const char *text)
+{
+    json_object_object_add(object, name, json_object_new_string(text));
+}
+
+static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
+{
+    char path[PATH_MAX];
+    uint64_t bytes;
+    if (!text_parse_size(wish, &bytes) && !machine_disk_find(vm->directory, wish, path)) {
+        text_add(why, "%s: %s", wish, strerror(errno));
+        return false;
+    }
+    struct json_object *arguments = json_object_new_object();
+    add_text(arguments, "driver", "virtio-blk-pci");
+    add_text(arguments, "drive", text_parse_size(wish, &bytes) ? wish : path);
+    return ask(vm, "device_add", arguments, why);
+}
+
+static bool plug_card(const struct vm *vm, const struct vhost_net_options *card, struct text *why)
+{
+    TEXT(mac, 20);
+    struct json_object *arguments = json_object_new_object();
+    vhost_net_add_mac(&mac, card->mac);
+    add_text(arguments, "driver", "virtio-net-pci");
+    add_text(arguments, "tap", card->tap);
+    add_text(arguments, "mac", mac.bytes);
+    return ask(vm, "device_add", arguments, why);
+}
+
+// One after the other: the guest may have begun to use the first when the second is refused.
+static bool attach_running(const struct vm *vm, const struct tool_options *options,
+                           struct text *why)
+{
+    const struct machine_options *wanted = &options->machine;
+    unsigned count = 0;
+    while (count < options->disk_count && plug_disk(vm, options->disks[count], why))
+        count++;
+    while (why->length == 0 && count < options->disk_count + wanted->card_count &&
+           plug_card(vm, &wanted->cards[count - options->disk_count], why))
+        count++;
+    if (why->length > 0 && count > 0)
+        text_add(why, " (what was named before it is attached)");
+    return why->length == 0;
+}
+
+static bool unplug(const struct vm *vm, const char *id, const char *wish, bool is_forced,
+                   struct text *why)
+{
+    struct json_object *arguments = json_object_new_object();
+    TEXT(problem, PATH_MAX + 300);
+    add_text(arguments, "id", id);
+    json_object_object_add(arguments, "force", json_object_new_boolean(is_forced));
+    bool is_done = ask(vm, "device_del", arguments, &problem);
+    if (!is_done)
+        text_add(why, "%s: %s", wish, problem.bytes);
+    return is_done;
+}
+
+static bool detach_running(const struct vm *vm, const struct tool_options *options,
+                           struct text *why)
+{
+    const struct machine_options *wanted = &options->machine;
+    for (unsigned i = 0; i < options->disk_count; i++) {
+        const char *wish = options->disks[i];
+        int index = vm_find_disk(vm, wish);
+        if (index < 0)
+            text_add(why, "%s: the machine has no such disk", wish);
+        if (index < 0 || !unplug(vm, vm->disks[index], wish, options->is_forced, why))
+            return false;
+    }
+    for (unsigned i = 0; i < wanted->card_count; i++) {
+        const char *wish = wanted->cards[i].tap;
+        int index = vm_find_card(vm, wish, why);
+        TEXT(mac, 20);
+        if (index >= 0)
+            vhost_net_add_mac(&mac, vm->machine.cards[index].mac);
+        if (index < 0 || !unplug(vm, mac.bytes, wish, options->is_forced, why))
+            return false;
+    }
+    return true;
+}
+
+// --- both ----------------------------------------------------------------------------------------
+
+static int attach(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, 2 * PATH_MAX + 300);
+    bool is_done =
+        is_running(vm) ? attach_running(vm, options, &why) : attach_resting(vm, options, &why);
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+static int detach(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, 2 * PATH_MAX + 300);
+    bool is_done =
+        is_running(vm) ? detach_running(vm, options, &why) : detach_resting(vm, options, &why);
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+int tool_attach(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, attach);
+}
+
+int tool_detach(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, detach);
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+// A clone of a machine: its directory's files share their blocks with the other's, as of one
+// moment, also while that runs; then it is as if that one's power had failed.
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/program.h"
+#include "hypervisor/vm/vm.h"
+
+static bool share(const char *from, const char *to, struct text *why)
+{
+    const char *const arguments[] = {"lunfs", "clone", from, to, NULL};
+    bool is_done = program_run(arguments);
+    if (!is_done)
+        text_add(why, "%s: it cannot be cloned", from);
+    return is_done;
+}
+
+// What follows the directory in a path; NULL: it does not stand there.
+static const char *inside(const char *path, const char *directory)
+{
+    size_t length = strlen(directory);
+    return strncmp(path, directory, length) == 0 && path[length] == '/' ? path + length + 1 : NULL;
+}
+
+// Of a disk that stands elsewhere the clone has one in its own directory.
+static bool take_in_disk(struct vm *clone, unsigned index, char name[NAME_MAX + 1],
+                         struct text *why)
+{
+    const char *from = clone->disks[index];
+    TEXT(to, PATH_MAX + NAME_MAX + 2);
+    snprintf(name, NAME_MAX + 1, "%u-%.200s", index, strrchr(from, '/') + 1);
+    text_add(&to, "%s/%s", clone->directory, name);
+    clone->disks[index] = name;
+    return share(from, to.bytes, why);
+}
+
+static bool take_in_disks(const struct vm *vm, struct vm *clone, struct text *why)
+{
+    static char names[MACHINE_DISKS_MAX][NAME_MAX + 1];
+    for (unsigned i = 0; i < clone->disk_count; i++) {
+        const char *name = inside(clone->disks[i], vm->directory);
+        if (name != NULL)
+            clone->disks[i] = name;
+        else if (inside(clone->disks[i], clone->directory) == NULL &&
+                 !take_in_disk(clone, i, names[i], why))
+            return false;
+    }
+    return true;
+}
+
+static bool fill(void *context, const char *partial, struct text *why)
+{
+    static struct vm clone;
+    const struct vm *vm = context;
+    TEXT(running, PATH_MAX + 16);
+    if (!share(vm->directory, partial, why) || !vm_load(&clone, partial, why))
+        return false;
+    text_add(&running, "%s/running", partial);
+    unlink(running.bytes);
+    bool is_done = take_in_disks(vm, &clone, why);
+    for (unsigned i = 0; i < clone.machine.card_count && is_done; i++)
+        is_done = tool_choose_mac(clone.machine.cards[i].mac);
+    is_done = is_done && vm_save(&clone, partial, why);
+    vm_unload(&clone);
+    return is_done;
+}
+
+// Disks that stand elsewhere are cloned one after another, so nothing may write to them.
+static bool must_be_off(const struct vm *vm)
+{
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        if (inside(vm->disks[i], vm->directory) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static int clone_it(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, PATH_MAX + 200);
+    return must_be_off(vm) && !vm_take(vm, &why) ? tool_fail("%s", why.bytes)
+                                                 : tool_make_machine(options->second, fill, vm);
+}
+
+int tool_clone(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, clone_it);
+}

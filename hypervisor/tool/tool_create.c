@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/disk_firmware.h"
+#include "hypervisor/vm/disk_import.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm.h"
+
+typedef bool disk_maker(const char *directory, const char *wish, char name[PATH_MAX],
+                        struct text *why);
+
+struct making {
+    disk_maker *make_disk;
+    struct tool_options options;
+    struct vm vm;
+    char disk_names[MACHINE_DISKS_MAX][PATH_MAX];
+};
+
+// So that every node has it; NULL stays so.
+static bool take_in(const char *directory, const char **path, const char *name, struct text *why)
+{
+    if (*path != NULL && !machine_file_take_in(directory, *path, name, why))
+        return false;
+    *path = *path != NULL ? name : NULL;
+    return true;
+}
+
+// The one that the first disk was made for, unless it is said.
+static bool choose_firmware(struct vm *vm, const char *partial, struct text *why)
+{
+    struct boot_options *boot = &vm->machine.boot;
+    if (boot->kernel != NULL || boot->firmware != NULL ||
+        !disk_import_wants_uefi(partial, vm->disks[0]))
+        return true;
+    boot->firmware = DISK_FIRMWARE_UEFI;
+    if (access(boot->firmware, F_OK) == 0)
+        return true;
+    text_add(why, "%s: it starts by UEFI, for which there is no %s (package ovmf)", vm->disks[0],
+             boot->firmware);
+    return false;
+}
+
+static bool fill(void *context, const char *partial, struct text *why)
+{
+    struct making *making = context;
+    struct vm *vm = &making->vm;
+    struct boot_options *boot = &vm->machine.boot;
+    vm->machine = making->options.machine;
+    vm->on_disk_loss = (enum vm_loss)making->options.on_disk_loss;
+    if (mkdir(partial, 0755) != 0) {
+        text_add(why, "%s: %s", partial, strerror(errno));
+        return false;
+    }
+    if (!take_in(partial, &boot->kernel, "kernel", why) ||
+        !take_in(partial, &boot->initrd, "initrd", why))
+        return false;
+    for (; vm->disk_count < making->options.disk_count; vm->disk_count++) {
+        char *name = making->disk_names[vm->disk_count];
+        if (!making->make_disk(partial, making->options.disks[vm->disk_count], name, why))
+            return false;
+        vm->disks[vm->disk_count] = name;
+    }
+    if (making->make_disk == disk_import && !choose_firmware(vm, partial, why))
+        return false;
+    return take_in(partial, &boot->firmware, "firmware", why) && vm_save(vm, partial, why);
+}
+
+static int make(const struct tool_verb *verb, int argc, char **argv, disk_maker *make_disk,
+                const char *advice)
+{
+    static struct making making;
+    making.make_disk = make_disk;
+    int status = tool_parse(verb, argc, argv, &making.options);
+    if (status >= 0)
+        return status;
+    if ((status = tool_check_start(&making.options)) != 0)
+        return status;
+    status = tool_make_machine(making.options.target, fill, &making);
+    if (status == TOOL_EXIT_OK)
+        fputs(advice, stdout);
+    return status;
+}
+
+int tool_create(const struct tool_verb *verb, int argc, char **argv)
+{
+    return make(verb, argc, argv, machine_disk_make, "");
+}
+
+int tool_import(const struct tool_verb *verb, int argc, char **argv)
+{
+    return make(
+        verb, argc, argv, disk_import,
+        "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install\n"
+        "virtio-win (viostor, NetKVM) while the disk is still where it came from.\n");
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+// Verbs that take a machine's whole description from a file: what vm.json says.
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/vm.h"
+
+// --- a description that makes sense --------------------------------------------------------------
+
+// On the volume, where every node has it; a whole LUN is seen by all, too.
+static bool has_file(const struct vm *vm, const char *path, struct text *why)
+{
+    struct stat found, directory;
+    if (path == NULL)
+        return true;
+    if (stat(path, &found) != 0 || stat(vm->directory, &directory) != 0)
+        text_add(why, "%s: %s", path, strerror(errno));
+    else if (found.st_dev != directory.st_dev && !S_ISBLK(found.st_mode))
+        text_add(why, "%s: it does not stand on the volume of %s: copy it there", path,
+                 vm->directory);
+    return why->length == 0;
+}
+
+static bool has_files(const struct vm *vm, struct text *why)
+{
+    const struct boot_options *boot = &vm->machine.boot;
+    bool has_all = has_file(vm, boot->kernel, why) && has_file(vm, boot->initrd, why) &&
+                   has_file(vm, boot->firmware, why);
+    for (unsigned i = 0; i < vm->disk_count && has_all; i++)
+        has_all = has_file(vm, vm->disks[i], why);
+    return has_all;
+}
+
+static bool replace(const char *directory, const char *file, struct text *why)
+{
+    static struct vm vm;
+    if (!vm_read(&vm, file, directory, why))
+        return false;
+    bool is_saved =
+        has_files(&vm, why) && card_pool_claim(&vm, why) && vm_save(&vm, directory, why);
+    vm_unload(&vm);
+    return is_saved;
+}
+
+// --- define --------------------------------------------------------------------------------------
+
+// Also of a machine whose vm.json has been broken.
+static bool define(const char *target, const char *file, struct text *why)
+{
+    static struct vm vm;
+    TEXT(lock, PATH_MAX + 16);
+    bool is_new = mkdir(target, 0755) == 0;
+    if (!vm_find(&vm, target, why))
+        return false;
+    bool is_done = vm_lock(&vm, why) && replace(vm.directory, file, why);
+    if (is_new && !is_done) {
+        text_add(&lock, "%s/running", vm.directory);
+        unlink(lock.bytes);
+        rmdir(vm.directory);
+    }
+    vm_unload(&vm);
+    return is_done;
+}
+
+int tool_define(const struct tool_verb *verb, int argc, char **argv)
+{
+    struct tool_options options;
+    TEXT(why, PATH_MAX + 300);
+    int status = tool_parse(verb, argc, argv, &options);
+    if (status >= 0)
+        return status;
+    return define(options.target, options.second, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+// --- edit ----------------------------------------------------------------------------------------
+
+static int write_copy(const struct vm *vm, char *path)
+{
+    int file = mkstemps(path, 5);
+    struct json_object *json = vm_describe(vm);
+    int result = file < 0
+                     ? -1
+                     : json_object_to_fd(file, json,
+                                         JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE);
+    json_object_put(json);
+    if (file >= 0)
+        close(file);
+    return result;
+}
+
+// As sudoedit: the editor's name may have arguments.
+static bool run_editor(const char *path)
+{
+    const char *editor = getenv("VISUAL");
+    TEXT(command, PATH_MAX);
+    if (editor == NULL)
+        editor = getenv("EDITOR");
+    text_add(&command, "%s '%s'", editor != NULL ? editor : "vi", path);
+    return system(command.bytes) == 0; // NOLINT(cert-env33-c): what the user wants to run
+}
+
+static bool is_as_it_was(struct vm *vm, struct json_object *before, struct text *why)
+{
+    struct json_object *now = vm_describe(vm);
+    bool is_same = json_object_equal(before, now) == 1;
+    json_object_put(now);
+    if (!is_same)
+        text_add(why, "%s: somebody else has changed it meanwhile", vm->directory);
+    return is_same;
+}
+
+// It can be started while the editor runs; then what was edited is refused.
+static int edit(struct vm *vm, const struct tool_options *options)
+{
+    char path[] = "/tmp/lunvm-XXXXXX.json";
+    TEXT(why, PATH_MAX + 300);
+    (void)options;
+    if (write_copy(vm, path) != 0)
+        return tool_fail("%s: %s", path, strerror(errno));
+    struct json_object *before = vm_describe(vm);
+    bool is_done = run_editor(path);
+    if (!is_done)
+        text_add(&why, "the editor has failed (VISUAL and EDITOR name one)");
+    is_done = is_done && vm_take(vm, &why) && is_as_it_was(vm, before, &why) &&
+              replace(vm->directory, path, &why);
+    json_object_put(before);
+    if (!is_done)
+        return tool_fail("%s\nlunvm: what you have written is still in %s", why.bytes, path);
+    unlink(path);
+    return TOOL_EXIT_OK;
+}
+
+int tool_edit(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, edit);
+}

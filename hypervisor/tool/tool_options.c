@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <getopt.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/devices/vhost_vsock.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm.h"
+
+int tool_refuse(const char *value, const char *what)
+{
+    fprintf(stderr, "lunvm: %s: %s\n", value, what);
+    return TOOL_EXIT_USAGE;
+}
+
+int tool_fail(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    fputs("lunvm: ", stderr);
+    vfprintf(stderr, format, arguments);
+    fputc('\n', stderr);
+    va_end(arguments);
+    return TOOL_EXIT_FAILURE;
+}
+
+// --- one option: 0, or TOOL_EXIT_USAGE -----------------------------------------------------------
+
+static int take_memory(struct machine_options *machine, const char *value)
+{
+    if (!text_parse_size(value, &machine->memory_bytes) ||
+        !machine_can_have_memory(machine->memory_bytes))
+        return tool_refuse(value, "memory is 64M to 1T, in steps of 2M");
+    return 0;
+}
+
+static int take_memory_max(struct machine_options *machine, const char *value)
+{
+    if (!text_parse_size(value, &machine->memory_max_bytes) ||
+        !machine_can_have_memory(machine->memory_max_bytes))
+        return tool_refuse(value, "a machine may get 64M to 1T of memory, in steps of 2M");
+    return 0;
+}
+
+static int take_vcpus(struct machine_options *machine, const char *value)
+{
+    char *end;
+    unsigned long count = strtoul(value, &end, 10);
+    if (*value == '\0' || *end != '\0' || count < 1 || count > MACHINE_VCPUS_MAX)
+        return tool_refuse(value, "a machine has 1 to 64 processors");
+    machine->vcpu_count = (unsigned)count;
+    return 0;
+}
+
+static int take_loss(struct tool_options *options, const char *value)
+{
+    enum vm_loss loss;
+    if (!vm_loss_parse(value, &loss))
+        return tool_refuse(value, "a machine that loses a disk can pause, run or stop");
+    options->on_disk_loss = (int)loss;
+    return 0;
+}
+
+static int take_disk(struct tool_options *options, const char *value)
+{
+    if (options->disk_count == MACHINE_DISKS_MAX)
+        return tool_refuse(value, "a machine has 16 disks at most");
+    options->disks[options->disk_count++] = value;
+    return 0;
+}
+
+// Locally administered, of one card.
+bool tool_choose_mac(uint8_t mac[VHOST_NET_MAC_BYTES])
+{
+    bool is_chosen = getrandom(mac, VHOST_NET_MAC_BYTES, 0) == VHOST_NET_MAC_BYTES;
+    mac[0] = (uint8_t)((mac[0] & 0xfc) | 2);
+    return is_chosen;
+}
+
+static int take_card(struct machine_options *machine, char *value)
+{
+    char *mac = strchr(value, ',');
+    if (machine->card_count == MACHINE_CARDS_MAX)
+        return tool_refuse(value, "a machine has 8 network cards at most");
+    struct vhost_net_options *card = &machine->cards[machine->card_count++];
+    card->tap = value;
+    if (mac == NULL)
+        return tool_choose_mac(card->mac) ? 0
+                                          : tool_refuse(value, "the host has no random numbers");
+    *mac = '\0';
+    return vhost_net_parse_mac(mac + 1, card->mac)
+               ? 0
+               : tool_refuse(mac + 1, "is no address of a card: 02:12:34:56:78:9a is one");
+}
+
+static int take_vsock(struct machine_options *machine, const char *value)
+{
+    char *end;
+    unsigned long long cid = strtoull(value, &end, 10);
+    if (*value == '\0' || *end != '\0' || cid < VHOST_VSOCK_CID_MIN || cid > VHOST_VSOCK_CID_MAX)
+        return tool_refuse(value, "a guest's sockets have a number from 3 to 4294967294");
+    machine->vsock_cid = (uint32_t)cid;
+    return 0;
+}
+
+static int take_port(struct machine_options *machine, char *value)
+{
+    enum { NAME_BYTES_MAX = 100 };
+    char *path = strchr(value, ',');
+    unsigned count = 0;
+    while (count < VIRTIO_CONSOLE_PORTS_MAX && machine->ports[count].name != NULL)
+        count++;
+    if (count == VIRTIO_CONSOLE_PORTS_MAX)
+        return tool_refuse(value, "a machine has 3 ports at most");
+    if (path == NULL || path == value || path[1] == '\0' || path - value > NAME_BYTES_MAX)
+        return tool_refuse(value, "is no port: NAME,SOCKET is one");
+    *path = '\0';
+    machine->ports[count] = (struct virtio_console_options){value, path + 1};
+    return 0;
+}
+
+static int take(struct tool_options *options, int letter, char *value)
+{
+    switch (letter) {
+    case 'k':
+        options->machine.boot.kernel = value;
+        return 0;
+    case 'i':
+        options->machine.boot.initrd = value;
+        return 0;
+    case 'F':
+        options->machine.boot.firmware = value;
+        return 0;
+    case 'a':
+        options->machine.boot.command_line = value;
+        return 0;
+    case 'm':
+        return take_memory(&options->machine, value);
+    case 'x':
+        return take_memory_max(&options->machine, value);
+    case 'c':
+        return take_vcpus(&options->machine, value);
+    case 'd':
+        return take_disk(options, value);
+    case 'N':
+        return take_card(&options->machine, value);
+    case 's':
+        return take_vsock(&options->machine, value);
+    case 'p':
+        return take_port(&options->machine, value);
+    case 'n':
+        options->resets = false;
+        return 0;
+    case 'u':
+        options->machine.is_unconfined = true;
+        return 0;
+    case 'f':
+        options->is_forced = true;
+        return 0;
+    case 'l':
+        return take_loss(options, value);
+    case 'j':
+        options->json = true;
+        return 0;
+    case 'r':
+        options->has_rates = true;
+        return 0;
+    default: // getopt has said what is wrong
+        return TOOL_EXIT_USAGE;
+    }
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+static void show_help(const struct tool_verb *verb, FILE *out)
+{
+    fprintf(out, "usage: lunvm %s%s%s%s\nIt %s.\n\n%s", verb->name,
+            *verb->arguments != '\0' ? " " : "", verb->arguments,
+            *verb->letters != '\0' ? " [OPTION...]" : "", verb->summary, verb->help);
+}
+
+static const struct option options_known[] = {
+    // what starts
+    {"kernel", required_argument, NULL, 'k'},
+    {"firmware", required_argument, NULL, 'F'},
+    {"initrd", required_argument, NULL, 'i'},
+    {"append", required_argument, NULL, 'a'},
+    // what it has
+    {"memory", required_argument, NULL, 'm'},
+    {"memory-max", required_argument, NULL, 'x'},
+    {"vcpus", required_argument, NULL, 'c'},
+    {"disk", required_argument, NULL, 'd'},
+    {"net", required_argument, NULL, 'N'},
+    {"port", required_argument, NULL, 'p'},
+    {"vsock", required_argument, NULL, 's'},
+    // what is done
+    {"no-reset", no_argument, NULL, 'n'},
+    {"unconfined", no_argument, NULL, 'u'},
+    {"force", no_argument, NULL, 'f'},
+    {"on-disk-loss", required_argument, NULL, 'l'},
+    {"json", no_argument, NULL, 'j'},
+    {"rates", no_argument, NULL, 'r'},
+    {"help", no_argument, NULL, 'h'},
+    {NULL, 0, NULL, 0},
+};
+
+// Those that the verb takes.
+static void choose_options(const struct tool_verb *verb, struct option *chosen)
+{
+    size_t count = 0;
+    for (size_t i = 0; options_known[i].name != NULL; i++) {
+        if (options_known[i].val == 'h' || strchr(verb->letters, options_known[i].val) != NULL)
+            chosen[count++] = options_known[i];
+    }
+    chosen[count] = (struct option){NULL, 0, NULL, 0};
+}
+
+static void note(struct tool_options *options, int letter)
+{
+    size_t count = strlen(options->given);
+    if (!tool_is_given(options, letter))
+        options->given[count] = (char)letter;
+}
+
+bool tool_is_given(const struct tool_options *options, int letter)
+{
+    return strchr(options->given, letter) != NULL;
+}
+
+// "DIRECTORY FILE" are two.
+static int count_words(const char *words)
+{
+    int count = *words != '\0';
+    for (; *words != '\0'; words++)
+        count += *words == ' ';
+    return count;
+}
+
+int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options)
+{
+    struct option chosen[sizeof(options_known) / sizeof(options_known[0])];
+    int letter, wanted = count_words(verb->arguments);
+    *options = (struct tool_options){
+        .machine = {.memory_bytes = UINT64_C(512) << 20,
+                    .vcpu_count = 1,
+                    .boot = {.command_line = "console=ttyS0"}},
+        .resets = true,
+    };
+    choose_options(verb, chosen);
+    while ((letter = getopt_long(argc, argv, "", chosen, NULL)) >= 0) {
+        if (letter == 'h') {
+            show_help(verb, stdout);
+            return TOOL_EXIT_OK;
+        }
+        if (take(options, letter, optarg) != 0)
+            return TOOL_EXIT_USAGE;
+        note(options, letter);
+    }
+    if (argc - optind != wanted) {
+        show_help(verb, stderr);
+        return TOOL_EXIT_USAGE;
+    }
+    options->target = wanted >= 1 ? argv[optind] : NULL;
+    options->second = wanted >= 2 ? argv[optind + 1] : NULL;
+    options->third = wanted >= 3 ? argv[optind + 2] : NULL;
+    return -1;
+}
+
+int tool_check_start(const struct tool_options *options)
+{
+    const struct boot_options *boot = &options->machine.boot;
+    if (boot->kernel == NULL && boot->initrd != NULL)
+        return tool_refuse(boot->initrd, "an initrd is for a --kernel");
+    if (boot->kernel == NULL && options->disk_count == 0)
+        return tool_refuse("nothing to start", "name a --kernel, or a --disk that has one");
+    return 0;
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/program.h"
+#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_parts.h"
+
+// Its size stands in the file, and lunvhd knows where.
+static bool is_image(const char *file)
+{
+    const char *dot = strrchr(file, '.');
+    return dot != NULL && (strcasecmp(dot, ".vhd") == 0 || strcasecmp(dot, ".vhdx") == 0);
+}
+
+static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes, struct text *why)
+{
+    if (is_image(file)) {
+        text_add(why, "%s: an image grows while the machine is off", file);
+        return false;
+    }
+    int socket = vm_connect(vm, "control", why);
+    if (socket < 0)
+        return false;
+    struct json_object *arguments = json_object_new_object();
+    json_object_object_add(arguments, "device", json_object_new_string(file));
+    json_object_object_add(arguments, "size", json_object_new_int64((int64_t)bytes));
+    bool is_done = control_call(socket, "block_resize", arguments, NULL, why);
+    json_object_put(arguments);
+    return is_done;
+}
+
+static bool resize_resting(const char *file, const char *size, uint64_t bytes, struct text *why)
+{
+    const char *const arguments[] = {"lunvhd", "resize", file, size, NULL};
+    if (is_image(file) ? program_run(arguments) : truncate(file, (off_t)bytes) == 0)
+        return true;
+    text_add(why, "%s: %s", file, is_image(file) ? "it has not grown" : strerror(errno));
+    return false;
+}
+
+static bool grow(struct vm *vm, const char *wish, const char *size, struct text *why)
+{
+    struct vm_runner runner;
+    struct stat found;
+    uint64_t bytes;
+    char file[PATH_MAX];
+    int index = vm_find_disk(vm, wish);
+    if (index < 0 || stat(vm->disks[index], &found) != 0) {
+        text_add(why, "%s: %s", wish, index < 0 ? "the machine has no such disk" : strerror(errno));
+        return false;
+    }
+    text_copy(file, sizeof(file), vm->disks[index]);
+    if (!text_parse_size(size, &bytes) || (!is_image(file) && bytes < (uint64_t)found.st_size)) {
+        text_add(why, "%s: is no size, or less than the disk has", size);
+        return false;
+    }
+    vm_find_runner(vm, &runner);
+    return runner.is_running ? resize_running(vm, file, bytes, why)
+                             : vm_take(vm, why) && resize_resting(file, size, bytes, why);
+}
+
+static int resize(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, PATH_MAX + 300);
+    return grow(vm, options->second, options->third, &why) ? TOOL_EXIT_OK
+                                                           : tool_fail("%s", why.bytes);
+}
+
+int tool_resize(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, resize);
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm.h"
+
+static void print_disk(const char *path)
+{
+    struct stat found;
+    TEXT(size, 32);
+    if (stat(path, &found) == 0)
+        text_add_size(&size, (uint64_t)found.st_size);
+    else
+        text_add(&size, "is missing");
+    printf("disk     %s, %s\n", path, size.bytes);
+}
+
+static void print_start(const struct boot_options *boot)
+{
+    if (boot->kernel == NULL) {
+        printf("firmware %s\n", boot->firmware != NULL ? boot->firmware : BOOT_FIRMWARE);
+        return;
+    }
+    printf("kernel   %s\n", boot->kernel);
+    if (boot->initrd != NULL)
+        printf("initrd   %s\n", boot->initrd);
+    printf("append   %s\n", boot->command_line);
+}
+
+static void print(const struct vm *vm, const struct vm_runner *runner, const char *state)
+{
+    const struct machine_options *machine = &vm->machine;
+    TEXT(memory, 32);
+    text_add_size(&memory, machine->memory_bytes);
+    printf("machine  %s\nstate    %s%s%s\n", vm->directory, state, runner->is_running ? " on " : "",
+           runner->is_running ? runner->node : "");
+    printf("memory   %s\nvcpus    %u\n", memory.bytes, machine->vcpu_count);
+    if (machine->vsock_cid != 0)
+        printf("vsock    %u\n", machine->vsock_cid);
+    print_start(&machine->boot);
+    for (unsigned i = 0; i < vm->disk_count; i++)
+        print_disk(vm->disks[i]);
+    for (unsigned i = 0; i < machine->card_count; i++) {
+        TEXT(mac, 20);
+        vhost_net_add_mac(&mac, machine->cards[i].mac);
+        printf("card     %s, %s\n", machine->cards[i].tap, mac.bytes);
+    }
+}
+
+static int show(struct vm *vm, const struct tool_options *options)
+{
+    struct vm_runner runner;
+    TEXT(state, 32);
+    tool_find_state(vm, &runner, &state);
+    if (!options->json) {
+        print(vm, &runner, state.bytes);
+        return TOOL_EXIT_OK;
+    }
+    struct json_object *json = vm_describe(vm);
+    json_object_object_add(json, "directory", json_object_new_string(vm->directory));
+    json_object_object_add(json, "state", json_object_new_string(state.bytes));
+    json_object_object_add(json, "node",
+                           runner.is_running ? json_object_new_string(runner.node) : NULL);
+    puts(json_object_to_json_string_ext(json,
+                                        JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE));
+    json_object_put(json);
+    return TOOL_EXIT_OK;
+}
+
+int tool_show(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, show);
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/keeper/keeper.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/vm.h"
+
+// What the keeper says goes to a file that outlives this terminal.
+static int open_log(const struct vm *vm)
+{
+    char path[VM_RUN_PATH_BYTES];
+    vm_run_path(vm, "log", path);
+    return open(path, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
+}
+
+_Noreturn static void keep(struct vm *vm, int log, int started)
+{
+    int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
+    setsid();
+    if (nothing < 0 || dup2(nothing, STDIN_FILENO) < 0 || dup2(nothing, STDOUT_FILENO) < 0 ||
+        dup2(log, STDERR_FILENO) < 0 || chdir("/") != 0)
+        _exit(TOOL_EXIT_FAILURE);
+    keeper_run(vm, started);
+}
+
+static void show(int log)
+{
+    char bytes[4096];
+    ssize_t count = pread(log, bytes, sizeof(bytes), 0);
+    if (count > 0)
+        fwrite(bytes, 1, (size_t)count, stderr);
+}
+
+static int start(struct vm *vm)
+{
+    int pipe_ends[2], log = open_log(vm);
+    char byte;
+    if (log < 0 || pipe2(pipe_ends, O_CLOEXEC) != 0)
+        return tool_fail("/run/lunvm: %s", strerror(errno));
+    fflush(NULL);
+    pid_t child = fork();
+    if (child < 0)
+        return tool_fail("no process can be started: %s", strerror(errno));
+    if (child == 0)
+        keep(vm, log, pipe_ends[1]);
+    close(pipe_ends[1]);
+    if (read(pipe_ends[0], &byte, 1) == 1)
+        return TOOL_EXIT_OK;
+    show(log);
+    return tool_fail("%s: the machine has not started", vm->name);
+}
+
+static int take_and_start(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, PATH_MAX + 200);
+    (void)options;
+    return vm_take(vm, &why) && vm_settle_here(vm, &why) && card_pool_claim(vm, &why)
+               ? start(vm)
+               : tool_fail("%s", why.bytes);
+}
+
+int tool_start(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, take_and_start);
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <json-c/json.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm.h"
+
+int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
+               int (*work)(struct vm *vm, const struct tool_options *options))
+{
+    static struct vm vm;
+    struct tool_options options;
+    TEXT(why, PATH_MAX + 200);
+    int status = tool_parse(verb, argc, argv, &options);
+    if (status >= 0)
+        return status;
+    if (!vm_load(&vm, options.target, &why))
+        return tool_fail("%s", why.bytes);
+    status = work(&vm, &options);
+    vm_unload(&vm);
+    return status;
+}
+
+struct json_object *tool_ask(const struct vm *vm, const char *command)
+{
+    struct json_object *answer = NULL;
+    TEXT(ignored, 1024);
+    int socket = vm_connect(vm, "control", &ignored);
+    return socket >= 0 && control_call(socket, command, NULL, &answer, &ignored) ? answer : NULL;
+}
+
+void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text *state)
+{
+    vm_find_runner(vm, runner);
+    struct json_object *answer = runner->is_running ? tool_ask(vm, "query-status") : NULL,
+                       *status = json_object_object_get(answer, "status");
+    text_add(state, "%s",
+             status != NULL       ? json_object_get_string(status)
+             : runner->is_running ? "unknown"
+                                  : "off");
+    json_object_put(answer);
+}
+
+int tool_make_machine(const char *target,
+                      bool (*fill)(void *context, const char *partial, struct text *why),
+                      void *context)
+{
+    static struct vm vm;
+    TEXT(why, PATH_MAX + 300);
+    TEXT(ignored, PATH_MAX + 300);
+    if (!machine_directory_make(target, fill, context, &why) || !vm_load(&vm, target, &why))
+        return tool_fail("%s", why.bytes);
+    bool is_done = card_pool_claim(&vm, &why);
+    if (!is_done)
+        machine_directory_remove(vm.directory, &ignored);
+    vm_unload(&vm);
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/card_pool.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/vm/vm.h"
+
+struct pool {
+    char volume[PATH_MAX]; // where it is mounted here
+    int directory, lock;
+};
+
+// --- the pool of a volume ------------------------------------------------------------------------
+
+// The highest directory above that is on the same volume.
+static bool find_volume(const char *directory, char volume[PATH_MAX])
+{
+    struct stat here, above;
+    text_copy(volume, PATH_MAX, directory);
+    if (stat(volume, &here) != 0)
+        return false;
+    for (char *slash = strrchr(volume, '/'); slash != NULL; slash = strrchr(volume, '/')) {
+        char cut = *slash;
+        *slash = '\0';
+        if (stat(*volume != '\0' ? volume : "/", &above) != 0 || above.st_dev != here.st_dev) {
+            *slash = cut;
+            return true;
+        }
+    }
+    return true;
+}
+
+static int open_directory(const char *volume)
+{
+    TEXT(path, PATH_MAX + 16);
+    text_add(&path, "%s/.lunvm", volume);
+    if (mkdir(path.bytes, 0755) != 0 && errno != EEXIST)
+        return -1;
+    text_add(&path, "/cards");
+    if (mkdir(path.bytes, 0755) != 0 && errno != EEXIST)
+        return -1;
+    return open(path.bytes, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+static void close_pool(const struct pool *pool)
+{
+    if (pool->lock >= 0)
+        close(pool->lock);
+    if (pool->directory >= 0)
+        close(pool->directory);
+}
+
+static bool open_pool(struct pool *pool, const struct vm *vm)
+{
+    struct flock all = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    *pool = (struct pool){.directory = -1, .lock = -1};
+    if (find_volume(vm->directory, pool->volume))
+        pool->directory = open_directory(pool->volume);
+    if (pool->directory >= 0)
+        pool->lock = openat(pool->directory, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    int result = -1;
+    while (pool->lock >= 0 && (result = fcntl(pool->lock, F_OFD_SETLKW, &all)) != 0 &&
+           errno == EINTR)
+        continue;
+    if (result == 0)
+        return true;
+    int error = errno;
+    close_pool(pool);
+    errno = error;
+    return false;
+}
+
+// --- one address ---------------------------------------------------------------------------------
+
+struct owner {
+    uint64_t inode; // 0: nobody
+    char path[PATH_MAX];
+};
+
+static void read_owner(const struct pool *pool, const char *mac, struct owner *owner)
+{
+    char *end, bytes[PATH_MAX + 32] = "";
+    int file = openat(pool->directory, mac, O_RDONLY | O_CLOEXEC);
+    ssize_t count = file >= 0 ? read(file, bytes, sizeof(bytes) - 1) : 0;
+    if (file >= 0)
+        close(file);
+    bytes[count > 0 ? count : 0] = '\0';
+    owner->inode = strtoull(bytes, &end, 10);
+    snprintf(owner->path, sizeof(owner->path), "%s%s", pool->volume, *end == ' ' ? end + 1 : "");
+}
+
+static bool has_card(const struct vm *vm, const uint8_t mac[VHOST_NET_MAC_BYTES])
+{
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        if (memcmp(vm->machine.cards[i].mac, mac, VHOST_NET_MAC_BYTES) == 0)
+            return true;
+    }
+    return false;
+}
+
+// A machine whose description cannot be read may have any card.
+static bool is_in_use(const struct owner *owner, const uint8_t mac[VHOST_NET_MAC_BYTES])
+{
+    static struct vm vm;
+    TEXT(description, PATH_MAX + 16);
+    TEXT(ignored, PATH_MAX + 300);
+    if (owner->inode == 0 || !vm_find(&vm, owner->path, &ignored) || vm.inode != owner->inode)
+        return false;
+    text_add(&description, "%s/vm.json", owner->path);
+    if (access(description.bytes, F_OK) != 0)
+        return false;
+    if (!vm_load(&vm, owner->path, &ignored))
+        return true;
+    bool is_there = has_card(&vm, mac);
+    vm_unload(&vm);
+    return is_there;
+}
+
+static bool write_owner(const struct pool *pool, const char *mac, const struct vm *vm)
+{
+    TEXT(line, PATH_MAX + 32);
+    text_add(&line, "%" PRIu64 " %s", vm->inode, vm->directory + strlen(pool->volume));
+    int file = openat(pool->directory, mac, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    bool is_written = file >= 0 && write(file, line.bytes, line.length) == (ssize_t)line.length;
+    if (file >= 0)
+        close(file);
+    return is_written;
+}
+
+static bool claim(const struct pool *pool, const struct vm *vm,
+                  const uint8_t mac[VHOST_NET_MAC_BYTES], struct text *why)
+{
+    struct owner owner;
+    TEXT(name, 20);
+    vhost_net_add_mac(&name, mac);
+    read_owner(pool, name.bytes, &owner);
+    if (owner.inode != vm->inode && is_in_use(&owner, mac))
+        text_add(why, "%s: %s has a network card with this address", name.bytes, owner.path);
+    else if (!write_owner(pool, name.bytes, vm))
+        text_add(why, "%s/.lunvm/cards/%s: %s", pool->volume, name.bytes, strerror(errno));
+    return why->length == 0;
+}
+
+// --- all of a machine ----------------------------------------------------------------------------
+
+static bool is_twice(const struct machine_options *machine, unsigned index)
+{
+    for (unsigned i = 0; i < index; i++) {
+        if (memcmp(machine->cards[i].mac, machine->cards[index].mac, VHOST_NET_MAC_BYTES) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool card_pool_claim(const struct vm *vm, struct text *why)
+{
+    struct pool pool;
+    const struct machine_options *machine = &vm->machine;
+    if (machine->card_count == 0)
+        return true;
+    if (!open_pool(&pool, vm)) {
+        text_add(why, "%s/.lunvm/cards: %s", pool.volume, strerror(errno));
+        return false;
+    }
+    for (unsigned i = 0; i < machine->card_count && why->length == 0; i++) {
+        if (is_twice(machine, i))
+            text_add(why, "%s: two of its network cards have the same address", vm->directory);
+        else
+            claim(&pool, vm, machine->cards[i].mac, why);
+    }
+    close_pool(&pool);
+    return why->length == 0;
+}
+
+void card_pool_release(const struct vm *vm)
+{
+    struct pool pool;
+    if (vm->machine.card_count == 0 || !open_pool(&pool, vm))
+        return;
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        struct owner owner;
+        TEXT(name, 20);
+        vhost_net_add_mac(&name, vm->machine.cards[i].mac);
+        read_owner(&pool, name.bytes, &owner);
+        if (owner.inode == vm->inode)
+            unlinkat(pool.directory, name.bytes, 0);
+    }
+    close_pool(&pool);
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/disk_exports.h"
+
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/vm/program.h"
+
+// The one at our socket, whoever else has the file. `file` stands on the same volume.
+static void end_export(const char *file, const char *socket)
+{
+    const char *const arguments[] = {"lunfs", "export", "delete", file, "--socket", socket, NULL};
+    program_run(arguments);
+}
+
+// A keeper that was killed has left its exports, and which disk was at which socket is forgotten.
+static void end_old_export(const struct vm *vm, const char *socket)
+{
+    const char *file = vm->directory;
+    for (unsigned i = 0; access(socket, F_OK) == 0; i++) {
+        const char *const arguments[] = {"lunfs",    "export", "delete", file,
+                                         "--socket", socket,   NULL};
+        TEXT(ignored, 300);
+        program_run_quietly(arguments, &ignored);
+        if (i == vm->disk_count)
+            return;
+        file = vm->disks[i];
+    }
+}
+
+static bool is_used(const struct disk_exports *exports, const char *socket)
+{
+    for (unsigned i = 0; i < exports->count; i++) {
+        if (exports->used[i] == socket)
+            return true;
+    }
+    return false;
+}
+
+// Not the one that was freed last: the guest may not have seen yet that its disk is gone.
+static const char *choose_socket(struct disk_exports *exports)
+{
+    do {
+        exports->last = (exports->last + 1) % MACHINE_DISKS_MAX;
+    } while (is_used(exports, exports->sockets[exports->last]));
+    return exports->sockets[exports->last];
+}
+
+bool disk_exports_add(struct disk_exports *exports, struct text *why)
+{
+    const char *file = exports->vm->disks[exports->count], *socket = choose_socket(exports);
+    const char *const arguments[] = {"lunfs", "export", "create", file, "--socket", socket, NULL};
+    TEXT(problem, 500);
+    bool is_done = program_run_quietly(arguments, &problem);
+    if (is_done)
+        exports->used[exports->count++] = socket;
+    else
+        text_add(why, "%s: %s", file, problem.bytes);
+    return is_done;
+}
+
+bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struct text *why)
+{
+    *exports = (struct disk_exports){.vm = vm, .last = MACHINE_DISKS_MAX - 1};
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        char name[16];
+        snprintf(name, sizeof(name), "disk%u", i);
+        vm_run_path(vm, name, exports->sockets[i]);
+        end_old_export(vm, exports->sockets[i]);
+    }
+    while (exports->count < vm->disk_count) {
+        if (!disk_exports_add(exports, why))
+            return false;
+    }
+    return true;
+}
+
+void disk_exports_name(const struct disk_exports *exports, struct machine_options *machine)
+{
+    unsigned count = exports->count;
+    memcpy(machine->disks, exports->used, count * sizeof(exports->used[0]));
+    machine->disk_count = count;
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (!is_used(exports, exports->sockets[i]))
+            machine->disks[count++] = exports->sockets[i];
+    }
+}
+
+void disk_exports_remove(struct disk_exports *exports, unsigned index)
+{
+    end_export(exports->vm->disks[index], exports->used[index]);
+    exports->count--;
+    memmove(exports->used + index, exports->used + index + 1,
+            (exports->count - index) * sizeof(exports->used[0]));
+}
+
+void disk_exports_end(struct disk_exports *exports)
+{
+    while (exports->count > 0)
+        disk_exports_remove(exports, exports->count - 1);
+}
+
+bool disk_exports_resize(const struct disk_exports *exports, const char *file, const char *size)
+{
+    const char *const arguments[] = {"lunfs", "export", "resize", file, "--size", size, NULL};
+    for (unsigned i = 0; i < exports->count; i++) {
+        if (strcmp(exports->vm->disks[i], file) == 0)
+            return program_run(arguments);
+    }
+    return false;
+}
+
+static bool is_ours(const struct disk_exports *exports, struct json_object *row)
+{
+    const char *socket = json_object_get_string(json_object_object_get(row, "socket"));
+    for (unsigned i = 0; i < exports->count && socket != NULL; i++) {
+        if (strcmp(exports->used[i], socket) == 0)
+            return true;
+    }
+    return false;
+}
+
+static struct json_object *count_one(struct json_object *row)
+{
+    static const struct {
+        const char *name, *of_lunfs;
+    } members[] = {{"file", "file"},
+                   {"reads", "lane_reads"},
+                   {"writes", "lane_writes"},
+                   {"read_bytes", "lane_read_bytes"},
+                   {"write_bytes", "lane_write_bytes"},
+                   {"waiting_for_space", "waiting_for_space"}};
+    struct json_object *one = json_object_new_object();
+    for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
+        json_object_object_add(one, members[i].name,
+                               json_object_get(json_object_object_get(row, members[i].of_lunfs)));
+    return one;
+}
+
+struct json_object *disk_exports_count(const struct disk_exports *exports)
+{
+    const char *const arguments[] = {"lunfs",  "export", "list", exports->vm->directory,
+                                     "--json", NULL};
+    struct json_object *rows, *counts = json_object_new_array(),
+                              *answer = exports->count > 0 ? program_ask(arguments) : NULL;
+    size_t count =
+        json_object_object_get_ex(answer, "exports", &rows) ? json_object_array_length(rows) : 0;
+    for (size_t i = 0; i < count; i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        if (is_ours(exports, row))
+            json_object_array_add(counts, count_one(row));
+    }
+    json_object_put(answer);
+    return counts;
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// The disks of a machine, exported by the file system's daemon while it runs: `lunfs export`. An
+// export is its file's lock, too: no other node has the file then.
+#pragma once
+
+#include <stdbool.h>
+
+#include "hypervisor/vm/vm.h"
+
+struct json_object;
+
+struct text;
+
+struct disk_exports {
+    const struct vm *vm;
+    char sockets[MACHINE_DISKS_MAX][VM_RUN_PATH_BYTES];
+    const char *used[MACHINE_DISKS_MAX]; // of these, for each of vm->disks in their order
+    unsigned count;
+    unsigned last; // socket that was chosen
+};
+
+// All disks of `vm`. False: `why` has what lunfs says, and what was exported so far still is.
+bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struct text *why);
+void disk_exports_end(struct disk_exports *exports);
+// The disk that has been added to vm->disks. False: `why` has what lunfs says.
+bool disk_exports_add(struct disk_exports *exports, struct text *why);
+// Before vm->disks[index] is taken from there.
+void disk_exports_remove(struct disk_exports *exports, unsigned index);
+// For a machine's next life: the sockets of its disks in their order, and behind them the others.
+void disk_exports_name(const struct disk_exports *exports, struct machine_options *machine);
+// Of the disk with this file; `size` as lunfs takes it. False: lunfs has said what is wrong, or
+// there is none.
+bool disk_exports_resize(const struct disk_exports *exports, const char *file, const char *size);
+// What they have done so far: "file", "reads", "writes", "read_bytes", "write_bytes", and how many
+// requests are "waiting_for_space", a list of objects; the caller's; empty if the daemon does not
+// say.
+struct json_object *disk_exports_count(const struct disk_exports *exports);

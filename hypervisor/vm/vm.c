@@ -1,0 +1,319 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/vm.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/check.h"
+#include "fs/base/cleanup.h"
+#include "fs/base/memory.h"
+#include "fs/base/text.h"
+#include "hypervisor/devices/vhost_vsock.h"
+
+enum { FILE_BYTES_MAX = 1 << 20 };
+
+// --- its members ---------------------------------------------------------------------------------
+
+const char *vm_keep(struct vm *vm, const char *text)
+{
+    char *copy = strdup(text);
+    CHECK(copy != NULL && vm->string_count < VM_STRINGS_MAX);
+    return vm->strings[vm->string_count++] = copy;
+}
+
+const char *vm_keep_path(struct vm *vm, const char *name)
+{
+    TEXT(path, 2 * PATH_MAX);
+    text_add(&path, "%s%s%s", *name == '/' ? "" : vm->directory, *name == '/' ? "" : "/", name);
+    return vm_keep(vm, path.bytes);
+}
+
+void vm_forget(struct vm *vm, const char *text)
+{
+    for (unsigned i = 0; i < vm->string_count; i++) {
+        if (vm->strings[i] != text)
+            continue;
+        free(vm->strings[i]);
+        vm->strings[i] = vm->strings[--vm->string_count];
+        return;
+    }
+}
+
+// NULL: it is none.
+static const char *text_of(struct json_object *value)
+{
+    return json_object_is_type(value, json_type_string) ? json_object_get_string(value) : NULL;
+}
+
+static uint64_t number_of(struct json_object *value)
+{
+    bool is_one = json_object_is_type(value, json_type_int) && json_object_get_int64(value) > 0;
+    return is_one ? (uint64_t)json_object_get_int64(value) : 0;
+}
+
+static bool read_version(struct vm *vm, struct json_object *value)
+{
+    (void)vm;
+    return number_of(value) == VM_VERSION;
+}
+
+static bool read_memory(struct vm *vm, struct json_object *value)
+{
+    vm->machine.memory_bytes = number_of(value);
+    return machine_can_have_memory(vm->machine.memory_bytes);
+}
+
+static bool read_memory_max(struct vm *vm, struct json_object *value)
+{
+    vm->machine.memory_max_bytes = number_of(value);
+    return machine_can_have_memory(vm->machine.memory_max_bytes);
+}
+
+static bool read_vcpus(struct vm *vm, struct json_object *value)
+{
+    uint64_t count = number_of(value);
+    vm->machine.vcpu_count = (unsigned)count;
+    return count >= 1 && count <= MACHINE_VCPUS_MAX;
+}
+
+static bool read_vsock(struct vm *vm, struct json_object *value)
+{
+    int64_t cid = json_object_is_type(value, json_type_int) ? json_object_get_int64(value) : 0;
+    vm->machine.vsock_cid = (uint32_t)cid;
+    return cid >= VHOST_VSOCK_CID_MIN && cid <= VHOST_VSOCK_CID_MAX;
+}
+
+static bool read_kernel(struct vm *vm, struct json_object *value)
+{
+    const char *name = text_of(value);
+    vm->machine.boot.kernel = name != NULL ? vm_keep_path(vm, name) : NULL;
+    return name != NULL;
+}
+
+static bool read_firmware(struct vm *vm, struct json_object *value)
+{
+    const char *name = text_of(value);
+    vm->machine.boot.firmware = name != NULL ? vm_keep_path(vm, name) : NULL;
+    return name != NULL;
+}
+
+static bool read_initrd(struct vm *vm, struct json_object *value)
+{
+    const char *name = text_of(value);
+    vm->machine.boot.initrd = name != NULL ? vm_keep_path(vm, name) : NULL;
+    return name != NULL;
+}
+
+static bool read_command_line(struct vm *vm, struct json_object *value)
+{
+    vm->machine.boot.command_line = text_of(value);
+    return vm->machine.boot.command_line != NULL;
+}
+
+static bool read_disks(struct vm *vm, struct json_object *value)
+{
+    bool is_list = json_object_is_type(value, json_type_array) &&
+                   json_object_array_length(value) <= MACHINE_DISKS_MAX;
+    size_t count = is_list ? json_object_array_length(value) : 0;
+    for (size_t i = 0; i < count; i++) {
+        const char *name = text_of(json_object_array_get_idx(value, i));
+        if (name == NULL)
+            return false;
+        vm->disks[vm->disk_count++] = vm_keep_path(vm, name);
+    }
+    return is_list;
+}
+
+const char *const vm_loss_names[] = {
+    [VM_LOSS_PAUSE] = "pause", [VM_LOSS_RUN] = "run", [VM_LOSS_STOP] = "stop"};
+
+bool vm_loss_parse(const char *text, enum vm_loss *loss)
+{
+    for (int i = VM_LOSS_PAUSE; i <= VM_LOSS_STOP; i++) {
+        if (text != NULL && strcmp(text, vm_loss_names[i]) == 0) {
+            *loss = (enum vm_loss)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool read_loss(struct vm *vm, struct json_object *value)
+{
+    return vm_loss_parse(text_of(value), &vm->on_disk_loss);
+}
+
+static bool read_cards(struct vm *vm, struct json_object *value)
+{
+    bool is_list = json_object_is_type(value, json_type_array) &&
+                   json_object_array_length(value) <= MACHINE_CARDS_MAX;
+    size_t count = is_list ? json_object_array_length(value) : 0;
+    for (size_t i = 0; i < count; i++) {
+        struct json_object *one = json_object_array_get_idx(value, i);
+        struct vhost_net_options *card = &vm->machine.cards[vm->machine.card_count++];
+        const char *mac = text_of(json_object_object_get(one, "mac"));
+        card->tap = text_of(json_object_object_get(one, "tap"));
+        if (card->tap == NULL || mac == NULL || !vhost_net_parse_mac(mac, card->mac))
+            return false;
+    }
+    return is_list;
+}
+
+// `rule` follows the name in a sentence, if its value is none.
+static const struct member {
+    const char *name;
+    bool (*read)(struct vm *vm, struct json_object *value);
+    const char *rule;
+    bool is_needed;
+} members[] = {
+    {"version", read_version, "is 1", true},
+    {"memory_bytes", read_memory, "is 64 MiB to 1 TiB in steps of 2 MiB", true},
+    {"memory_max_bytes", read_memory_max, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
+    {"vcpus", read_vcpus, "is 1 to 64", true},
+    {"vsock", read_vsock, "is 3 to 4294967294", false},
+    {"kernel", read_kernel, "is a file's name", false},
+    {"firmware", read_firmware, "is a file's name", false},
+    {"initrd", read_initrd, "is a file's name", false},
+    {"command_line", read_command_line, "is a text", true},
+    {"disks", read_disks, "is a list of at most 16 files' names", false},
+    {"on_disk_loss", read_loss, "is pause, run or stop", false},
+    {"cards", read_cards,
+     "is a list of at most 8 objects with tap and mac, such as 02:12:34:56:78:9a", false},
+};
+
+enum { MEMBERS = sizeof(members) / sizeof(members[0]) };
+
+// --- reading -------------------------------------------------------------------------------------
+
+static const struct member *find_member(const char *name)
+{
+    for (size_t i = 0; i < MEMBERS; i++) {
+        if (strcmp(members[i].name, name) == 0)
+            return &members[i];
+    }
+    return NULL;
+}
+
+static bool take_members(struct vm *vm, struct text *why)
+{
+    if (!json_object_is_type(vm->json, json_type_object)) {
+        text_add(why, "is no object");
+        return false;
+    }
+    json_object_object_foreach(vm->json, name, value)
+    {
+        const struct member *member = find_member(name);
+        if (member == NULL)
+            text_add(why, "%s: there is no such member", name);
+        else if (!member->read(vm, value))
+            text_add(why, "%s %s", name, member->rule);
+        if (why->length > 0)
+            return false;
+    }
+    for (size_t i = 0; i < MEMBERS; i++) {
+        if (!members[i].is_needed || json_object_object_get_ex(vm->json, members[i].name, NULL))
+            continue;
+        text_add(why, "%s is missing", members[i].name);
+        return false;
+    }
+    return true;
+}
+
+static bool parse(struct vm *vm, const char *bytes, size_t count, struct text *why)
+{
+    struct json_tokener *parser = json_tokener_new();
+    CHECK(parser != NULL);
+    json_tokener_set_flags(parser, JSON_TOKENER_STRICT);
+    vm->json = json_tokener_parse_ex(parser, bytes, (int)count);
+    enum json_tokener_error error = json_tokener_get_error(parser);
+    size_t end = json_tokener_get_parse_end(parser);
+    json_tokener_free(parser);
+    if (error == json_tokener_success)
+        return take_members(vm, why);
+    unsigned line = 1;
+    for (size_t i = 0; i < end && i < count; i++)
+        line += bytes[i] == '\n';
+    text_add(why, "line %u: %s", line,
+             error == json_tokener_continue ? "the end is missing"
+                                            : json_tokener_error_desc(error));
+    return false;
+}
+
+// 0 bytes with errno: it cannot be read.
+static size_t read_all(const char *path, char *bytes)
+{
+    CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC);
+    size_t count = 0;
+    ssize_t got = file >= 0 ? 1 : -1;
+    while (got > 0 && count < FILE_BYTES_MAX) {
+        got = read(file, bytes + count, FILE_BYTES_MAX - count);
+        count += got > 0 ? (size_t)got : 0;
+    }
+    return got < 0 ? 0 : count;
+}
+
+static bool read_description(struct vm *vm, const char *path, struct text *why)
+{
+    CLEANUP_FREE char *bytes = memory_new(FILE_BYTES_MAX);
+    TEXT(problem, 300);
+    errno = 0;
+    size_t count = read_all(path, bytes);
+    bool is_read = count > 0 && parse(vm, bytes, count, &problem);
+    if (!is_read) {
+        text_add(why, "%s: %s", path,
+                 count > 0    ? problem.bytes
+                 : errno != 0 ? strerror(errno)
+                              : "the file is empty");
+        vm_unload(vm);
+    }
+    return is_read;
+}
+
+bool vm_find(struct vm *vm, const char *directory, struct text *why)
+{
+    struct stat found;
+    *vm = (struct vm){.lock = -1, .here = -1};
+    if (realpath(directory, vm->directory) == NULL || stat(vm->directory, &found) != 0) {
+        text_add(why, "%s: %s", directory, strerror(errno));
+        return false;
+    }
+    vm->name = strrchr(vm->directory, '/') + 1;
+    vm->inode = found.st_ino;
+    return true;
+}
+
+bool vm_read(struct vm *vm, const char *file, const char *directory, struct text *why)
+{
+    return vm_find(vm, directory, why) && read_description(vm, file, why);
+}
+
+bool vm_load(struct vm *vm, const char *directory, struct text *why)
+{
+    TEXT(path, PATH_MAX + 16);
+    if (!vm_find(vm, directory, why))
+        return false;
+    text_add(&path, "%s/vm.json", vm->directory);
+    if (access(path.bytes, F_OK) != 0) {
+        text_add(why, "%s: there is no machine (`lunvm create` makes one)", vm->directory);
+        return false;
+    }
+    return read_description(vm, path.bytes, why);
+}
+
+void vm_unload(struct vm *vm)
+{
+    for (unsigned i = 0; i < vm->string_count; i++)
+        free(vm->strings[i]);
+    json_object_put(vm->json);
+    if (vm->lock >= 0)
+        close(vm->lock);
+    if (vm->here >= 0)
+        close(vm->here);
+    *vm = (struct vm){.lock = -1, .here = -1};
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// A machine that has a directory on the volume: any node can start it, one at a time.
+//
+//   DIRECTORY/vm.json    what it is; replaced as a whole
+//             running    whoever runs or changes it holds a lock on this file, which goes with him,
+//                        and has written there which node that is, and in which group it is reached
+//             kernel, initrd, disk0.raw ...
+//
+//   /run/lunvm/NAME-INODE/   of the node that runs it: sockets of its disks, its console and its
+//                            control, its log
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "hypervisor/machine/machine.h"
+
+struct json_object;
+struct text;
+
+enum {
+    VM_VERSION = 1,
+    VM_STRINGS_MAX = 40,
+    VM_RUN_PATH_BYTES = 100
+}; // what a socket's address has room for
+
+// What happens to a machine when nobody serves one of its disks; it comes back in any case.
+enum vm_loss { VM_LOSS_PAUSE, VM_LOSS_RUN, VM_LOSS_STOP };
+extern const char *const vm_loss_names[];
+bool vm_loss_parse(const char *text, enum vm_loss *loss);
+
+struct vm {
+    char directory[PATH_MAX]; // without links
+    const char *name;         // its last part
+    uint64_t inode;
+    struct machine_options machine; // but for the sockets of its disks
+    const char *disks[MACHINE_DISKS_MAX];
+    unsigned disk_count;
+    enum vm_loss on_disk_loss;
+    int lock; // -1: not held
+    int here; // a lock of this node's, which stays when the volume goes; -1: not held
+    struct json_object *json;
+    char *strings[VM_STRINGS_MAX]; // that `machine` and `disks` point to
+    unsigned string_count;
+};
+
+// Only `directory`, `name` and `inode`, of any directory. False with one sentence in `why`, as all
+// that follow; then there is nothing to unload.
+bool vm_find(struct vm *vm, const char *directory, struct text *why);
+bool vm_load(struct vm *vm, const char *directory, struct text *why);
+void vm_unload(struct vm *vm); // and unlocks it
+// Copies that last as long as the machine, or until they are forgotten; what is not one of them is
+// not touched. A file that is named without a way stands in the machine's directory.
+const char *vm_keep(struct vm *vm, const char *text);
+const char *vm_keep_path(struct vm *vm, const char *name);
+void vm_forget(struct vm *vm, const char *text);
+// Reads a description from `file` for a machine that is to stand in `directory`, which is there.
+bool vm_read(struct vm *vm, const char *file, const char *directory, struct text *why);
+// What vm.json says; the caller's.
+struct json_object *vm_describe(const struct vm *vm);
+// Writes vm.json into `directory`, the machine's or one that will become it: after a crash the old
+// one is there or the new one.
+bool vm_save(const struct vm *vm, const char *directory, struct text *why);
+
+// From now on it is this process's, and its children's, until all have ended. If it runs already
+// `why` says where.
+bool vm_lock(struct vm *vm, struct text *why);
+// The same, and loads it again: somebody may have changed it before.
+bool vm_take(struct vm *vm, struct text *why);
+
+enum { VM_GROUP_BYTES = 32 };
+
+struct vm_runner {
+    bool is_running;
+    char node[HOST_NAME_MAX + 1];
+    char group[VM_GROUP_BYTES]; // where other nodes reach the keeper: hypervisor/keeper/far_line.h
+};
+void vm_find_runner(const struct vm *vm, struct vm_runner *runner);
+// Waits until nobody runs it.
+void vm_wait(const struct vm *vm);
+
+// A socket that is connected with its keeper's "console" or "control", on whichever node that is.
+// -1 with a sentence in `why`.
+int vm_connect(const struct vm *vm, const char *name, struct text *why);
+// Makes the directory in which this node has what it needs to run the machine, and keeps others of
+// this node from it, until this process and its children have ended. The lock on the volume is gone
+// if the file system's daemon dies under a running guest: another node is kept out by the claims of
+// the disks then, and this node by this.
+bool vm_settle_here(struct vm *vm, struct text *why);
+// The volume is back, and the lock on it is to be held again.
+void vm_lock_again(struct vm *vm, const struct vm_runner *runner);
+// Where the node that runs it has `name`.
+void vm_run_path(const struct vm *vm, const char *name, char path[VM_RUN_PATH_BYTES]);

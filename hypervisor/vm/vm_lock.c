@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+// Who runs a machine: whoever holds the lock on its file `running`. The file system frees it when
+// the node dies.
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/vm/vm.h"
+
+static int open_lock(const struct vm *vm, int flags)
+{
+    TEXT(path, PATH_MAX + 16);
+    text_add(&path, "%s/running", vm->directory);
+    return open(path.bytes, flags | O_CLOEXEC, 0644);
+}
+
+// -1 with errno.
+static int lock(const struct vm *vm, int command)
+{
+    struct flock all = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    int file = open_lock(vm, O_RDWR | O_CREAT);
+    if (file < 0 || fcntl(file, command, &all) == 0)
+        return file;
+    int error = errno;
+    close(file);
+    errno = error;
+    return -1;
+}
+
+// "NODE GROUP"
+static void read_runner(int file, struct vm_runner *runner)
+{
+    char bytes[HOST_NAME_MAX + VM_GROUP_BYTES + 2];
+    ssize_t count = pread(file, bytes, sizeof(bytes) - 1, 0);
+    bytes[count > 0 ? count : 0] = '\0';
+    char *space = strchr(bytes, ' ');
+    if (space != NULL)
+        *space = '\0';
+    text_copy(runner->node, sizeof(runner->node), *bytes != '\0' ? bytes : "a node unknown");
+    text_copy(runner->group, sizeof(runner->group), space != NULL ? space + 1 : "");
+}
+
+static bool write_runner(int file, const struct vm_runner *runner)
+{
+    TEXT(line, HOST_NAME_MAX + VM_GROUP_BYTES + 2);
+    text_add(&line, "%s %s", runner->node, runner->group);
+    return ftruncate(file, 0) == 0 &&
+           pwrite(file, line.bytes, line.length, 0) == (ssize_t)line.length;
+}
+
+static bool choose_runner(struct vm_runner *runner)
+{
+    uint64_t chosen = 0;
+    *runner = (struct vm_runner){.is_running = true};
+    gethostname(runner->node, sizeof(runner->node) - 1);
+    ssize_t count = getrandom(&chosen, sizeof(chosen), 0);
+    snprintf(runner->group, sizeof(runner->group), "lunvm-%016" PRIx64, chosen);
+    return count == sizeof(chosen);
+}
+
+void vm_find_runner(const struct vm *vm, struct vm_runner *runner)
+{
+    struct flock held = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    *runner = (struct vm_runner){.is_running = false};
+    int file = open_lock(vm, O_RDONLY);
+    if (file < 0)
+        return; // it has never run
+    runner->is_running = fcntl(file, F_OFD_GETLK, &held) == 0 && held.l_type != F_UNLCK;
+    if (runner->is_running)
+        read_runner(file, runner);
+    close(file);
+}
+
+static bool refuse(const struct vm *vm, int error, struct text *why)
+{
+    struct vm_runner runner;
+    int file = open_lock(vm, O_RDONLY);
+    if (file >= 0 && (error == EAGAIN || error == EACCES)) {
+        read_runner(file, &runner);
+        text_add(why, "%s: the machine runs on %s", vm->directory, runner.node);
+    } else {
+        text_add(why, "%s: it cannot be locked: %s", vm->directory, strerror(error));
+    }
+    if (file >= 0)
+        close(file);
+    return false;
+}
+
+bool vm_lock(struct vm *vm, struct text *why)
+{
+    struct vm_runner runner;
+    int file = lock(vm, F_OFD_SETLK);
+    if (file < 0)
+        return refuse(vm, errno, why);
+    if (choose_runner(&runner) && write_runner(file, &runner)) {
+        vm->lock = file;
+        return true;
+    }
+    text_add(why, "%s/running: %s", vm->directory, strerror(errno));
+    close(file);
+    return false;
+}
+
+bool vm_take(struct vm *vm, struct text *why)
+{
+    char directory[PATH_MAX];
+    uint64_t inode = vm->inode;
+    if (!vm_lock(vm, why))
+        return false;
+    int file = vm->lock;
+    vm->lock = -1;
+    text_copy(directory, sizeof(directory), vm->directory);
+    vm_unload(vm);
+    bool is_loaded = vm_load(vm, directory, why);
+    if (is_loaded && vm->inode != inode) {
+        text_add(why, "%s: it is another machine now", directory);
+        vm_unload(vm);
+        is_loaded = false;
+    }
+    if (is_loaded)
+        vm->lock = file;
+    else
+        close(file);
+    return is_loaded;
+}
+
+// What the old descriptor held went with the daemon that is gone.
+void vm_lock_again(struct vm *vm, const struct vm_runner *runner)
+{
+    int file = lock(vm, F_OFD_SETLK);
+    if (file < 0)
+        return; // it was never gone
+    write_runner(file, runner);
+    close(vm->lock);
+    vm->lock = file;
+}
+
+bool vm_settle_here(struct vm *vm, struct text *why)
+{
+    char path[VM_RUN_PATH_BYTES];
+    vm_run_path(vm, "", path);
+    if ((mkdir("/run/lunvm", 0700) != 0 && errno != EEXIST) ||
+        (mkdir(path, 0700) != 0 && errno != EEXIST) ||
+        (vm->here = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
+        text_add(why, "%s: %s", path, strerror(errno));
+        return false;
+    }
+    if (flock(vm->here, LOCK_EX | LOCK_NB) == 0)
+        return true;
+    text_add(why, "%s: the machine runs on this node, though its volume was away", vm->directory);
+    return false;
+}
+
+void vm_wait(const struct vm *vm)
+{
+    int file;
+    do {
+        file = lock(vm, F_OFD_SETLKW);
+    } while (file < 0 && errno == EINTR);
+    if (file >= 0)
+        close(file);
+}
+
+void vm_run_path(const struct vm *vm, const char *name, char path[VM_RUN_PATH_BYTES])
+{
+    snprintf(path, VM_RUN_PATH_BYTES, "/run/lunvm/%.40s-%" PRIu64 "%s%s", vm->name, vm->inode,
+             *name != '\0' ? "/" : "", name);
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/vm_parts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/machine_files.h"
+
+// --- disks ---------------------------------------------------------------------------------------
+
+int vm_find_disk(const struct vm *vm, const char *wish)
+{
+    char path[PATH_MAX];
+    const char *whole = realpath(wish, path) != NULL ? path : wish;
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        const char *name = strrchr(vm->disks[i], '/');
+        if (strcmp(vm->disks[i], whole) == 0 || strcmp(name != NULL ? name + 1 : "", wish) == 0)
+            return (int)i;
+    }
+    return -1;
+}
+
+bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why)
+{
+    char name[PATH_MAX];
+    if (vm->disk_count == MACHINE_DISKS_MAX)
+        text_add(why, "%s: a machine has 16 disks at most", wish);
+    else if (vm_find_disk(vm, wish) >= 0)
+        text_add(why, "%s: the machine has this disk", wish);
+    else if (machine_disk_make(vm->directory, wish, name, why)) {
+        *is_new = strchr(name, '/') == NULL;
+        vm->disks[vm->disk_count++] = vm_keep_path(vm, name);
+        return true;
+    }
+    return false;
+}
+
+void vm_remove_disk(struct vm *vm, unsigned index)
+{
+    vm_forget(vm, vm->disks[index]);
+    vm->disk_count--;
+    memmove(vm->disks + index, vm->disks + index + 1,
+            (vm->disk_count - index) * sizeof(vm->disks[0]));
+}
+
+// --- cards ---------------------------------------------------------------------------------------
+
+int vm_find_card(const struct vm *vm, const char *wish, struct text *why)
+{
+    const struct machine_options *machine = &vm->machine;
+    int index = -1, count = 0;
+    uint8_t mac[VHOST_NET_MAC_BYTES];
+    bool is_mac = vhost_net_parse_mac(wish, mac);
+    for (unsigned i = 0; i < machine->card_count; i++) {
+        const struct vhost_net_options *card = &machine->cards[i];
+        if (is_mac ? memcmp(card->mac, mac, sizeof(mac)) != 0 : strcmp(card->tap, wish) != 0)
+            continue;
+        index = (int)i;
+        count++;
+    }
+    if (count == 1)
+        return index;
+    text_add(why,
+             count == 0 ? "%s: the machine has no such card"
+                        : "%s: the machine has several such cards: name one by its address",
+             wish);
+    return -1;
+}
+
+bool vm_add_card(struct vm *vm, const struct vhost_net_options *card, struct text *why)
+{
+    struct machine_options *machine = &vm->machine;
+    if (machine->card_count == MACHINE_CARDS_MAX) {
+        text_add(why, "%s: a machine has 8 network cards at most", vm->name);
+        return false;
+    }
+    machine->cards[machine->card_count] = *card;
+    machine->cards[machine->card_count++].tap = vm_keep(vm, card->tap);
+    return true;
+}
+
+void vm_remove_card(struct vm *vm, unsigned index)
+{
+    struct machine_options *machine = &vm->machine;
+    vm_forget(vm, machine->cards[index].tap);
+    machine->card_count--;
+    memmove(machine->cards + index, machine->cards + index + 1,
+            (machine->card_count - index) * sizeof(machine->cards[0]));
+}
+
+void vm_release_card(const struct vm *vm, const uint8_t mac[VHOST_NET_MAC_BYTES])
+{
+    static struct vm gone; // what it does not have any more
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        if (memcmp(vm->machine.cards[i].mac, mac, VHOST_NET_MAC_BYTES) == 0)
+            return;
+    }
+    gone = (struct vm){.inode = vm->inode, .machine = {.card_count = 1}};
+    memcpy(gone.machine.cards[0].mac, mac, VHOST_NET_MAC_BYTES);
+    text_copy(gone.directory, sizeof(gone.directory), vm->directory);
+    card_pool_release(&gone);
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// The disks and network cards of a machine's description: what is added to it and taken from it, by
+// whoever holds the machine's lock. vm_save makes it last.
+#pragma once
+
+#include <stdbool.h>
+
+#include "hypervisor/vm/vm.h"
+
+// Which of its disks is meant, by its path or the last part of that; -1: none.
+int vm_find_disk(const struct vm *vm, const char *wish);
+// Which of its cards, by its address or, if that is one card's alone, its tap device. -1 with one
+// sentence in `why`.
+int vm_find_card(const struct vm *vm, const char *wish, struct text *why);
+
+// The last of its disks, from now on: `wish` is the size of a new one, which is made, or a file
+// that is there. False with one sentence in `why`, and nothing has changed.
+bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why);
+bool vm_add_card(struct vm *vm, const struct vhost_net_options *card, struct text *why);
+// The disk's file stays.
+void vm_remove_disk(struct vm *vm, unsigned index);
+void vm_remove_card(struct vm *vm, unsigned index);
+// The address of a card that was removed is free for other machines (hypervisor/vm/card_pool.h),
+// unless another of its cards has it, too.
+void vm_release_card(const struct vm *vm, const uint8_t mac[VHOST_NET_MAC_BYTES]);

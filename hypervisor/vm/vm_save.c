@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/vm/vm.h"
+
+// What stands in the machine's directory is named without it, so that this can be renamed.
+static struct json_object *name_of(const struct vm *vm, const char *path)
+{
+    size_t length = strlen(vm->directory);
+    bool is_inside = length > 0 && strncmp(path, vm->directory, length) == 0 && path[length] == '/';
+    return json_object_new_string(is_inside ? path + length + 1 : path);
+}
+
+static struct json_object *describe_cards(const struct machine_options *machine)
+{
+    struct json_object *cards = json_object_new_array();
+    for (unsigned i = 0; i < machine->card_count; i++) {
+        struct json_object *card = json_object_new_object();
+        TEXT(mac, 20);
+        vhost_net_add_mac(&mac, machine->cards[i].mac);
+        json_object_object_add(card, "tap", json_object_new_string(machine->cards[i].tap));
+        json_object_object_add(card, "mac", json_object_new_string(mac.bytes));
+        json_object_array_add(cards, card);
+    }
+    return cards;
+}
+
+struct json_object *vm_describe(const struct vm *vm)
+{
+    const struct machine_options *machine = &vm->machine;
+    struct json_object *json = json_object_new_object(), *disks = json_object_new_array();
+    for (unsigned i = 0; i < vm->disk_count; i++)
+        json_object_array_add(disks, name_of(vm, vm->disks[i]));
+    json_object_object_add(json, "version", json_object_new_int(VM_VERSION));
+    json_object_object_add(json, "memory_bytes",
+                           json_object_new_int64((int64_t)machine->memory_bytes));
+    if (machine->memory_max_bytes != 0)
+        json_object_object_add(json, "memory_max_bytes",
+                               json_object_new_int64((int64_t)machine->memory_max_bytes));
+    json_object_object_add(json, "vcpus", json_object_new_int((int)machine->vcpu_count));
+    if (machine->vsock_cid != 0)
+        json_object_object_add(json, "vsock", json_object_new_int64(machine->vsock_cid));
+    if (machine->boot.kernel != NULL)
+        json_object_object_add(json, "kernel", name_of(vm, machine->boot.kernel));
+    if (machine->boot.firmware != NULL)
+        json_object_object_add(json, "firmware", name_of(vm, machine->boot.firmware));
+    if (machine->boot.initrd != NULL)
+        json_object_object_add(json, "initrd", name_of(vm, machine->boot.initrd));
+    json_object_object_add(json, "command_line",
+                           json_object_new_string(machine->boot.command_line));
+    json_object_object_add(json, "disks", disks);
+    json_object_object_add(json, "on_disk_loss",
+                           json_object_new_string(vm_loss_names[vm->on_disk_loss]));
+    json_object_object_add(json, "cards", describe_cards(machine));
+    return json;
+}
+
+static int write_to(const char *path, struct json_object *json)
+{
+    int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    if (file < 0)
+        return -1;
+    int result =
+        json_object_to_fd(file, json, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE);
+    if (result == 0 && (write(file, "\n", 1) != 1 || fsync(file) != 0))
+        result = -1;
+    return close(file) == 0 ? result : -1;
+}
+
+bool vm_save(const struct vm *vm, const char *directory, struct text *why)
+{
+    TEXT(path, PATH_MAX + 16);
+    TEXT(next, PATH_MAX + 16);
+    text_add(&path, "%s/vm.json", directory);
+    text_add(&next, "%s/.vm.json", directory);
+    struct json_object *json = vm_describe(vm);
+    bool is_saved = write_to(next.bytes, json) == 0 && rename(next.bytes, path.bytes) == 0;
+    json_object_put(json);
+    if (!is_saved)
+        text_add(why, "%s: %s", path.bytes, strerror(errno));
+    return is_saved;
+}

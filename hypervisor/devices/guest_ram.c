@@ -2,17 +2,34 @@
 #include "hypervisor/devices/guest_ram.h"
 
 #include <errno.h>
+#include <linux/memfd.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 enum { PAGE_BYTES = 4096 };
 
+const char *const guest_pages_names[] = {
+    [GUEST_PAGES_SMALL] = "4k", [GUEST_PAGES_THP] = "thp", [GUEST_PAGES_HUGETLB] = "hugetlb"};
+
+bool guest_pages_parse(const char *text, enum guest_pages *pages)
+{
+    for (*pages = GUEST_PAGES_SMALL; text != NULL && *pages <= GUEST_PAGES_HUGETLB; ++*pages) {
+        if (strcmp(text, guest_pages_names[*pages]) == 0)
+            return true;
+    }
+    return false;
+}
+
+// A page of hugetlb that was not reserved may be missing when the guest touches it.
 static int map_region(struct guest_ram *ram, uint64_t address, uint64_t offset, uint64_t length)
 {
-    void *bytes = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, ram->file,
-                       (off_t)offset);
+    int flags = ram->pages == GUEST_PAGES_HUGETLB ? MAP_SHARED : MAP_SHARED | MAP_NORESERVE;
+    void *bytes = mmap(NULL, length, PROT_READ | PROT_WRITE, flags, ram->file, (off_t)offset);
     if (bytes == MAP_FAILED)
         return -errno;
+    if (ram->pages == GUEST_PAGES_THP)
+        madvise(bytes, length, MADV_HUGEPAGE);
     ram->regions[ram->region_count++] = (struct guest_ram_region){address, length, bytes, offset};
     return 0;
 }
@@ -28,9 +45,11 @@ static int map_all(struct guest_ram *ram, uint64_t bytes)
     return result;
 }
 
-int guest_ram_init(struct guest_ram *ram, uint64_t bytes)
+int guest_ram_init(struct guest_ram *ram, uint64_t bytes, enum guest_pages pages)
 {
-    *ram = (struct guest_ram){.file = memfd_create("guest memory", MFD_CLOEXEC)};
+    unsigned huge = pages == GUEST_PAGES_HUGETLB ? MFD_HUGETLB | MFD_HUGE_2MB : 0;
+    *ram = (struct guest_ram){.file = memfd_create("guest memory", MFD_CLOEXEC | huge),
+                              .pages = pages};
     if (ram->file < 0)
         return -errno;
     int result = map_all(ram, bytes);
@@ -72,10 +91,11 @@ void *guest_ram_at(const struct guest_ram *ram, uint64_t address, uint64_t lengt
     return NULL;
 }
 
-void guest_ram_release(void *bytes, uint64_t length)
+void guest_ram_release(const struct guest_ram *ram, void *bytes, uint64_t length)
 {
     const uintptr_t mask = PAGE_BYTES - 1;
     uintptr_t first = ((uintptr_t)bytes + mask) & ~mask, end = ((uintptr_t)bytes + length) & ~mask;
-    if (first < end) // if it fails the host has less memory, and the guest no harm
+    // If it fails the host has less memory, and the guest no harm.
+    if (first < end && ram->pages != GUEST_PAGES_HUGETLB)
         madvise((void *)first, end - first, MADV_REMOVE);
 }

@@ -23,14 +23,22 @@ struct guest_ram_region {
     uint64_t offset; // in the memfd
 };
 
+// Of the host. Transparent huge ones need "advise" in
+// /sys/kernel/mm/transparent_hugepage/shmem_enabled, and are small ones without; hugetlb's 2 MiB
+// come from the pool vm.nr_hugepages, all at the start.
+enum guest_pages { GUEST_PAGES_SMALL, GUEST_PAGES_THP, GUEST_PAGES_HUGETLB };
+extern const char *const guest_pages_names[];
+bool guest_pages_parse(const char *text, enum guest_pages *pages); // NULL is none
+
 struct guest_ram {
     int file; // the memfd
+    enum guest_pages pages;
     struct guest_ram_region regions[GUEST_RAM_REGIONS_MAX];
     unsigned region_count;
 };
 
-// `bytes`: a multiple of 4096. 0 or a negative errno, with nothing left behind.
-int guest_ram_init(struct guest_ram *ram, uint64_t bytes);
+// `bytes`: a multiple of the pages' size. 0 or a negative errno, with nothing left behind.
+int guest_ram_init(struct guest_ram *ram, uint64_t bytes, enum guest_pages pages);
 // One more region behind the others, if `bytes` are more than none. 0 or a negative errno.
 int guest_ram_add(struct guest_ram *ram, uint64_t bytes);
 void guest_ram_deinit(struct guest_ram *ram);
@@ -38,5 +46,6 @@ void guest_ram_deinit(struct guest_ram *ram);
 // `ram`. The guest may change what stands there at any time: what is decided about is copied first.
 void *guest_ram_at(const struct guest_ram *ram, uint64_t address, uint64_t length);
 // Gives the whole pages of a part of the memory, by our address, back to the host: they are zeros
-// from then on, and take no room until somebody writes to them.
-void guest_ram_release(void *bytes, uint64_t length);
+// from then on, and take no room until somebody writes to them. Those of hugetlb stay as they are:
+// they would not be reserved any more.
+void guest_ram_release(const struct guest_ram *ram, void *bytes, uint64_t length);

@@ -2,23 +2,19 @@
 #include "hypervisor/devices/vhost_net.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/if_tun.h>
 #include <linux/vhost.h>
 #include <linux/virtio_config.h>
 #include <linux/virtio_ids.h>
 #include <linux/virtio_net.h>
 #include <linux/virtio_ring.h>
-#include <net/if.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <unistd.h>
 
 #include "fs/base/text.h"
 #include "hypervisor/devices/vhost_kernel.h"
 
-enum { QUEUES = 2, CLASS_NETWORK = 0x020000 }; // what comes in, what goes out
+enum { QUEUES = 2 }; // what comes in, what goes out
 
 #define BIT(feature) (UINT64_C(1) << (feature))
 
@@ -32,21 +28,6 @@ static const uint64_t tap_features = BIT(VIRTIO_NET_F_CSUM) | BIT(VIRTIO_NET_F_H
                                      BIT(VIRTIO_NET_F_GUEST_TSO4) | BIT(VIRTIO_NET_F_GUEST_TSO6);
 
 // --- the tap device ------------------------------------------------------------------------------
-
-static int open_tap(const char *name)
-{
-    struct ifreq wish = {.ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR};
-    int header_bytes = sizeof(struct virtio_net_hdr_v1);
-    if (if_nametoindex(name) == 0) // else it would be made, without a bridge
-        return -1;
-    int tap = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
-    strncpy(wish.ifr_name, name, sizeof(wish.ifr_name) - 1);
-    if (tap < 0 ||
-        (ioctl(tap, TUNSETIFF, &wish) == 0 && ioctl(tap, TUNSETVNETHDRSZ, &header_bytes) == 0))
-        return tap;
-    close(tap);
-    return -1;
-}
 
 // What the guest takes as it is.
 static int set_offload(int tap, uint64_t features)
@@ -94,54 +75,17 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
     return is_good;
 }
 
-bool vhost_net_parse_mac(const char *text, uint8_t mac[VHOST_NET_MAC_BYTES])
-{
-    int length = 0;
-    return sscanf(text, "%2hhx:%2hhx:%2hhx:%2hhx:%2hhx:%2hhx%n", &mac[0], &mac[1], &mac[2], &mac[3],
-                  &mac[4], &mac[5], &length) == VHOST_NET_MAC_BYTES &&
-           text[length] == '\0' && (mac[0] & 1) == 0;
-}
-
-void vhost_net_add_mac(struct text *text, const uint8_t mac[VHOST_NET_MAC_BYTES])
-{
-    text_add(text, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
-}
-
 // --- life ----------------------------------------------------------------------------------------
-
-void vhost_net_close(struct vhost_net_files *files)
-{
-    if (files->tap >= 0)
-        close(files->tap);
-    if (files->vhost >= 0)
-        close(files->vhost);
-    *files = (struct vhost_net_files){-1, -1};
-}
-
-bool vhost_net_open(struct vhost_net_files *files, const char *tap, struct text *why)
-{
-    *files = (struct vhost_net_files){open_tap(tap), -1};
-    if (files->tap < 0)
-        text_add(why,
-                 "%s: is no tap device that can be used (`ip tuntap add dev NAME mode tap` makes "
-                 "one): %s",
-                 tap, strerror(errno));
-    else
-        files->vhost = vhost_kernel_open("/dev/vhost-net", "vhost_net", why);
-    if (files->vhost < 0)
-        vhost_net_close(files);
-    return files->vhost >= 0;
-}
 
 static bool fail(struct vhost_net *net, const char *what, struct text *why)
 {
     text_add(why, "a network card: %s: %s", what, strerror(errno));
-    vhost_net_close(&net->files);
+    card_close(&net->files);
     return false;
 }
 
-bool vhost_net_init(struct vhost_net *net, const struct vhost_net_files *files,
-                    const uint8_t mac[VHOST_NET_MAC_BYTES], const struct virtio_place *place,
+bool vhost_net_init(struct vhost_net *net, const struct card_files *files,
+                    const uint8_t mac[CARD_MAC_BYTES], const struct virtio_place *place,
                     struct text *why)
 {
     struct virtio_net_config config = {0};
@@ -153,7 +97,7 @@ bool vhost_net_init(struct vhost_net *net, const struct vhost_net_files *files,
     memcpy(config.mac, mac, sizeof(config.mac));
     struct virtio_kind kind = {
         .id = VIRTIO_ID_NET,
-        .class_code = CLASS_NETWORK,
+        .class_code = CARD_PCI_CLASS,
         .features = (known & vhost_features) | tap_features | BIT(VIRTIO_NET_F_MAC),
         .queue_count = QUEUES,
         .config = (const uint8_t *)&config,
@@ -168,5 +112,5 @@ bool vhost_net_init(struct vhost_net *net, const struct vhost_net_files *files,
 void vhost_net_deinit(struct vhost_net *net)
 {
     virtio_pci_deinit(&net->pci);
-    vhost_net_close(&net->files);
+    card_close(&net->files);
 }

@@ -29,7 +29,7 @@ static void release_pages(const struct guest_ram *ram, const uint32_t *pages, si
         uint64_t length = (last - first + 1) << PAGE_SHIFT;
         void *bytes = guest_ram_at(ram, first << PAGE_SHIFT, length);
         if (bytes != NULL)
-            guest_ram_release(bytes, length);
+            guest_ram_release(ram, bytes, length);
     }
 }
 
@@ -61,7 +61,7 @@ static int64_t on_request(void *context, unsigned index, const struct virtio_cha
     default:
         for (unsigned i = 0; i < chain->writable_count; i++) {
             const struct iovec *part = &chain->vectors[chain->readable_count + i];
-            guest_ram_release(part->iov_base, part->iov_len);
+            guest_ram_release(balloon->served.ram, part->iov_base, part->iov_len);
         }
         return 0;
     }

@@ -255,6 +255,9 @@ static void on_refilled(void *context, unsigned queue)
         tell(console);
     if (queue == CONTROL_TO_GUEST || port >= console->port_count)
         return;
+    // A driver that knows one port only does not say when it listens (virtio 1.2, 5.3.5).
+    if ((console->served.features >> VIRTIO_CONSOLE_F_MULTIPORT & 1) == 0)
+        console->ports[0].is_open = true;
     if (queue == queue_to_guest(port))
         console->ports[port].has_room = true;
     else

@@ -44,7 +44,8 @@ static void change(struct virtio_mem *memory, uint64_t first, uint64_t count, bo
         memory->plugged[i / 8] = (uint8_t)((memory->plugged[i / 8] & ~bit) | (is_there ? bit : 0));
     }
     if (!is_there)
-        guest_ram_release(memory->region->bytes + first * VIRTIO_MEM_BLOCK_BYTES,
+        guest_ram_release(memory->served.ram,
+                          memory->region->bytes + first * VIRTIO_MEM_BLOCK_BYTES,
                           count * VIRTIO_MEM_BLOCK_BYTES);
     memory->config.plugged_size =
         count_plugged(memory, 0, block_count(memory)) * VIRTIO_MEM_BLOCK_BYTES;

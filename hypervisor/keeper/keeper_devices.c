@@ -77,7 +77,7 @@ static bool save(const struct keeper *keeper, struct text *why)
 // Its address is free for others when the description does not have it any more.
 static bool forget_card(struct keeper *keeper, unsigned index, struct text *why)
 {
-    uint8_t mac[VHOST_NET_MAC_BYTES];
+    uint8_t mac[CARD_MAC_BYTES];
     memcpy(mac, keeper->vm->machine.cards[index].mac, sizeof(mac));
     vm_remove_card(keeper->vm, index);
     memmove(keeper->card_slots + index, keeper->card_slots + index + 1,
@@ -112,14 +112,15 @@ static const char *text_of(struct json_object *arguments, const char *name)
     return json_object_is_type(value, json_type_string) ? json_object_get_string(value) : NULL;
 }
 
-static bool send_plug(struct keeper *keeper, unsigned slot, const struct vhost_net_files *files,
+static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_files *files,
                       const uint8_t *mac, struct text *why)
 {
     struct message order = {ORDER_PLUG, (uint8_t)slot, 0};
     const int both[] = {files != NULL ? files->tap : -1, files != NULL ? files->vhost : -1};
     if (mac != NULL)
-        memcpy(&order.number, mac, VHOST_NET_MAC_BYTES);
-    bool is_sent = message_send_files(keeper->channel, &order, both, files != NULL ? 2 : 0);
+        memcpy(&order.number, mac, CARD_MAC_BYTES);
+    bool is_sent =
+        message_send_files(keeper->channel, &order, both, (both[0] >= 0) + (both[1] >= 0));
     if (!is_sent)
         text_add(why, "the machine's process does not listen");
     return is_sent;
@@ -161,7 +162,7 @@ static bool add_disk(struct keeper *keeper, struct json_object *arguments, struc
     return false;
 }
 
-static bool take_card(struct keeper *keeper, const struct vhost_net_options *card, struct text *why)
+static bool take_card(struct keeper *keeper, const struct card_options *card, struct text *why)
 {
     if (!vm_add_card(keeper->vm, card, why))
         return false;
@@ -175,20 +176,20 @@ static bool take_card(struct keeper *keeper, const struct vhost_net_options *car
 static bool add_card(struct keeper *keeper, struct json_object *arguments, struct text *why)
 {
     const char *tap = text_of(arguments, "tap"), *mac = text_of(arguments, "mac");
-    struct vhost_net_options card = {.tap = tap};
-    struct vhost_net_files files;
+    struct card_options card = {.tap = tap};
+    struct card_files files;
     TEXT(ignored, PATH_MAX + 100);
     if (tap == NULL || mac == NULL || json_object_object_length(arguments) != 3 ||
-        !vhost_net_parse_mac(mac, card.mac)) {
+        !card_parse_mac(mac, card.mac)) {
         text_add(why, "a card is added with tap, a device of the host, and mac, its address");
         return false;
     }
-    if (!vhost_net_open(&files, tap, why))
+    if (!card_open(&files, tap, why))
         return false;
     bool is_taken = take_card(keeper, &card, why);
     bool is_done = is_taken && card_pool_claim(keeper->vm, why) && save(keeper, why) &&
                    send_plug(keeper, keeper->change.slot, &files, card.mac, why);
-    vhost_net_close(&files);
+    card_close(&files);
     if (is_taken && !is_done)
         forget(keeper, keeper->change.slot, &ignored);
     return is_done;
@@ -307,7 +308,7 @@ static void on_left(struct keeper *keeper, unsigned slot)
     if (is_disk(slot))
         text_add(&id, "%s", keeper->vm->disks[index]);
     else
-        vhost_net_add_mac(&id, keeper->vm->machine.cards[index].mac);
+        card_add_mac(&id, keeper->vm->machine.cards[index].mac);
     text_add(&why, "it is gone, but not from the machine's description: ");
     bool is_forgotten = forget(keeper, slot, &why);
     announce_gone(keeper, id.bytes);

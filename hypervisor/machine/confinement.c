@@ -37,6 +37,7 @@ static const struct row rows[] = {
     {SCMP_SYS(close), 0, 0, 0},
     {SCMP_SYS(getrandom), 0, 0, 0},
     // disks and cards that come while the guest runs
+    {SCMP_SYS(epoll_create1), 0, 0, 0},
     {SCMP_SYS(eventfd2), 0, 0, 0},
     {SCMP_SYS(socketpair), 0, UINT32_MAX, AF_UNIX},
     // a disk whose process has died and is back

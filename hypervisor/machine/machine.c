@@ -206,10 +206,15 @@ static bool build(struct machine *machine)
     machine->system = kvm_machine_open(machine->why);
     if (machine->system < 0)
         return false;
-    int result = guest_ram_init(&machine->ram, machine->options->memory_bytes);
+    int result =
+        guest_ram_init(&machine->ram, machine->options->memory_bytes, machine->options->pages);
     if (result != 0) {
         errno = -result;
-        return fail(machine, "there is no memory for the machine");
+        return fail(
+            machine,
+            machine->options->pages == GUEST_PAGES_HUGETLB
+                ? "this host has too few huge pages for the machine (sysctl vm.nr_hugepages)"
+                : "there is no memory for the machine");
     }
     return load(machine, &entry) && add_spare_memory(machine) && make_machine(machine) &&
            add_devices(machine) && make_vcpus(machine, &entry);

@@ -12,8 +12,9 @@
 #include <stdint.h>
 
 #include "hypervisor/boot/boot.h"
+#include "hypervisor/devices/card.h"
+#include "hypervisor/devices/guest_ram.h"
 #include "hypervisor/devices/pci.h"
-#include "hypervisor/devices/vhost_net.h"
 #include "hypervisor/devices/virtio_console.h"
 
 struct text;
@@ -36,12 +37,13 @@ static inline bool machine_can_have_memory(uint64_t bytes)
 struct machine_options {
     uint64_t memory_bytes;     // machine_can_have_memory
     uint64_t memory_max_bytes; // that it may get while it runs; 0: no more than it has
-    unsigned vcpu_count;       // 1 to MACHINE_VCPUS_MAX
+    enum guest_pages pages;
+    unsigned vcpu_count; // 1 to MACHINE_VCPUS_MAX
     struct boot_options boot;
     // Sockets of vhost-user-blk; those behind the first `disk_count` are for disks that come later.
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;
-    struct vhost_net_options cards[MACHINE_CARDS_MAX];
+    struct card_options cards[MACHINE_CARDS_MAX];
     unsigned card_count;
     uint32_t vsock_cid; // of the guest's sockets (hypervisor/devices/vhost_vsock.h); 0: it has none
     struct virtio_console_options ports[VIRTIO_CONSOLE_PORTS_MAX];

@@ -25,9 +25,9 @@ void machine_report_disks(struct machine *machine)
 // --- disks and cards that come and go ------------------------------------------------------------
 
 static bool add_device(struct machine *machine, const struct message *order,
-                       const struct vhost_net_files *files, struct text *why)
+                       const struct card_files *files, struct text *why)
 {
-    uint8_t mac[VHOST_NET_MAC_BYTES];
+    uint8_t mac[CARD_MAC_BYTES];
     memcpy(mac, &order->number, sizeof(mac));
     return order->index < MACHINE_CARD_SLOT
                ? virtio_devices_add_disk(&machine->devices, order->index,
@@ -38,7 +38,7 @@ static bool add_device(struct machine *machine, const struct message *order,
 
 // The guest waits meanwhile, if it speaks with a device.
 static void plug(struct machine *machine, const struct message *order,
-                 const struct vhost_net_files *files)
+                 const struct card_files *files)
 {
     TEXT(why, 300);
     port_bus_lock(&machine->ports);
@@ -119,7 +119,7 @@ void machine_follow_order(struct machine *machine)
         machine_report(machine, REPORT_RUNS, 0, 0);
         break;
     case ORDER_PLUG:
-        plug(machine, &order, &(struct vhost_net_files){files[0], files[1]});
+        plug(machine, &order, &(struct card_files){files[0], files[1]});
         break;
     case ORDER_PULL:
         pull(machine, order.index);

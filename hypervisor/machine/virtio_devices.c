@@ -5,7 +5,8 @@
 
 _Static_assert((int)MACHINE_SLOTS_END == (int)PCI_DEVICES_MAX, "each slot is a disk's or a card's");
 
-enum { SERVED, DISKS, NEWS = DISKS + MACHINE_DISKS_MAX, RETRY_MS = 100 };
+enum { SERVED, DISKS, NEWS = DISKS + MACHINE_DISKS_MAX, CARDS = NEWS + MACHINE_DISKS_MAX };
+enum { RETRY_MS = 100 };
 
 // --- disks and cards -----------------------------------------------------------------------------
 
@@ -37,12 +38,14 @@ bool virtio_devices_add_disk(struct virtio_devices *devices, unsigned slot, cons
 }
 
 bool virtio_devices_add_card(struct virtio_devices *devices, unsigned slot,
-                             const struct vhost_net_files *files,
-                             const uint8_t mac[VHOST_NET_MAC_BYTES], struct text *why)
+                             const struct card_files *files, const uint8_t mac[CARD_MAC_BYTES],
+                             struct text *why)
 {
     const struct virtio_place place = place_in(devices, slot);
-    bool is_added =
-        vhost_net_init(&devices->cards[slot - MACHINE_CARD_SLOT], files, mac, &place, why);
+    struct virtio_card *card = &devices->cards[slot - MACHINE_CARD_SLOT];
+    card->is_served = files->vhost < 0;
+    bool is_added = card->is_served ? virtio_net_init(&card->served, files, mac, &place, why)
+                                    : vhost_net_init(&card->vhost, files, mac, &place, why);
     devices->slots |= (uint32_t)is_added << slot;
     return is_added;
 }
@@ -53,22 +56,24 @@ void virtio_devices_remove(struct virtio_devices *devices, unsigned slot)
         return;
     if (slot < MACHINE_CARD_SLOT)
         vhost_user_disk_deinit(&devices->disks[slot - MACHINE_DISK_SLOT]);
+    else if (devices->cards[slot - MACHINE_CARD_SLOT].is_served)
+        virtio_net_deinit(&devices->cards[slot - MACHINE_CARD_SLOT].served);
     else
-        vhost_net_deinit(&devices->cards[slot - MACHINE_CARD_SLOT]);
+        vhost_net_deinit(&devices->cards[slot - MACHINE_CARD_SLOT].vhost);
     devices->slots &= ~(1u << slot);
 }
 
 static bool add_all(struct virtio_devices *devices, const struct machine_options *options,
                     struct text *why)
 {
-    struct vhost_net_files files;
+    struct card_files files;
     for (unsigned i = 0; i < options->disk_count; i++) {
         if (!virtio_devices_add_disk(devices, MACHINE_DISK_SLOT + i, options->disks[i], why))
             return false;
     }
     for (unsigned i = 0; i < options->card_count; i++) {
-        const struct vhost_net_options *card = &options->cards[i];
-        if (!vhost_net_open(&files, card->tap, why) ||
+        const struct card_options *card = &options->cards[i];
+        if (!card_open(&files, card->tap, why) ||
             !virtio_devices_add_card(devices, MACHINE_CARD_SLOT + i, &files, card->mac, why))
             return false;
     }
@@ -114,6 +119,11 @@ int virtio_devices_list(const struct virtio_devices *devices,
         if (has_disk(devices, i) && file < 0)
             patience_ms = RETRY_MS;
     }
+    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
+        bool is_served = has(devices, MACHINE_CARD_SLOT + i) && devices->cards[i].is_served;
+        files[CARDS + i] =
+            (struct pollfd){is_served ? devices->cards[i].served.news : -1, POLLIN, 0};
+    }
     return patience_ms;
 }
 
@@ -122,6 +132,10 @@ void virtio_devices_work(struct virtio_devices *devices,
 {
     if (files[SERVED].revents != 0)
         served_devices_work(&devices->served);
+    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
+        if (files[CARDS + i].revents != 0)
+            virtio_net_work(&devices->cards[i].served);
+    }
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
         if (!has_disk(devices, i))
             continue;

@@ -9,14 +9,23 @@
 #include "hypervisor/devices/vhost_net.h"
 #include "hypervisor/devices/vhost_user_disk.h"
 #include "hypervisor/devices/vhost_vsock.h"
+#include "hypervisor/devices/virtio_net.h"
 #include "hypervisor/machine/machine.h"
 
-enum { VIRTIO_DEVICES_FILES_MAX = 1 + 2 * MACHINE_DISKS_MAX };
+enum { VIRTIO_DEVICES_FILES_MAX = 1 + 2 * MACHINE_DISKS_MAX + MACHINE_CARDS_MAX };
+
+struct virtio_card {
+    bool is_served; // by the machine's own thread
+    union {
+        struct vhost_net vhost;
+        struct virtio_net served;
+    };
+};
 
 struct virtio_devices {
     struct virtio_place place;
     struct vhost_user_disk disks[MACHINE_DISKS_MAX];
-    struct vhost_net cards[MACHINE_CARDS_MAX];
+    struct virtio_card cards[MACHINE_CARDS_MAX];
     uint32_t slots; // of the PCI bus that have one of these, a bit each
     struct vhost_vsock vsock;
     bool has_vsock;
@@ -33,8 +42,8 @@ void virtio_devices_deinit(struct virtio_devices *devices); // one of zeros has 
 bool virtio_devices_add_disk(struct virtio_devices *devices, unsigned slot, const char *socket,
                              struct text *why);
 bool virtio_devices_add_card(struct virtio_devices *devices, unsigned slot,
-                             const struct vhost_net_files *files,
-                             const uint8_t mac[VHOST_NET_MAC_BYTES], struct text *why);
+                             const struct card_files *files, const uint8_t mac[CARD_MAC_BYTES],
+                             struct text *why);
 void virtio_devices_remove(struct virtio_devices *devices, unsigned slot); // which may be empty
 // What to wait for; returns for how long at most, in ms: disks without a process are looked for
 // again and again. -1: for ever.

@@ -13,11 +13,13 @@
     "  --append TEXT    the kernel's command line: console=ttyS0\n"                                \
     "  --memory SIZE    64M to 1T: 512M\n"                                                         \
     "  --memory-max SIZE  what it may get while it runs: no more than it has\n"                    \
+    "  --pages 4k|thp|hugetlb  of the host, for its memory: 4k\n"                                  \
     "  --vcpus N        processors, 1 to 64: 1\n"                                                  \
     "  --vsock CID      sockets between the guest, which has that number, and the host\n"
 
 #define MACHINE_CARD                                                                               \
-    "  --net TAP[,MAC]  a network card on a tap device of the host; up to 8 times\n"
+    "  --net TAP[,MAC]  a network card on a tap device of the host; up to 8 times. `user` in\n"    \
+    "                   the place of TAP needs no privileges: passt connects it\n"
 
 #define MACHINE_LOSS                                                                               \
     "  --on-disk-loss pause|run|stop\n"                                                            \
@@ -29,12 +31,12 @@
 
 static const struct tool_verb verbs[] = {
     {"create", "DIRECTORY", "makes a machine: all that it is stands in the directory",
-     "kiFamxcsdNl",
+     "kiFamxPcsdNl",
      MACHINE_SETTINGS MACHINE_PARTS MACHINE_LOSS
      "Examples:\n"
      "  lunvm create /vm/web --kernel /boot/vmlinuz-6.1.0-28-cloud-amd64 --disk 40G --net tap0\n",
      tool_create},
-    {"import", "DIRECTORY", "makes a machine of disks that another hypervisor had", "kiFamxcsdNl",
+    {"import", "DIRECTORY", "makes a machine of disks that another hypervisor had", "kiFamxPcsdNl",
      MACHINE_SETTINGS MACHINE_CARD MACHINE_LOSS
      "  --disk FILE      up to 16 times. VHD, VHDX and raw disks stay as they are, and where they "
      "are\n"
@@ -80,7 +82,7 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm show /vm/web\n",
      tool_show},
-    {"set", "DIRECTORY", "changes a machine that is off", "kiFamxcsl",
+    {"set", "DIRECTORY", "changes a machine that is off", "kiFamxPcsl",
      MACHINE_SETTINGS MACHINE_LOSS "Examples:\n"
                                    "  lunvm set /vm/web --memory 4G --vcpus 4\n",
      tool_set},
@@ -140,7 +142,8 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm delete /vm/web\n",
      tool_delete},
-    {"run", "", "runs a machine of no directory, its serial port is this terminal", "kiFamxcsdNpnu",
+    {"run", "", "runs a machine of no directory, its serial port is this terminal",
+     "kiFamxPcsdNpnu",
      MACHINE_SETTINGS MACHINE_CARD
      "  --disk SOCKET    a disk that `lunfs export` or another back end of vhost-user-blk serves\n"
      "                   there; up to 16 times: vda, vdb ...\n"

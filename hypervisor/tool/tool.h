@@ -42,7 +42,7 @@ int tool_refuse(const char *value, const char *what); // TOOL_EXIT_USAGE
 int tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 // False: the host has no random numbers.
-bool tool_choose_mac(uint8_t mac[VHOST_NET_MAC_BYTES]);
+bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
 
 // For verbs whose first argument is a machine's directory: `work` gets it loaded, and returns the
 // exit status.

@@ -51,7 +51,7 @@ static bool attach_resting(struct vm *vm, const struct tool_options *options, st
 static bool detach_resting(struct vm *vm, const struct tool_options *options, struct text *why)
 {
     const struct machine_options *wanted = &options->machine;
-    struct vhost_net_options gone[MACHINE_CARDS_MAX];
+    struct card_options gone[MACHINE_CARDS_MAX];
     if (!vm_take(vm, why))
         return false;
     for (unsigned i = 0; i < options->disk_count; i++) {
@@ -107,11 +107,11 @@ static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
     return ask(vm, "device_add", arguments, why);
 }
 
-static bool plug_card(const struct vm *vm, const struct vhost_net_options *card, struct text *why)
+static bool plug_card(const struct vm *vm, const struct card_options *card, struct text *why)
 {
     TEXT(mac, 20);
     struct json_object *arguments = json_object_new_object();
-    vhost_net_add_mac(&mac, card->mac);
+    card_add_mac(&mac, card->mac);
     add_text(arguments, "driver", "virtio-net-pci");
     add_text(arguments, "tap", card->tap);
     add_text(arguments, "mac", mac.bytes);
@@ -164,7 +164,7 @@ static bool detach_running(const struct vm *vm, const struct tool_options *optio
         int index = vm_find_card(vm, wish, why);
         TEXT(mac, 20);
         if (index >= 0)
-            vhost_net_add_mac(&mac, vm->machine.cards[index].mac);
+            card_add_mac(&mac, vm->machine.cards[index].mac);
         if (index < 0 || !unplug(vm, mac.bytes, wish, options->is_forced, why))
             return false;
     }

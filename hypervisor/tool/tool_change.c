@@ -16,6 +16,8 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
         machine->memory_bytes = wanted->memory_bytes;
     if (tool_is_given(options, 'x'))
         machine->memory_max_bytes = wanted->memory_max_bytes;
+    if (tool_is_given(options, 'P'))
+        machine->pages = wanted->pages;
     if (tool_is_given(options, 'c'))
         machine->vcpu_count = wanted->vcpu_count;
     if (tool_is_given(options, 's'))

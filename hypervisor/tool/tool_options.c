@@ -74,9 +74,9 @@ static int take_disk(struct tool_options *options, const char *value)
 }
 
 // Locally administered, of one card.
-bool tool_choose_mac(uint8_t mac[VHOST_NET_MAC_BYTES])
+bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES])
 {
-    bool is_chosen = getrandom(mac, VHOST_NET_MAC_BYTES, 0) == VHOST_NET_MAC_BYTES;
+    bool is_chosen = getrandom(mac, CARD_MAC_BYTES, 0) == CARD_MAC_BYTES;
     mac[0] = (uint8_t)((mac[0] & 0xfc) | 2);
     return is_chosen;
 }
@@ -86,13 +86,13 @@ static int take_card(struct machine_options *machine, char *value)
     char *mac = strchr(value, ',');
     if (machine->card_count == MACHINE_CARDS_MAX)
         return tool_refuse(value, "a machine has 8 network cards at most");
-    struct vhost_net_options *card = &machine->cards[machine->card_count++];
+    struct card_options *card = &machine->cards[machine->card_count++];
     card->tap = value;
     if (mac == NULL)
         return tool_choose_mac(card->mac) ? 0
                                           : tool_refuse(value, "the host has no random numbers");
     *mac = '\0';
-    return vhost_net_parse_mac(mac + 1, card->mac)
+    return card_parse_mac(mac + 1, card->mac)
                ? 0
                : tool_refuse(mac + 1, "is no address of a card: 02:12:34:56:78:9a is one");
 }
@@ -142,6 +142,10 @@ static int take(struct tool_options *options, int letter, char *value)
         return take_memory(&options->machine, value);
     case 'x':
         return take_memory_max(&options->machine, value);
+    case 'P':
+        return guest_pages_parse(value, &options->machine.pages)
+                   ? 0
+                   : tool_refuse(value, "pages are 4k, thp or hugetlb");
     case 'c':
         return take_vcpus(&options->machine, value);
     case 'd':
@@ -192,6 +196,7 @@ static const struct option options_known[] = {
     // what it has
     {"memory", required_argument, NULL, 'm'},
     {"memory-max", required_argument, NULL, 'x'},
+    {"pages", required_argument, NULL, 'P'},
     {"vcpus", required_argument, NULL, 'c'},
     {"disk", required_argument, NULL, 'd'},
     {"net", required_argument, NULL, 'N'},
@@ -275,7 +280,7 @@ int tool_check_start(const struct tool_options *options)
     const struct boot_options *boot = &options->machine.boot;
     if (boot->kernel == NULL && boot->initrd != NULL)
         return tool_refuse(boot->initrd, "an initrd is for a --kernel");
-    if (boot->kernel == NULL && options->disk_count == 0)
+    if (boot->kernel == NULL && boot->firmware == NULL && options->disk_count == 0)
         return tool_refuse("nothing to start", "name a --kernel, or a --disk that has one");
     return 0;
 }

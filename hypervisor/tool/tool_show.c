@@ -46,7 +46,7 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
         print_disk(vm->disks[i]);
     for (unsigned i = 0; i < machine->card_count; i++) {
         TEXT(mac, 20);
-        vhost_net_add_mac(&mac, machine->cards[i].mac);
+        card_add_mac(&mac, machine->cards[i].mac);
         printf("card     %s, %s\n", machine->cards[i].tap, mac.bytes);
     }
 }

@@ -97,17 +97,17 @@ static void read_owner(const struct pool *pool, const char *mac, struct owner *o
     snprintf(owner->path, sizeof(owner->path), "%s%s", pool->volume, *end == ' ' ? end + 1 : "");
 }
 
-static bool has_card(const struct vm *vm, const uint8_t mac[VHOST_NET_MAC_BYTES])
+static bool has_card(const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES])
 {
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
-        if (memcmp(vm->machine.cards[i].mac, mac, VHOST_NET_MAC_BYTES) == 0)
+        if (memcmp(vm->machine.cards[i].mac, mac, CARD_MAC_BYTES) == 0)
             return true;
     }
     return false;
 }
 
 // A machine whose description cannot be read may have any card.
-static bool is_in_use(const struct owner *owner, const uint8_t mac[VHOST_NET_MAC_BYTES])
+static bool is_in_use(const struct owner *owner, const uint8_t mac[CARD_MAC_BYTES])
 {
     static struct vm vm;
     TEXT(description, PATH_MAX + 16);
@@ -135,12 +135,12 @@ static bool write_owner(const struct pool *pool, const char *mac, const struct v
     return is_written;
 }
 
-static bool claim(const struct pool *pool, const struct vm *vm,
-                  const uint8_t mac[VHOST_NET_MAC_BYTES], struct text *why)
+static bool claim(const struct pool *pool, const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES],
+                  struct text *why)
 {
     struct owner owner;
     TEXT(name, 20);
-    vhost_net_add_mac(&name, mac);
+    card_add_mac(&name, mac);
     read_owner(pool, name.bytes, &owner);
     if (owner.inode != vm->inode && is_in_use(&owner, mac))
         text_add(why, "%s: %s has a network card with this address", name.bytes, owner.path);
@@ -154,7 +154,7 @@ static bool claim(const struct pool *pool, const struct vm *vm,
 static bool is_twice(const struct machine_options *machine, unsigned index)
 {
     for (unsigned i = 0; i < index; i++) {
-        if (memcmp(machine->cards[i].mac, machine->cards[index].mac, VHOST_NET_MAC_BYTES) == 0)
+        if (memcmp(machine->cards[i].mac, machine->cards[index].mac, CARD_MAC_BYTES) == 0)
             return true;
     }
     return false;
@@ -188,7 +188,7 @@ void card_pool_release(const struct vm *vm)
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
         struct owner owner;
         TEXT(name, 20);
-        vhost_net_add_mac(&name, vm->machine.cards[i].mac);
+        card_add_mac(&name, vm->machine.cards[i].mac);
         read_owner(&pool, name.bytes, &owner);
         if (owner.inode == vm->inode)
             unlinkat(pool.directory, name.bytes, 0);

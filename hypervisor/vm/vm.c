@@ -75,6 +75,11 @@ static bool read_memory_max(struct vm *vm, struct json_object *value)
     return machine_can_have_memory(vm->machine.memory_max_bytes);
 }
 
+static bool read_pages(struct vm *vm, struct json_object *value)
+{
+    return guest_pages_parse(text_of(value), &vm->machine.pages);
+}
+
 static bool read_vcpus(struct vm *vm, struct json_object *value)
 {
     uint64_t count = number_of(value);
@@ -156,10 +161,10 @@ static bool read_cards(struct vm *vm, struct json_object *value)
     size_t count = is_list ? json_object_array_length(value) : 0;
     for (size_t i = 0; i < count; i++) {
         struct json_object *one = json_object_array_get_idx(value, i);
-        struct vhost_net_options *card = &vm->machine.cards[vm->machine.card_count++];
+        struct card_options *card = &vm->machine.cards[vm->machine.card_count++];
         const char *mac = text_of(json_object_object_get(one, "mac"));
         card->tap = text_of(json_object_object_get(one, "tap"));
-        if (card->tap == NULL || mac == NULL || !vhost_net_parse_mac(mac, card->mac))
+        if (card->tap == NULL || mac == NULL || !card_parse_mac(mac, card->mac))
             return false;
     }
     return is_list;
@@ -175,6 +180,7 @@ static const struct member {
     {"version", read_version, "is 1", true},
     {"memory_bytes", read_memory, "is 64 MiB to 1 TiB in steps of 2 MiB", true},
     {"memory_max_bytes", read_memory_max, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
+    {"pages", read_pages, "is 4k, thp or hugetlb", false},
     {"vcpus", read_vcpus, "is 1 to 64", true},
     {"vsock", read_vsock, "is 3 to 4294967294", false},
     {"kernel", read_kernel, "is a file's name", false},

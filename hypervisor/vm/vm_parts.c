@@ -51,10 +51,10 @@ int vm_find_card(const struct vm *vm, const char *wish, struct text *why)
 {
     const struct machine_options *machine = &vm->machine;
     int index = -1, count = 0;
-    uint8_t mac[VHOST_NET_MAC_BYTES];
-    bool is_mac = vhost_net_parse_mac(wish, mac);
+    uint8_t mac[CARD_MAC_BYTES];
+    bool is_mac = card_parse_mac(wish, mac);
     for (unsigned i = 0; i < machine->card_count; i++) {
-        const struct vhost_net_options *card = &machine->cards[i];
+        const struct card_options *card = &machine->cards[i];
         if (is_mac ? memcmp(card->mac, mac, sizeof(mac)) != 0 : strcmp(card->tap, wish) != 0)
             continue;
         index = (int)i;
@@ -69,7 +69,7 @@ int vm_find_card(const struct vm *vm, const char *wish, struct text *why)
     return -1;
 }
 
-bool vm_add_card(struct vm *vm, const struct vhost_net_options *card, struct text *why)
+bool vm_add_card(struct vm *vm, const struct card_options *card, struct text *why)
 {
     struct machine_options *machine = &vm->machine;
     if (machine->card_count == MACHINE_CARDS_MAX) {
@@ -90,15 +90,15 @@ void vm_remove_card(struct vm *vm, unsigned index)
             (machine->card_count - index) * sizeof(machine->cards[0]));
 }
 
-void vm_release_card(const struct vm *vm, const uint8_t mac[VHOST_NET_MAC_BYTES])
+void vm_release_card(const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES])
 {
     static struct vm gone; // what it does not have any more
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
-        if (memcmp(vm->machine.cards[i].mac, mac, VHOST_NET_MAC_BYTES) == 0)
+        if (memcmp(vm->machine.cards[i].mac, mac, CARD_MAC_BYTES) == 0)
             return;
     }
     gone = (struct vm){.inode = vm->inode, .machine = {.card_count = 1}};
-    memcpy(gone.machine.cards[0].mac, mac, VHOST_NET_MAC_BYTES);
+    memcpy(gone.machine.cards[0].mac, mac, CARD_MAC_BYTES);
     text_copy(gone.directory, sizeof(gone.directory), vm->directory);
     card_pool_release(&gone);
 }

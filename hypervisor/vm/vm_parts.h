@@ -16,10 +16,10 @@ int vm_find_card(const struct vm *vm, const char *wish, struct text *why);
 // The last of its disks, from now on: `wish` is the size of a new one, which is made, or a file
 // that is there. False with one sentence in `why`, and nothing has changed.
 bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why);
-bool vm_add_card(struct vm *vm, const struct vhost_net_options *card, struct text *why);
+bool vm_add_card(struct vm *vm, const struct card_options *card, struct text *why);
 // The disk's file stays.
 void vm_remove_disk(struct vm *vm, unsigned index);
 void vm_remove_card(struct vm *vm, unsigned index);
 // The address of a card that was removed is free for other machines (hypervisor/vm/card_pool.h),
 // unless another of its cards has it, too.
-void vm_release_card(const struct vm *vm, const uint8_t mac[VHOST_NET_MAC_BYTES]);
+void vm_release_card(const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES]);

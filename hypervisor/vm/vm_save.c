@@ -23,7 +23,7 @@ static struct json_object *describe_cards(const struct machine_options *machine)
     for (unsigned i = 0; i < machine->card_count; i++) {
         struct json_object *card = json_object_new_object();
         TEXT(mac, 20);
-        vhost_net_add_mac(&mac, machine->cards[i].mac);
+        card_add_mac(&mac, machine->cards[i].mac);
         json_object_object_add(card, "tap", json_object_new_string(machine->cards[i].tap));
         json_object_object_add(card, "mac", json_object_new_string(mac.bytes));
         json_object_array_add(cards, card);
@@ -43,6 +43,9 @@ struct json_object *vm_describe(const struct vm *vm)
     if (machine->memory_max_bytes != 0)
         json_object_object_add(json, "memory_max_bytes",
                                json_object_new_int64((int64_t)machine->memory_max_bytes));
+    if (machine->pages != GUEST_PAGES_SMALL)
+        json_object_object_add(json, "pages",
+                               json_object_new_string(guest_pages_names[machine->pages]));
     json_object_object_add(json, "vcpus", json_object_new_int((int)machine->vcpu_count));
     if (machine->vsock_cid != 0)
         json_object_object_add(json, "vsock", json_object_new_int64(machine->vsock_cid));

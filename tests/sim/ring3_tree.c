@@ -75,8 +75,17 @@ struct ring3_object *ring3_object_of(const struct ring3_tree *tree, uint64_t id)
 uint64_t ring3_object_find(const struct ring3_tree *tree, const struct ring3_cell *cell,
                            ring3_tick begin, uint64_t inode, uint64_t generation)
 {
-    uint64_t id;
-    // What was lost with its node may have had the same number: the latest counts.
+    uint64_t id, named = 0;
+    // What was lost with its node may have had the same number: one that the cell may name counts,
+    // else the latest.
+    for (unsigned i = 0; ring3_cell_candidate(cell, begin, i, &id); i++) {
+        const struct ring3_object *object = ring3_object_of(tree, id);
+        if (object != NULL && object->inode == inode && object->generation == generation &&
+            id > named)
+            named = id;
+    }
+    if (named != 0)
+        return named;
     for (unsigned i = tree->count; i-- > 0;) {
         const struct ring3_object *object = tree->objects[i];
         if (object->inode == inode && object->generation == generation)

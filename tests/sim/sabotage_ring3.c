@@ -50,7 +50,12 @@ static bool run_moving(uint64_t seed, void **context, char failure[HUNT_FAILURE_
 
 static bool run_striking(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {
-    return run(32 * (seed / 2) + 8 * (seed % 2) + 5, context, failure);
+    return run(32 * seed + 5, context, failure);
+}
+
+static bool run_dawdling(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    return run(32 * seed + 13, context, failure);
 }
 _Static_assert(sizeof(((struct ring3_result *)0)->failure) <= HUNT_FAILURE_BYTES, "failure");
 
@@ -106,16 +111,23 @@ int main(int argc, char **argv)
                                        .prefixes = moves,
                                        .seconds_max = 600,
                                        .run = run_moving};
-    static const char *const strikes[] = {"lun_move_unrecovered", "lun_move_joiner_replays", NULL};
+    static const char *const strikes[] = {"lun_move_unrecovered", NULL};
     static const struct hunt striking = {.subject =
                                              "whole nodes: a LUN leaves, and its leader dies",
                                          .prefixes = strikes,
                                          .seconds_max = 600,
                                          .run = run_striking};
+    static const char *const joiners[] = {"lun_move_joiner_replays", NULL};
+    static const struct hunt dawdling = {.subject =
+                                             "whole nodes: a LUN leaves before a joiner beats",
+                                         .prefixes = joiners,
+                                         .seconds_max = 600,
+                                         .run = run_dawdling};
     int status = hunt_main(&hunt, argc, argv);
     status |= hunt_main(&reserved, argc, argv);
     status |= hunt_main(&moving, argc, argv);
     status |= hunt_main(&striking, argc, argv);
+    status |= hunt_main(&dawdling, argc, argv);
     for (unsigned i = 0; i < sizeof(checkers) / sizeof(checkers[0]); i++) {
         const char *const one[] = {checkers[i].name, NULL};
         const struct hunt proof = {.subject = checkers[i].subject,

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// The payload: a guest that is ready within milliseconds also where KVM only interprets it. It
+// keeps patterns in memory and on its disks, and says "WRONG" and what when one is not as it left
+// it. Orders come as lines on the serial port (main.c); it answers on the same.
+#pragma once
+
+#include <linux/virtio_pci.h>
+#include <linux/virtio_ring.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { PAGE = 4096 };
+
+// --- processor.c ---------------------------------------------------------------------------------
+
+enum { VECTOR_TIMER = 32, VECTOR_DEVICE = 33, LOCAL_APIC = 0xfee00000 };
+
+extern volatile uint64_t ticks, device_interrupts;
+
+void port_write(uint16_t port, uint8_t value);
+uint8_t port_read(uint16_t port);
+// Interrupts, the clock, and a tick each millisecond.
+void processor_start(void);
+void processor_stop_ticks(void);
+// kvm-clock.
+uint64_t clock_ns(void);
+
+// --- main.c --------------------------------------------------------------------------------------
+
+void say(const char *text);
+void say_number(const char *before, uint64_t number);
+void wrong(const char *what, uint64_t number);
+
+// --- virtio.c ------------------------------------------------------------------------------------
+
+enum { QUEUE_SIZE = 4, QUEUES = 2, SLOTS = 32 };
+
+// One request at a time. The used ring has a page for itself: only the device's log tells of it.
+struct queue {
+    struct vring_desc descriptors[QUEUE_SIZE];
+    struct {
+        uint16_t flags, index, ring[QUEUE_SIZE + 1];
+    } available;
+    volatile uint16_t *notify;
+    volatile struct {
+        uint16_t flags, index;
+        struct vring_used_elem ring[QUEUE_SIZE + 1];
+    } used __attribute__((aligned(PAGE)));
+};
+
+struct device {
+    uint16_t id; // VIRTIO_ID_*; 0: the slot has none that is driven
+    volatile struct virtio_pci_common_cfg *common;
+    volatile uint8_t *config;
+    struct queue queues[QUEUES];
+};
+
+extern struct device devices[SLOTS];
+
+// Drives what has come to the bus, and forgets what has gone.
+void virtio_scan(void);
+// The first one of a kind; NULL: there is none.
+struct device *virtio_find(uint16_t id);
+// Descriptor `index` of the next request.
+void queue_put(struct queue *queue, unsigned index, const volatile void *bytes, uint32_t length,
+               uint16_t flags);
+void queue_submit(struct queue *queue);
+bool queue_is_idle(const struct queue *queue);
+void queue_wait(const struct queue *queue);
+
+// --- patterns.c ----------------------------------------------------------------------------------
+
+struct patterns {
+    uint64_t page_count; // that count; 0: none does
+    uint64_t sweeps;     // over all of them
+    bool writes;         // to the disks
+    uint64_t records;    // that each disk has been given, and has given back
+    uint64_t longest_io_ns;
+};
+
+extern struct patterns patterns;
+
+// A little more of both.
+void patterns_step(void);

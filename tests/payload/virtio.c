@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+// Devices of virtio 1.2 on the PCI bus (4.1), found by their capabilities.
+#include <linux/pci_regs.h>
+#include <linux/virtio_config.h>
+#include <linux/virtio_ids.h>
+#include <stddef.h>
+
+#include "tests/payload/payload.h"
+
+enum { VENDOR = 0x1af4, DEVICE_BASE = 0x1040, WINDOW = 0xf0000000, WINDOW_BYTES = 0x10000 };
+
+struct device devices[SLOTS];
+
+static void select_word(unsigned slot, unsigned offset)
+{
+    __asm__ volatile("outl %0, %w1" : : "a"(1u << 31 | slot << 11 | offset), "d"(0xcf8));
+}
+
+static uint32_t config_read(unsigned slot, unsigned offset)
+{
+    uint32_t value;
+    select_word(slot, offset);
+    __asm__ volatile("inl %w1, %0" : "=a"(value) : "d"(0xcfc));
+    return value;
+}
+
+static void config_write(unsigned slot, unsigned offset, uint32_t value)
+{
+    select_word(slot, offset);
+    __asm__ volatile("outl %0, %w1" : : "a"(value), "d"(0xcfc));
+}
+
+// Where it stands in the configuration. `type`: of one of virtio's.
+static unsigned find_capability(unsigned slot, uint8_t id, uint8_t type)
+{
+    unsigned at = config_read(slot, PCI_CAPABILITY_LIST) & 0xff;
+    while (at != 0) {
+        uint32_t head = config_read(slot, at);
+        if ((head & 0xff) == id && (id != PCI_CAP_ID_VNDR || head >> 24 == type))
+            break;
+        at = head >> 8 & 0xff;
+    }
+    return at;
+}
+
+static uint8_t *memory_of(unsigned slot)
+{
+    return (uint8_t *)(uintptr_t)(WINDOW + slot * WINDOW_BYTES);
+}
+
+static void *find_part(unsigned slot, uint8_t type)
+{
+    unsigned at = find_capability(slot, PCI_CAP_ID_VNDR, type);
+    return memory_of(slot) + config_read(slot, at + VIRTIO_PCI_CAP_OFFSET);
+}
+
+static void enable_interrupt(unsigned slot)
+{
+    unsigned at = find_capability(slot, PCI_CAP_ID_MSIX, 0);
+    volatile uint32_t *entry = (void *)(memory_of(slot) + config_read(slot, at + PCI_MSIX_TABLE));
+    entry[0] = LOCAL_APIC;
+    entry[2] = VECTOR_DEVICE;
+    entry[3] = 0; // not masked
+    config_write(slot, at, (uint32_t)PCI_MSIX_FLAGS_ENABLE << 16);
+}
+
+static void enable_queue(unsigned slot, uint16_t index)
+{
+    volatile struct virtio_pci_common_cfg *common = devices[slot].common;
+    struct queue *queue = &devices[slot].queues[index];
+    unsigned at = find_capability(slot, PCI_CAP_ID_VNDR, VIRTIO_PCI_CAP_NOTIFY_CFG);
+    uint8_t *notify = find_part(slot, VIRTIO_PCI_CAP_NOTIFY_CFG);
+    queue->available.index = queue->used.index = 0;
+    common->queue_select = index;
+    common->queue_size = QUEUE_SIZE;
+    common->queue_msix_vector = 0;
+    common->queue_desc_lo = (uint32_t)(uintptr_t)queue->descriptors;
+    common->queue_avail_lo = (uint32_t)(uintptr_t)&queue->available;
+    common->queue_used_lo = (uint32_t)(uintptr_t)&queue->used;
+    common->queue_enable = 1;
+    queue->notify = (void *)(notify + common->queue_notify_off *
+                                          config_read(slot, at + VIRTIO_PCI_NOTIFY_CAP_MULT));
+}
+
+static void drive(unsigned slot, uint16_t queue_count)
+{
+    struct device *device = &devices[slot];
+    config_write(slot, PCI_COMMAND, 0);
+    config_write(slot, PCI_BASE_ADDRESS_0, (uint32_t)(uintptr_t)memory_of(slot));
+    config_write(slot, PCI_COMMAND, PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER);
+    device->common = find_part(slot, VIRTIO_PCI_CAP_COMMON_CFG);
+    device->config = find_part(slot, VIRTIO_PCI_CAP_DEVICE_CFG);
+    device->common->device_status = 0;
+    device->common->device_status = VIRTIO_CONFIG_S_ACKNOWLEDGE | VIRTIO_CONFIG_S_DRIVER;
+    device->common->guest_feature_select = VIRTIO_F_VERSION_1 / 32;
+    device->common->guest_feature = 1 << VIRTIO_F_VERSION_1 % 32;
+    device->common->device_status |= VIRTIO_CONFIG_S_FEATURES_OK;
+    enable_interrupt(slot);
+    for (uint16_t i = 0; i < queue_count; i++)
+        enable_queue(slot, i);
+    device->common->device_status |= VIRTIO_CONFIG_S_DRIVER_OK;
+}
+
+void virtio_scan(void)
+{
+    static const uint8_t queue_counts[] = {
+        [VIRTIO_ID_NET] = 2, [VIRTIO_ID_BLOCK] = 1, [VIRTIO_ID_CONSOLE] = 2, [VIRTIO_ID_RNG] = 1};
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        uint32_t identity = config_read(slot, PCI_VENDOR_ID);
+        uint16_t id = (uint16_t)((identity >> 16) - DEVICE_BASE);
+        if ((identity & 0xffff) != VENDOR || id >= sizeof(queue_counts))
+            id = 0;
+        if (id != 0 && devices[slot].id == 0)
+            drive(slot, queue_counts[id]);
+        devices[slot].id = id;
+    }
+}
+
+struct device *virtio_find(uint16_t id)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        if (devices[slot].id == id)
+            return &devices[slot];
+    }
+    return NULL;
+}
+
+void queue_put(struct queue *queue, unsigned index, const volatile void *bytes, uint32_t length,
+               uint16_t flags)
+{
+    queue->descriptors[index] =
+        (struct vring_desc){(uintptr_t)bytes, length, flags, (uint16_t)(index + 1)};
+}
+
+// Each place of the ring names descriptor 0, as it did from the beginning.
+void queue_submit(struct queue *queue)
+{
+    __atomic_store_n(&queue->available.index, queue->available.index + 1, __ATOMIC_SEQ_CST);
+    *queue->notify = 0;
+}
+
+bool queue_is_idle(const struct queue *queue)
+{
+    return queue->used.index == queue->available.index;
+}
+
+void queue_wait(const struct queue *queue)
+{
+    while (!queue_is_idle(queue))
+        __asm__ volatile("hlt" : : : "memory");
+}

@@ -128,11 +128,14 @@ static void copy_noted(struct lun_copier *copier)
         lun_copier_copy(copier, offset / BLOCK_BYTES, length / BLOCK_BYTES);
 }
 
+// What a replay has noted on a frozen volume waits for the thaw. No exchange is made without it: a
+// node has gone, so all is compared once more.
 static void run(void *argument)
 {
     struct lun_copier *copier = argument;
     while (goes_on(copier) && !copier->is_stopped) {
-        copy_noted(copier);
+        if (freeze_lets_write(copier->volume->freeze))
+            copy_noted(copier);
         environment_sleep(copier->volume->environment, look_again_ns);
     }
     copier->is_running = false;

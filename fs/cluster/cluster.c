@@ -13,6 +13,7 @@
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/freeze.h"
 #include "fs/volume/gated_device.h"
+#include "fs/volume/lun_move.h"
 #include "fs/volume/volume_luns.h"
 
 // --- events ----------------------------------------------------------------------------------
@@ -419,6 +420,12 @@ static bool has_dead_of_earlier_life(const struct cluster *cluster)
 // knows what they held.
 static int wait_until_running(struct cluster *cluster)
 {
+    while (cluster->failure == 0 && (!cluster->runs || !cluster->has_view))
+        wait_queue_wait(cluster->config.environment->scheduler, &cluster->moved);
+    bool waits = cluster->failure == 0 && has_dead_of_earlier_life(cluster);
+    int result = waits ? lun_move_check_joiner(cluster->config.volume) : 0;
+    if (result != 0)
+        return result;
     while (cluster->failure == 0 &&
            (!cluster->runs || !cluster->has_view || has_dead_of_earlier_life(cluster)))
         wait_queue_wait(cluster->config.environment->scheduler, &cluster->moved);

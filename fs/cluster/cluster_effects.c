@@ -65,6 +65,10 @@ static void log_view(struct cluster *cluster, const struct membership_view *view
 
 static void install_view(struct cluster *cluster, const struct membership_view *view)
 {
+    uint64_t slots = 0;
+    for (uint32_t i = 0; i < view->member_count; i++)
+        slots |= UINT64_C(1) << view->members[i].slot;
+    cluster->config.volume->member_slots = slots;
     log_view(cluster, view);
     cluster_peers_set_view(cluster, view);
     add_links(cluster, view);

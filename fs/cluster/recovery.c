@@ -81,9 +81,7 @@ static int free_slots(struct volume *volume, struct heartbeat *heartbeat,
 int recovery_replay_and_free(struct volume *volume, struct heartbeat *heartbeat,
                              const struct recovery_victim *victims, size_t count)
 {
-    int result = 0;
-    for (size_t i = 0; i < count && result == 0; i++)
-        result = lun_move_agree(volume, victims[i].slot);
+    int result = lun_move_agree(volume);
     if (result == 0 && !SABOTAGE(recovery_skip_replay))
         result = replay(volume, victims, count);
     if (result == 0)
@@ -93,7 +91,7 @@ int recovery_replay_and_free(struct volume *volume, struct heartbeat *heartbeat,
 
 int recovery_replay_own(struct volume *volume, const struct recovery_victim *before)
 {
-    int result = lun_move_agree(volume, before->slot);
+    int result = lun_move_agree(volume);
     return result != 0 || SABOTAGE(takeover_skip_replay) ? result : replay(volume, before, 1);
 }
 

@@ -101,12 +101,21 @@ static int detach(const struct guard_helper_config *config)
     return result;
 }
 
+// A child that does not keep the next mount from beginning.
+static pid_t fork_apart(const struct helper *helper)
+{
+    pid_t child = fork();
+    if (child == 0)
+        close(helper->config->run_lock);
+    return child;
+}
+
 // The unmount may wait for the file system.
 static void unmount(struct helper *helper)
 {
     if (helper->unmounter != 0)
         return;
-    pid_t child = fork();
+    pid_t child = fork_apart(helper);
     if (child == 0)
         _exit(detach(helper->config) == 0 ? 0 : 1);
     if (child > 0)
@@ -117,7 +126,7 @@ static void unmount(struct helper *helper)
 
 static void abort_mount(struct helper *helper, uint32_t connection)
 {
-    pid_t child = fork();
+    pid_t child = fork_apart(helper);
     if (child > 0)
         return;
     // Without a child it is done here: better late than never.
@@ -165,6 +174,10 @@ static _Noreturn void ask_luns(const struct helper *helper, const struct guard_m
     _exit(-result);
 }
 
+// The child keeps the run lock: no signal ends its wait for the LUN, and no mount may begin before.
+//
+//   mount 1   register key 1 ─ killed ··························· lands: key 1 in the place of key
+//   2 mount 2                             register key 2 ─ runs       who fences it finds no key 2
 static void begin_reservation(struct helper *helper, const struct guard_message *request)
 {
     pid_t child = fork();
@@ -270,7 +283,7 @@ static void hear_of_lun(struct helper *helper)
     uint64_t lun_id;
     if (!guard_lun_hear(helper->luns, &lun_id))
         helper->luns = -1;
-    if (lun_id != 0 && fork() == 0)
+    if (lun_id != 0 && fork_apart(helper) == 0)
         _exit(guard_lun_answer(helper->luns, config->device, config->format_id, lun_id) == 0 ? 0
                                                                                              : 1);
 }

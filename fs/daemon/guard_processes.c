@@ -64,14 +64,9 @@ static void close_all(const int *descriptors, size_t count)
 static void close_the_guards(const struct guard_processes *processes,
                              const struct guard_config *config, const struct ends *ends)
 {
-    const int of_the_guard[] = {processes->worker_socket,
-                                processes->helper_socket,
-                                processes->report,
-                                processes->signals,
-                                processes->lun,
-                                config->run_lock,
-                                config->parent_descriptor,
-                                ends->watchdog};
+    const int of_the_guard[] = {
+        processes->worker_socket, processes->helper_socket,  processes->report, processes->signals,
+        processes->lun,           config->parent_descriptor, ends->watchdog};
     close_all(of_the_guard, sizeof(of_the_guard) / sizeof(of_the_guard[0]));
 }
 
@@ -102,6 +97,7 @@ static _Noreturn void become_helper(const struct guard_processes *processes,
         .device = config->device->path,
         .directory = config->directory,
         .log = log_daemon_log(config->log),
+        .run_lock = config->run_lock,
         .guard_socket = ends->helper_guard,
         .worker_socket = ends->helper_worker,
         .lun_socket = ends->helper_luns,
@@ -128,6 +124,7 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
                                     const struct guard_config *config, const struct ends *ends)
 {
     close_the_guards(processes, config, ends);
+    close(config->run_lock);
     close(ends->helper_guard);
     close(ends->helper_worker);
     close(ends->helper_luns);

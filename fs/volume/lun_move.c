@@ -80,15 +80,12 @@ static bool reads(const struct slot_survey *survey, uint32_t slot)
     return state == HEARTBEAT_RUNNING || state == HEARTBEAT_SUSPENDED;
 }
 
-// Whether all read from the LUNs that the volume stands on since the last exchange, but for one
-// that is dead, and, if `then` is given, those that have not beaten since.
-static bool all_follow(const struct slot_survey *now, uint32_t epoch, uint32_t victim,
-                       const struct slot_survey *then)
+// Whether those in `slots`, a bit each, read from the LUNs that the volume stands on since the last
+// exchange.
+static bool all_follow(const struct slot_survey *now, uint32_t epoch, uint64_t slots)
 {
     for (uint32_t i = 0; i < now->slot_count; i++) {
-        const struct heartbeat_content *heartbeat = &now->slots[i].heartbeat;
-        if (reads(now, i) && i != victim && heartbeat->sight.epoch != epoch &&
-            (then == NULL || then->slots[i].heartbeat.beat != heartbeat->beat))
+        if (reads(now, i) && (slots >> i & 1) != 0 && now->slots[i].heartbeat.sight.epoch != epoch)
             return false;
     }
     return true;
@@ -203,9 +200,8 @@ static int check_copied(struct move *move)
 static void wait_until_known(struct move *move)
 {
     struct volume *volume = move->volume;
-    while (
-        volume_check(volume) == 0 && !SABOTAGE(lun_move_thaws_early) &&
-        (survey(volume, move->now) != 0 || !all_follow(move->now, move->epoch, UINT32_MAX, NULL)))
+    while (volume_check(volume) == 0 && !SABOTAGE(lun_move_thaws_early) &&
+           (survey(volume, move->now) != 0 || !all_follow(move->now, move->epoch, UINT64_MAX)))
         environment_sleep(volume->environment, look_again_ns);
 }
 
@@ -314,59 +310,57 @@ void lun_move_wait_until_closed(struct volume *volume, uint64_t lun_id)
 
 // --- when the leader died ----------------------------------------------------------------------
 
-// Whoever is silent for long has no lease, reads nothing, and is recovered by and by.
-static int wait_for_living(struct volume *volume, uint32_t epoch, uint32_t victim)
-{
-    struct environment *environment = volume->environment;
-    struct slot_survey *then = memory_new(sizeof(*then)), *now = memory_new(sizeof(*now));
-    uint64_t since_ns = environment_boot_ns(environment);
-    int result = survey(volume, then);
-    while (result == 0 && volume_check(volume) == 0) {
-        bool is_long = environment_boot_ns(environment) > since_ns + patience_ns;
-        result = survey(volume, now);
-        if (result != 0 ||
-            (volume->lun_epoch == epoch && all_follow(now, epoch, victim, is_long ? then : NULL)))
-            break;
-        if (is_long) {
-            *then = *now;
-            since_ns = environment_boot_ns(environment);
-        }
-        if (volume->luns != NULL)
-            volume_luns_look(volume->luns);
-        else if (volume->lun_epoch != epoch) // it is being unmounted
-            result = -ERROR_LUN_MISSING;
-        environment_sleep(environment, look_again_ns);
-    }
-    free(then);
-    free(now);
-    return result != 0 ? result : volume_check(volume);
-}
-
 // A joiner has the LUNs that the superblock named before its first beat, and nothing follows the
 // superblock for it yet. It may be the one to recover others all the same:
 //
 //   n3  opens X ───────────────────────────────► beats, joins ─► replays n1's journal: on to X
 //   n1          Y takes X's place ─ works ─ dies
-static int check_joiner(struct volume *volume, const struct geometry *now)
+static int read_epoch(struct volume *volume, uint32_t *epoch)
 {
-    if (now->lun_epoch == volume->lun_epoch && geometry_used_lun_count(now) <= volume->lun_count)
+    struct format_superblock_finding found;
+    int result = format_superblock_find(volume->recovery_device, volume->scheduler, &found);
+    if (result != 0)
+        return result;
+    const struct geometry *now = &found.places[found.chosen].geometry;
+    *epoch = now->lun_epoch;
+    if (volume->luns != NULL ||
+        (*epoch == volume->lun_epoch && geometry_used_lun_count(now) <= volume->lun_count))
         return 0;
     volume_fail(volume, -ERROR_LUN_MISSING, "the volume's LUNs changed just now: mount it again");
     return -ERROR_LUN_MISSING;
 }
 
-int lun_move_agree(struct volume *volume, uint32_t victim_slot)
+int lun_move_check_joiner(struct volume *volume)
 {
-    struct format_superblock_finding found;
+    uint32_t epoch;
+    return SABOTAGE(lun_move_joiner_replays) ? 0 : read_epoch(volume, &epoch);
+}
+
+// -EAGAIN: not yet. Who is no member has given its right to write up before the exchange, and gets
+// no lock any more.
+static int look_at_members(struct volume *volume, struct slot_survey *now)
+{
+    uint32_t epoch = 0;
+    int result = read_epoch(volume, &epoch);
+    if (result != 0 || epoch == 0)
+        return result;
+    result = survey(volume, now);
+    if (result != 0 || (volume->lun_epoch == epoch && all_follow(now, epoch, volume->member_slots)))
+        return result;
+    return volume_check(volume) != 0 ? volume_check(volume) : -EAGAIN;
+}
+
+int lun_move_agree(struct volume *volume)
+{
+    int result;
     if (volume->luns == NULL ? SABOTAGE(lun_move_joiner_replays) : SABOTAGE(lun_move_unrecovered))
         return 0;
-    int result = format_superblock_find(volume->recovery_device, volume->scheduler, &found);
-    if (result != 0)
-        return result;
-    const struct geometry *now = &found.places[found.chosen].geometry;
-    if (volume->luns == NULL)
-        result = check_joiner(volume, now);
-    return result != 0 || now->lun_epoch == 0
-               ? result
-               : wait_for_living(volume, now->lun_epoch, victim_slot);
+    struct slot_survey *now = memory_new(sizeof(*now));
+    while ((result = look_at_members(volume, now)) == -EAGAIN) {
+        if (volume->luns != NULL)
+            volume_luns_look(volume->luns);
+        environment_sleep(volume->environment, look_again_ns);
+    }
+    free(now);
+    return result;
 }

@@ -27,5 +27,8 @@ int lun_move(struct volume *volume, uint64_t lun_id, uint64_t onto_id,
 void lun_move_wait_until_closed(struct volume *volume, uint64_t lun_id);
 
 // Part of the recovery of a node that died, before what it held is free: when it had just exchanged
-// LUNs, all that live are to know. Waits for their beats.
-int lun_move_agree(struct volume *volume, uint32_t victim_slot);
+// LUNs, all members are to know. Waits for their beats.
+int lun_move_agree(struct volume *volume);
+// For a member whose volume has not started, before it waits for a recovery, which may wait for it.
+// 0; an error, and the volume has failed if its LUNs have changed since it opened them. Waits.
+int lun_move_check_joiner(struct volume *volume);

@@ -74,6 +74,7 @@ struct volume {
     void (*luns_changed)(struct volume_luns *luns); // the superblock names others; may be NULL
     uint32_t lun_count;                             // behind the first one, that `device` has
     uint64_t lun_ids[FORMAT_FURTHER_LUNS_MAX];
+    uint64_t member_slots;      // of the cluster's view, a bit each; 0: there is none
     uint32_t lun_epoch;         // geometry.lun_epoch that they are of
     bool had_last_lun;          // the last one held something until lately: lanes may read from it
     uint64_t lost_lun_id;       // one that was to take another's place and lacks something

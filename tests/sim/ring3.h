@@ -342,6 +342,8 @@ void ring3_reservations_start(struct ring3 *ring3);
 // A guard has been asked for it; its worker is told later.
 struct guard_message;
 void ring3_reservation_ask(struct ring3_life *life, const struct guard_message *message);
+// Whether a command of one of its lives has yet to reach the LUN.
+bool ring3_reservation_is_asked(const struct ring3_machine *machine);
 void ring3_guard_tell(struct ring3_guard *guard, const struct guard_message *message);
 // All have left: whoever was cut off must still be refused.
 void ring3_reservations_check(struct ring3 *ring3);

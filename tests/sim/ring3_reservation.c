@@ -181,6 +181,16 @@ void ring3_reservation_ask(struct ring3_life *life, const struct guard_message *
                  ring3_between(ring3, RING3_MS / 2, (is_slow ? 2500 : 20) * RING3_MS));
 }
 
+bool ring3_reservation_is_asked(const struct ring3_machine *machine)
+{
+    const struct ring3_request *request;
+    LIST_FOREACH (request, &machine->ring3->requests, link) {
+        if (request->life->machine == machine && !request->is_done)
+            return true;
+    }
+    return false;
+}
+
 // --- a history's --------------------------------------------------------------------------------
 
 void ring3_reservations_start(struct ring3 *ring3)

@@ -64,6 +64,7 @@ static void start_helper(void)
         guard_helper_run(&(struct guard_helper_config){
             .options = &world.options,
             .device = world.lun,
+            .run_lock = -1,
             .lun_socket = luns[1],
             .format_id = format_id,
             .directory = world.mount,

@@ -50,9 +50,9 @@ int journal_replay(const struct journal_config *configs, size_t count,
     return 0;
 }
 
-int lun_move_agree(struct volume *volume, uint32_t victim_slot)
+int lun_move_agree(struct volume *volume)
 {
-    (void)volume, (void)victim_slot;
+    (void)volume;
     return 0;
 }
 

@@ -474,6 +474,7 @@ static int handle_scrub(struct status_source *source, struct json_object *argume
         return -EAGAIN;                                                                            \
     }
 EXPORT_HANDLER(create)
+EXPORT_HANDLER(offer)
 EXPORT_HANDLER(delete)
 EXPORT_HANDLER(resize)
 EXPORT_HANDLER(list)
@@ -586,6 +587,7 @@ static const struct {
     {"freeze-state", handle_freeze_state, true},
     {"scrub", handle_scrub, true},
     {"export-create", handle_export_create, true},
+    {"export-offer", handle_export_offer, true},
     {"export-delete", handle_export_delete, true},
     {"export-resize", handle_export_resize, true},
     {"export-list", handle_export_list, true},

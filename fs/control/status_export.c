@@ -31,6 +31,7 @@ static void add_export(struct json_object *row, const struct export_status *stat
 {
     status_export_add_options(row, status->options);
     status_add_number(row, "size_bytes", status->size_bytes);
+    status_add_number(row, "generation", status->generation);
     status_add_flag(row, "connected", status->is_connected);
     status_add_number(row, "lane_reads", status->lane_reads);
     status_add_number(row, "lane_writes", status->lane_writes);
@@ -115,6 +116,8 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
     options->folder = take_number(arguments, "folder");
     options->requests_per_s = take_number(arguments, "requests_per_s");
     options->bytes_per_s = take_number(arguments, "bytes_per_s");
+    options->after = take_number(arguments, "generation");
+    options->ticket = take_number(arguments, "ticket");
     options->burst_ms = take_number(arguments, "burst_ms");
     if (json_object_object_get_ex(arguments, "force", &member))
         options->is_forced = json_object_get_boolean(member);
@@ -138,6 +141,22 @@ int status_export_create(struct exports *exports, struct json_object *arguments,
     int error = exports_create(exports, &options, &status, why);
     if (error == 0)
         add_export(result, &status);
+    if (error != -ESTALE || options.after == 0)
+        return error;
+    status_add_flag(result, "taken", true); // an answer that is final, as no error is
+    return 0;
+}
+
+int status_export_offer(struct exports *exports, struct json_object *arguments,
+                        struct json_object *result, const char **why)
+{
+    uint64_t inode;
+    (void)result;
+    if (!take_inode(arguments, &inode, why))
+        return -EINVAL;
+    int error = exports_offer(exports, inode, take_number(arguments, "generation"));
+    if (error == -ENOENT)
+        *why = "this node serves no such disk: `lunfs export list --json` has the generations";
     return error;
 }
 

@@ -11,7 +11,9 @@
 //   export-list                                               "exports": one object each
 //
 // In the place of "inode" may stand "device", the number of a block device whose path is "file".
-// Creating answers with the object that export-list shows.
+// Creating answers with the object that export-list shows. export-offer has "inode" and
+// "generation"; with "generation" and "ticket" export-create takes that offer, or answers {"taken":
+// true}.
 #pragma once
 
 #include <stdbool.h>
@@ -28,6 +30,8 @@ bool status_export_take_options(struct json_object *object, struct export_option
 
 int status_export_create(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);
+int status_export_offer(struct exports *exports, struct json_object *arguments,
+                        struct json_object *result, const char **why);
 int status_export_delete(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);
 int status_export_resize(struct exports *exports, struct json_object *arguments,

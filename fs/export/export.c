@@ -41,7 +41,8 @@ struct export
     struct environment_post ended_post;
     bool is_noted; // its file, as open
     bool has_ended, is_ending;
-    bool keeps; // the claim, and the file of its state, over its end
+    bool keeps;  // the claim, and the file of its state, over its end
+    bool offers; // the claim, at its end
 };
 
 struct exports {
@@ -121,7 +122,8 @@ static struct export *find(const struct exports *exports, uint64_t inode)
     return NULL;
 }
 
-static void export_free(struct export *export)
+// 0, or why it has not been offered.
+static int export_free(struct export *export)
 {
     struct volume *volume = export->exports->volume;
     for (unsigned i = 0; i < export->options.queues; i++) {
@@ -132,35 +134,52 @@ static void export_free(struct export *export)
     if (result < 0)
         log_error(volume->log, 0, "%s: what was written last may be lost: %s", export->options.file,
                   error_text(result));
+    if (export->offers && result == 0)
+        result = operation_offer_claim(volume, export->served.core.file);
+    if (export->offers && result != 0) // the next worker finds out which it is
+        export->keeps = true;
     if (export->is_noted)
         operation_note_closed(volume, export->served.core.file, false);
     if (!export->keeps)
         export_state_remove(export->exports->run_id, export->options.inode);
     if (export->served.core.file != NULL) {
-        operation_end_claim(export->served.core.file, export->keeps);
+        operation_end_claim(export->served.core.file, export->keeps || export->offers);
         operation_release(volume, export->served.core.file);
     }
     export_state_unmap_receipts(export->receipts);
     if (export->served.device != NULL)
         export_device_close(export->served.device);
     free(export);
+    return result;
+}
+
+// Never all 0.
+static void choose_id(const struct exports *exports, const struct export_options *options,
+                      uint8_t id[16])
+{
+    struct environment *environment = exports->volume->environment;
+    uint64_t words[2] = {options->ticket, options->after};
+    if (options->after == 0 || options->ticket == 0) {
+        words[0] = environment_random_u64(environment);
+        words[1] = environment_random_u64(environment) | 1;
+    }
+    memcpy(id, words, sizeof(words));
 }
 
 static int claim(struct export *export, bool resumes, const char **why)
 {
     const struct exports_config *config = &export->exports->config;
-    struct environment *environment = export->exports->volume->environment;
     struct claim_wish wish = {
         .claim = export->claim,
         .resumes = resumes,
         .is_forced = export->options.is_forced,
+        .after = export->options.after,
         .receipts = export->receipts,
         .is_gone = config->is_gone,
         .context = config->context,
     };
     if (!resumes) {
-        uint64_t id[2] = {environment_random_u64(environment), environment_random_u64(environment)};
-        memcpy(wish.claim.export_id, id, sizeof(id));
+        choose_id(export->exports, &export->options, wish.claim.export_id);
         wish.claim.node_id = config->node_id;
     }
     int result = operation_claim(config->volume, export->served.core.file, &wish);
@@ -324,6 +343,7 @@ static void status_of(const struct export *export, struct export_status *status)
     *status = (struct export_status){
         .options = &export->options,
         .size_bytes = export->served.disk.block.size_bytes,
+        .generation = export->claim.generation,
         .is_connected = vhost_server_is_connected(export->server),
         .core_requests = atomic_load(&export->served.core.requests),
         .waiting_count = atomic_load(&export->served.disk.space.waiting_count),
@@ -351,6 +371,11 @@ static int check_options(const struct exports *exports, const struct export_opti
     }
     if ((options->inode & EXPORT_DEVICE) != 0 && options->format != EXPORT_RAW) {
         *why = "a device is a raw disk";
+        return -EINVAL;
+    }
+    if (options->after != 0 && ((options->inode & EXPORT_DEVICE) != 0 || options->is_read_only ||
+                                exports->volume->options.read_only)) {
+        *why = "only a file that is written has a claim that can be taken over";
         return -EINVAL;
     }
     if (find(exports, options->inode) != NULL) {
@@ -392,17 +417,31 @@ static int create(struct exports *exports, const struct export_options *options,
         status_of(export, status);
         return 0;
     }
-    export->keeps = resumed != NULL && !is_lost(result);
+    // A wish for an offer is repeated: what it has taken stays, and so does what an earlier one
+    // left.
+    export->keeps = resumed != NULL ? !is_lost(result) : options->after != 0 && result != -ESTALE;
     LIST_REMOVE(export, link);
     export_free(export);
     wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
     return result;
 }
 
+// Who takes a disk back need not know how far its offer came, nor his own last try.
 int exports_create(struct exports *exports, const struct export_options *options,
                    struct export_status *status, const char **why)
 {
-    return create(exports, options, NULL, status, why);
+    uint8_t id[16];
+    if (options->after == 0)
+        return create(exports, options, NULL, status, why);
+    int result = exports_offer(exports, options->inode, options->after);
+    if (result != 0 && result != -ENOENT)
+        return result;
+    const struct export *export = find(exports, options->inode);
+    if (export == NULL || export->server == NULL || export->is_ending)
+        return create(exports, options, NULL, status, why);
+    choose_id(exports, options, id);
+    status_of(export, status);
+    return memcmp(id, export->claim.export_id, sizeof(id)) == 0 ? 0 : -ESTALE;
 }
 
 static void restore(void *context, const struct export_options *options,
@@ -428,7 +467,7 @@ void exports_restore(struct exports *exports)
     export_state_visit(exports->run_id, restore, exports);
 }
 
-static void end(struct export *export)
+static int end(struct export *export)
 {
     struct exports *exports = export->exports;
     export->is_ending = export->served.core.is_ending = true;
@@ -439,15 +478,26 @@ static void end(struct export *export)
         wait_queue_wait(exports->volume->scheduler, &exports->ended);
     vhost_server_free(export->server);
     LIST_REMOVE(export, link);
-    export_free(export);
+    int result = export_free(export);
     wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
+    return result;
+}
+
+int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation)
+{
+    struct export *export = find(exports, inode);
+    if (export == NULL || export->server == NULL || export->is_ending ||
+        export->claim.node_id == 0 || export->claim.generation != generation)
+        return -ENOENT;
+    export->offers = true;
+    return end(export);
 }
 
 // A claim of this node that nobody serves: the machine was restarted, or the file of its state
 // lost.
 static int end_claim(struct exports *exports, uint64_t inode)
 {
-    struct claim_wish wish = {.claim = {.node_id = exports->config.node_id}};
+    struct claim_wish wish = {.claim = {.node_id = exports->config.node_id, .export_id = {1}}};
     struct disk_claim found;
     struct open_file *file;
     int result = operation_get_claim(exports->volume, inode, &found);

@@ -48,6 +48,8 @@ struct export_options {
     uint64_t requests_per_s, bytes_per_s; // 0: no limit
     uint64_t burst_ms;                    // of time that was not used; 0: a second
     bool is_forced;       // take the disk over from a node whose claim has not ended
+    uint64_t after;       // only the offer of this generation is taken (exports_offer); 0: any
+    uint64_t ticket;      // of that wish: with the same one it may be repeated
     bool fails_when_full; // a write without space: an error; else it waits for space
     char serial[VIRTIO_BLOCK_SERIAL_BYTES + 1]; // "": made from the inode
 };
@@ -55,6 +57,7 @@ struct export_options {
 struct export_status {
     const struct export_options *options; // with all that was left to us
     uint64_t size_bytes;
+    uint64_t generation; // of its claim
     bool is_connected;
     uint64_t lane_reads, lane_writes, lane_read_bytes, lane_write_bytes, lane_errors;
     uint64_t core_requests;
@@ -68,13 +71,17 @@ struct exports *exports_new(const struct exports_config *config);
 void exports_free(struct exports *exports);
 
 // 0 with the socket there, and *status good until the core goes on; or a negative error with a
-// sentence in *why, if there is one. Waits.
+// sentence in *why, if there is one. -ESTALE: somebody else has taken the offer. Waits.
 int exports_create(struct exports *exports, const struct export_options *options,
                    struct export_status *status, const char **why);
 // Takes the socket away and ends the claim; a guest that is connected loses its disk, and what
 // waits for space fails. Ends also a claim that this node left behind when it was restarted.
 // -ENOENT. Waits for its requests.
 int exports_delete(struct exports *exports, uint64_t inode);
+// Ends the export, if it is of this generation, and offers its claim: nobody writes to the file
+// until it is exported again, here or elsewhere. All of it is durable then. -ENOENT; after other
+// errors it may be offered or not. Waits.
+int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation);
 // The file and the disk grow to `size_bytes`; a guest that is connected hears of it. -ENOENT;
 // -EINVAL: a disk does not get smaller; -ENOSPC: its device is not so large. Waits.
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes);

@@ -428,7 +428,7 @@ struct inode_disk {
     le32_t orphan_slot;              // 176  whose list, if INODE_FLAG_ORPHAN
     le32_t xattr_count;              // 180
     le64_t truncate_size;            // 184  where a truncate under way ends
-    uint8_t claim_export[16];        // 192  who runs or exports this disk (rule 12); 0: nobody
+    uint8_t claim_export[16];        // 192  who runs or exports this disk (rule 12); 0: offered
     le64_t claim_generation;         // 208
     le32_t claim_node_id;            // 216
     le32_t reserved0;                // 220

@@ -179,9 +179,12 @@ int operation_sync_volume(struct volume *volume);
 int operation_settle_file(struct volume *volume, struct open_file *file);
 
 struct claim_wish {
-    struct disk_claim claim; // ours: node and export; with `resumes` the generation, too
+    struct disk_claim claim; // ours: node and export, not all 0; with `resumes` the generation, too
     bool resumes;            // of a process that has died: the claim must still be there
     bool is_forced;          // take it from whoever has it; not while it is served
+    // Only the claim of this generation, once it is offered; 0: any. Who does not know what became
+    // of such a wish repeats it, with the same `export_id`.
+    uint64_t after;
     // Whether a node is out of the cluster, so that its claims have ended. NULL: never.
     bool (*is_gone)(void *context, uint32_t node_id);
     void *context;
@@ -191,8 +194,12 @@ struct claim_wish {
 };
 // Makes the file this node's disk, until operation_end_claim: only `file` writes to it from now on.
 // 0 with the generation in `wish`, the claim durable. -EBUSY: `wish->claim` says who has it.
-// -ETXTBSY: it is open for writing here. Waits.
+// -ETXTBSY: it is open for writing here. -ESTALE: somebody else came `after`. Waits.
 int operation_claim(struct volume *volume, struct open_file *file, struct claim_wish *wish);
+// The machine moves, or is saved (rule 29): the claim stays, so that nobody writes, and anybody may
+// take it. Nothing more is written through `file`; operation_end_claim follows, which keeps it.
+// Durable, with all that was written, when this returns 0. Waits.
+int operation_offer_claim(struct volume *volume, struct open_file *file);
 // Before operation_release; nothing if there is none. `keeps`: the claim stays in the inode, for
 // the next process of this node. Waits.
 int operation_end_claim(struct open_file *file, bool keeps);

@@ -10,9 +10,16 @@
 //   n2           claim D? EBUSY: n1's lock     claim D? EBUSY: n1's claim;
 //                                              --force: claim (n2, 6) ──► n1's new worker: not mine
 //                                                                         any more: no byte lands
+//
+// A machine that moves (rule 29) has its claim offered: it names no export any more. Whoever takes
+// it raises the generation, so of all that ask for the same one exactly one gets it:
+//
+//   n1  offers (n1, 5) ── "go" ── hears nothing ──────── claim after 5? ESTALE: never runs again
+//   n2                      └──► claim after 5: (n2, 6), runs
 #include <errno.h>
 #include <string.h>
 
+#include "fs/base/memory.h"
 #include "fs/base/sabotage.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
@@ -21,8 +28,8 @@
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 
-enum { TRIES = 15 };
-static const uint64_t try_pause_ns = 20000000;
+enum { TRIES = 9 };
+static const uint64_t try_pause_ns = 600000; // doubled each time: 0.3 s in all
 
 struct claiming {
     struct inode *inode;
@@ -55,12 +62,42 @@ static bool is_same(const struct disk_claim *a, const struct disk_claim *b)
            memcmp(a->export_id, b->export_id, sizeof(a->export_id)) == 0;
 }
 
+static bool is_offered(const struct disk_claim *claim)
+{
+    return claim->node_id != 0 && memory_is_zero(claim->export_id, sizeof(claim->export_id));
+}
+
+// This very wish has made the claim: before its process died, or its answer was lost.
+static bool is_granted(const struct claim_wish *wish, const struct disk_claim *found)
+{
+    struct disk_claim wanted = wish->claim;
+    if (wish->after != 0)
+        wanted.generation = wish->after + 1;
+    return (wish->resumes || wish->after != 0) && is_same(&wanted, found);
+}
+
+static bool has_lost(const struct claim_wish *wish, const struct disk_claim *found)
+{
+    return wish->after != 0 && !is_granted(wish, found) && !SABOTAGE(disk_any_generation) &&
+           (found->generation != wish->after || found->node_id == 0);
+}
+
 static bool may_take(const struct claim_wish *wish, const struct disk_claim *found)
 {
     if (wish->resumes)
-        return is_same(&wish->claim, found) || SABOTAGE(disk_resumes_blindly);
-    return found->node_id == 0 || found->node_id == wish->claim.node_id || wish->is_forced ||
+        return SABOTAGE(disk_resumes_blindly);
+    if (wish->after != 0)
+        return !has_lost(wish, found) && (is_offered(found) || SABOTAGE(disk_taken_unoffered));
+    return found->node_id == 0 || is_offered(found) || found->node_id == wish->claim.node_id ||
+           wish->is_forced ||
            (wish->is_gone != NULL && wish->is_gone(wish->context, found->node_id));
+}
+
+static int refuse(struct claim_wish *wish, const struct disk_claim *found)
+{
+    int result = has_lost(wish, found) ? -ESTALE : -EBUSY;
+    wish->claim = *found;
+    return result;
 }
 
 // The lock of the inode is held, and with it the owner's.
@@ -68,12 +105,11 @@ static int take(struct open_inode *open, struct inode *inode, struct claim_wish 
 {
     struct disk_claim found;
     inode_get_claim(inode, &found);
-    if (!may_take(wish, &found)) {
-        wish->claim = found;
-        return -EBUSY;
-    }
-    wish->claim.generation = wish->resumes ? found.generation : found.generation + 1;
-    int result = wish->resumes ? 0 : write_claim(inode, &wish->claim);
+    bool is_ours = is_granted(wish, &found);
+    if (!is_ours && !may_take(wish, &found))
+        return refuse(wish, &found);
+    wish->claim.generation = is_ours ? found.generation : found.generation + 1;
+    int result = is_ours ? 0 : write_claim(inode, &wish->claim);
     if (result != 0)
         return result;
     open->receipts = wish->receipts;
@@ -118,7 +154,7 @@ static int try_for_a_moment(struct volume *volume, struct cluster_lock *lock)
 {
     int result = cluster_lock_acquire(lock, LOCK_EXCLUSIVE, LOCK_TRY);
     for (unsigned i = 0; i < TRIES && result == -EAGAIN; i++) {
-        environment_sleep(volume->environment, try_pause_ns);
+        environment_sleep(volume->environment, try_pause_ns << i);
         result = cluster_lock_acquire(lock, LOCK_EXCLUSIVE, LOCK_TRY);
     }
     return result;
@@ -139,13 +175,14 @@ static int acquire_owner(struct open_inode *open)
 int operation_claim(struct volume *volume, struct open_file *file, struct claim_wish *wish)
 {
     struct open_inode *open = file->inode;
+    struct disk_claim found;
     int result = transaction_check_writable(volume);
     if (result == 0 && (open->owner_lock != NULL || open->writing_handles > 0))
         result = -ETXTBSY;
     if (result == 0)
         result = acquire_owner(open);
-    if (result == -EBUSY)
-        operation_get_claim(volume, open->number, &wish->claim);
+    if (result == -EBUSY && operation_get_claim(volume, open->number, &found) == 0)
+        result = refuse(wish, &found);
     if (result != 0)
         return result;
     result = take_locked(open, wish);
@@ -157,7 +194,7 @@ int operation_claim(struct volume *volume, struct open_file *file, struct claim_
 }
 
 // The generation stays: the next one's is higher.
-static int clear_claim(struct open_inode *open)
+static int give_up_claim(struct open_inode *open, bool offers)
 {
     struct inode inode;
     struct disk_claim claim;
@@ -166,10 +203,24 @@ static int clear_claim(struct open_inode *open)
     if (result != 0)
         return result;
     inode_get_claim(&inode, &claim);
-    claim.node_id = 0;
-    result = write_claim(&inode, &claim);
+    if (offers) {
+        memset(claim.export_id, 0, sizeof(claim.export_id));
+        open->keeps_claim = false;
+        open_inode_drain(open);
+        result = open_inode_flush(open, &inode);
+    } else {
+        claim.node_id = 0;
+    }
+    if (result == 0)
+        result = write_claim(&inode, &claim);
     live_inode_release(&inode, &set);
     return result;
+}
+
+int operation_offer_claim(struct volume *volume, struct open_file *file)
+{
+    int result = file->inode->owner_lock != NULL ? give_up_claim(file->inode, true) : -EINVAL;
+    return result != 0 ? result : operation_sync_file(volume, file, false);
 }
 
 int operation_end_claim(struct open_file *file, bool keeps)
@@ -182,7 +233,7 @@ int operation_end_claim(struct open_file *file, bool keeps)
                       ? open_inode_flush_unlocked(open)
                       : 0;
     if (!keeps && volume_check(open->volume) == 0)
-        result = clear_claim(open);
+        result = give_up_claim(open, false);
     release_owner(open);
     return flushed != 0 ? flushed : result;
 }

@@ -82,7 +82,7 @@ static const struct tool_verb verbs[] = {
      "  lunfs quota set /vm --group kvm --inodes-hard 10000 --inodes-soft none\n"
      "  lunfs quota off /vm                      limits are kept\n",
      tool_quota},
-    {"export", "create|resize|delete|list FILE|MOUNT [OPTIONS]",
+    {"export", "create|resize|offer|delete|list FILE|MOUNT [OPTIONS]",
      "serves a file as a virtual machine's disk, without the mount in between",
      "  lunfs export create /vm/guest1.img        prints the socket for vhost-user-blk\n"
      "  lunfs export create /vm/guest1.img --socket /run/guest1.sock --queues 4 --read-only\n"
@@ -91,6 +91,8 @@ static const struct tool_verb verbs[] = {
      "  lunfs export create /vm/guest1.img --no-space fail    or wait, the default\n"
      "  lunfs export create --device /dev/disk/by-id/wwn-0x6001 /vm    a LUN of its own\n"
      "  lunfs export resize /vm/guest1.img --size 80G    the guest sees it at once\n"
+     "  lunfs export offer /vm/guest1.img --generation 5    its machine moves; and over there:\n"
+     "  lunfs export create /vm/guest1.img --generation 5 --ticket 4711\n"
      "  lunfs export list /vm                     or --json\n"
      "  lunfs export delete /vm/guest1.img        whoever uses the disk loses it\n"
      "  lunfs export delete /vm --socket /run/guest1.sock    of a file that was removed\n",

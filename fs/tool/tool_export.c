@@ -32,6 +32,7 @@ static const struct {
     {"--serial", "serial", false},        {"--iops", "requests_per_s", true},
     {"--bandwidth", "bytes_per_s", true}, {"--burst-ms", "burst_ms", true},
     {"--size", "size_bytes", true},       {"--format", "format", false},
+    {"--generation", "generation", true}, {"--ticket", "ticket", true},
 };
 
 static bool take_value(struct request *request, const char *option, const char *value)
@@ -174,6 +175,11 @@ static int create(struct request *request)
     struct json_object *result = name_image(request) ? ask(request, "export-create") : NULL;
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
+    if (tool_flag(result, "taken")) {
+        json_object_put(result);
+        return tool_fail(TOOL_EXIT_NOTHING,
+                         "%s: somebody else has had the disk since that generation", request->what);
+    }
     if (request->json)
         return tool_print_json(result);
     puts(tool_text(result, "socket"));
@@ -212,15 +218,24 @@ static int delete (struct request *request)
     return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
-static int resize(struct request *request)
+// Of a verb that needs one more `member` besides the file.
+static int change(struct request *request, const char *verb, const char *member, const char *option)
 {
-    struct json_object *size, *result = NULL;
-    if (!json_object_object_get_ex(request->arguments, "size_bytes", &size))
-        return tool_fail(TOOL_EXIT_USAGE, "export resize needs --size");
-    if (name_file(request))
-        result = ask(request, "export-resize");
+    if (!json_object_object_get_ex(request->arguments, member, NULL))
+        return tool_fail(TOOL_EXIT_USAGE, "export %s needs %s", request->action, option);
+    struct json_object *result = name_file(request) ? ask(request, verb) : NULL;
     json_object_put(result);
     return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+}
+
+static int resize(struct request *request)
+{
+    return change(request, "export-resize", "size_bytes", "--size");
+}
+
+static int offer(struct request *request)
+{
+    return change(request, "export-offer", "generation", "--generation");
 }
 
 static void print_export(struct json_object *row)
@@ -261,10 +276,8 @@ static const struct {
     int (*run)(struct request *request);
     bool needs_file;
 } actions[] = {
-    {"create", create, true},
-    {"delete", delete, true},
-    {"resize", resize, true},
-    {"list", list, false},
+    {"create", create, true}, {"delete", delete, true}, {"resize", resize, true},
+    {"offer", offer, true},   {"list", list, false},
 };
 
 int tool_export(const struct tool_verb *verb, int argc, char **argv)

@@ -22,6 +22,7 @@ struct party {
     struct open_file *writer;     // opened when the file was nobody's disk; NULL: closed
     struct open_file *disk;       // served by this node; NULL: not
     struct disk_claim remembered; // as a worker leaves it behind; node_id 0: nothing
+    struct claim_wish arrival;    // of a machine whose memory it has; `after` 0: there is none
 };
 
 struct owners {
@@ -33,7 +34,9 @@ struct owners {
     uint64_t image; // an inode that may be cloned onto the disk; its number is IMAGE_NUMBER
     struct party parties[NODES];
     struct disk_claim claim; // the true one
-    uint64_t number;         // written last
+    bool is_offered;
+    uint8_t tickets;
+    uint64_t number; // written last
     uint8_t *block;
 };
 
@@ -116,7 +119,8 @@ static bool is_served(const struct owners *owners)
 
 static bool is_remembered(const struct owners *owners, const struct party *party)
 {
-    return party->remembered.node_id != 0 && party->remembered.node_id == owners->claim.node_id &&
+    return !owners->is_offered && party->remembered.node_id != 0 &&
+           party->remembered.node_id == owners->claim.node_id &&
            party->remembered.generation == owners->claim.generation;
 }
 
@@ -132,20 +136,23 @@ static void close_writer(struct party *party)
 static bool claim(struct owners *owners, unsigned node, bool resumes, bool is_forced)
 {
     struct party *party = &owners->parties[node];
-    struct claim_wish wish = {.claim = {.node_id = node + 1}, .is_forced = is_forced};
+    struct claim_wish wish = {.claim = {.node_id = node + 1, .export_id = {++owners->tickets}},
+                              .is_forced = is_forced};
     if (party->disk != NULL || (resumes && party->remembered.node_id == 0))
         return true;
     if (resumes)
         wish.claim = party->remembered;
     wish.resumes = resumes;
     close_writer(party);
-    bool may = !is_served(owners) && (resumes ? is_remembered(owners, party)
-                                              : owners->claim.node_id == 0 ||
-                                                    owners->claim.node_id == node + 1 || is_forced);
+    bool may = !is_served(owners) &&
+               (resumes ? is_remembered(owners, party)
+                        : owners->claim.node_id == 0 || owners->claim.node_id == node + 1 ||
+                              is_forced || owners->is_offered);
     CHECK(operation_open(party->volume, owners->inode, O_RDONLY, &party->disk) == 0);
     int result = operation_claim(party->volume, party->disk, &wish);
     if (result == 0 && may) {
         owners->claim = wish.claim;
+        owners->is_offered = false;
         return true;
     }
     if (result == 0)
@@ -193,12 +200,71 @@ static bool open_to_write(struct owners *owners, unsigned node)
     return true;
 }
 
+// --- a machine moves -----------------------------------------------------------------------------
+
+// Its memory is on two nodes then. The worker may die before the offer, or before it has forgotten
+// the disk.
+static bool depart(struct owners *owners, unsigned node)
+{
+    struct party *source = &owners->parties[node];
+    if (source->disk == NULL)
+        return true;
+    for (unsigned i = node; i < node + 2; i++) {
+        owners->parties[i % NODES].arrival = (struct claim_wish){
+            .claim = {.node_id = i % NODES + 1, .export_id = {++owners->tickets}},
+            .after = owners->claim.generation,
+        };
+    }
+    owners->is_offered = !random_one_in(&owners->random, 4);
+    CHECK(!owners->is_offered || operation_offer_claim(source->volume, source->disk) == 0);
+    return leave(owners, node, true);
+}
+
+static int expect_of_arrival(const struct owners *owners, const struct claim_wish *wish)
+{
+    const struct disk_claim *claim = &owners->claim;
+    if (claim->node_id != 0 && claim->generation == wish->after)
+        return owners->is_offered ? 0 : -EBUSY;
+    return claim->node_id != 0 && !owners->is_offered &&
+                   claim->export_id[0] == wish->claim.export_id[0]
+               ? 0
+               : -ESTALE;
+}
+
+// At any later time; a worker that dies before its answer has it asked again.
+static bool arrive(struct owners *owners, unsigned node)
+{
+    struct party *party = &owners->parties[node];
+    struct claim_wish wish = party->arrival;
+    if (wish.after == 0 || party->disk != NULL)
+        return true;
+    int expected = expect_of_arrival(owners, &wish);
+    close_writer(party);
+    CHECK(operation_open(party->volume, owners->inode, O_RDONLY, &party->disk) == 0);
+    int result = operation_claim(party->volume, party->disk, &wish);
+    if (result != expected)
+        return fails(owners, node,
+                     result == 0 ? "a machine runs on a disk that was not left to it"
+                                 : "a machine is not told whether its disk is its own");
+    if (result != 0) {
+        CHECK(operation_release(party->volume, party->disk) == 0);
+        party->disk = NULL;
+        return true;
+    }
+    owners->claim = wish.claim;
+    owners->is_offered = false;
+    if (random_one_in(&owners->random, 4))
+        return leave(owners, node, true);
+    party->arrival.after = 0;
+    return true;
+}
+
 // --- a history -----------------------------------------------------------------------------------
 
 static bool step(struct owners *owners)
 {
     unsigned node = (unsigned)random_below(&owners->random, NODES);
-    switch (random_below(&owners->random, 11)) {
+    switch (random_below(&owners->random, 15)) {
     case 0:
         return claim(owners, node, false, false);
     case 1:
@@ -218,6 +284,12 @@ static bool step(struct owners *owners)
         return write_as_owner(owners, node);
     case 9:
         return clone_as_other(owners, node);
+    case 10:
+    case 11:
+        return depart(owners, node);
+    case 12:
+    case 13:
+        return arrive(owners, node);
     default:
         return read_anywhere(owners, node);
     }

@@ -171,7 +171,7 @@ static void make_disk(void *argument)
     struct guest *guest = argument;
     struct volume *volume = guest->node.volume;
     struct attributes wanted = {.stat = {.st_size = ZONES * ZONE_STRIDE}}, out;
-    struct claim_wish wish = {.claim = {.node_id = 1}};
+    struct claim_wish wish = {.claim = {.node_id = 1, .export_id = {1}}};
     struct open_file *file;
     CHECK(make_file(guest, &guest->inode, &file) == 0);
     CHECK(operation_set_attributes(volume, guest->inode, &wanted, SET_SIZE, &out) == 0);

@@ -468,6 +468,12 @@ int operation_claim(struct volume *volume, struct open_file *file, struct claim_
     return 0;
 }
 
+int operation_offer_claim(struct volume *volume, struct open_file *file)
+{
+    (void)volume, (void)file;
+    return 0;
+}
+
 int operation_end_claim(struct open_file *file, bool keeps)
 {
     (void)file, (void)keeps;

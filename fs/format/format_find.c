@@ -49,14 +49,14 @@ static void look_at_own_end(struct block_device *device, struct scheduler *sched
         look_at(device, scheduler, block, last);
 }
 
-// What the device itself answered, if it let none of the places be read.
+// What the device itself answered, where a superblock may well be: it may answer next time.
 static int read_error(const struct format_superblock_finding *finding)
 {
     for (unsigned i = 0; i < FORMAT_SUPERBLOCK_COUNT; i++) {
-        if (error_is_check(finding->places[i].verified))
-            return 0;
+        if (!error_is_check(finding->places[i].verified))
+            return finding->places[i].verified;
     }
-    return finding->places[0].verified;
+    return 0;
 }
 
 // Its data may hold copies of a superblock that was there before.

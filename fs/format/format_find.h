@@ -25,6 +25,6 @@ struct format_superblock_finding {
 
 // 0 if the one that decides decodes; -ERROR_SUPERBLOCK_NONE if none verified; -ERROR_LUN_FURTHER,
 // with none chosen, if the device is a further LUN of a volume; else its error, or the device's if
-// no place could be read. Measures the device. Waits.
+// none verified and one could not be read. Measures the device. Waits.
 int format_superblock_find(struct block_device *device, struct scheduler *scheduler,
                            struct format_superblock_finding *finding);

@@ -322,6 +322,8 @@ static int read_epoch(struct volume *volume, uint32_t *epoch)
     if (result != 0)
         return result;
     const struct geometry *now = &found.places[found.chosen].geometry;
+    if (now->moving_lun != 0 && found.places[0].verified == -EIO)
+        return -EIO; // the exchange may stand in the first one alone
     *epoch = now->lun_epoch;
     if (volume->luns != NULL ||
         (*epoch == volume->lun_epoch && geometry_used_lun_count(now) <= volume->lun_count))

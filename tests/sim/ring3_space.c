@@ -139,24 +139,37 @@ static bool plan_copy(struct ring3_client *client, struct copy *copy)
            !ring3_content_is_busy(target->content, copy->part.first, copy->part.count);
 }
 
+static void expect_copied(struct ring3_act *act, const struct copy *copy, unsigned count)
+{
+    struct ring3_object *target = copy->to->object;
+    uint64_t end = (uint64_t)(copy->part.first + count) * RING3_CELL_BYTES;
+    ring3_content_copy(target->content, act->change, copy->part.first, count,
+                       copy->from->object->content, copy->from_first);
+    if (count > 0 && end > ring3_size_of(target->content))
+        ring3_cell_change(&target->content->size, act->change, end);
+    ring3_file_modified(act, target);
+}
+
 static void run_copy(struct ring3_client *client, const struct copy *copy)
 {
     struct ring3_object *target = copy->to->object;
-    uint64_t offset = (uint64_t)copy->part.first * RING3_CELL_BYTES;
-    uint64_t end = offset + (uint64_t)copy->count * RING3_CELL_BYTES;
+    unsigned count = copy->count;
     struct ring3_act act;
     ring3_act_say_object(&act, target);
     if (!ring3_act_begin(&act, client, "copy_file_range", true))
         return;
-    ring3_content_copy(target->content, act.change, copy->part.first, copy->count,
-                       copy->from->object->content, copy->from_first);
-    if (end > offset && end > ring3_size_of(target->content))
-        ring3_cell_change(&target->content->size, act.change, end);
-    ring3_file_modified(&act, target);
+    expect_copied(&act, copy, count);
     long result = operation_copy(ring3_act_volume(&act), copy->from->open,
                                  (uint64_t)copy->from_first * RING3_CELL_BYTES, copy->to->open,
-                                 offset, (uint64_t)copy->part.count * RING3_CELL_BYTES);
-    bool is_wrong = result >= 0 && result != (long)(end - offset);
+                                 (uint64_t)copy->part.first * RING3_CELL_BYTES,
+                                 (uint64_t)copy->part.count * RING3_CELL_BYTES);
+    if (result >= 0 && result < (long)count * RING3_CELL_BYTES &&
+        act.deaths != client->ring3->deaths) {
+        count = (unsigned)(result / RING3_CELL_BYTES); // the source's end has died with its writer
+        ring3_file_undo(&act, target);
+        expect_copied(&act, copy, count);
+    }
+    bool is_wrong = result >= 0 && result != (long)count * RING3_CELL_BYTES;
     enum ring3_answer answer = ring3_act_end(&act, is_wrong ? -EIO : result, 0);
     if (answer == RING3_REFUSED)
         ring3_file_undo(&act, target);

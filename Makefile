@@ -75,4 +75,4 @@ clean:
 format:
 	git ls-files '*.c' '*.h' | xargs clang-format -i
 
--include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
+-include $(shell find $(BUILD) -path $(BUILD)/run -prune -o -name '*.d' -type f -print 2>/dev/null)

@@ -59,7 +59,7 @@ $(foreach test,$(POSIX_TESTS),$(eval $(call posix_test,$(test))))
 
 # These install what is missing first and build in a second make, so that they work on a machine
 # that has nothing but make.
-.PHONY: packages demo check check-long bench torture sabotage-programs
+.PHONY: packages demo check check-long bench torture torture-vm hosts sabotage-programs
 packages:
 	@tests/lib/install-packages
 
@@ -79,11 +79,20 @@ bench: packages
 	@BUILD=$(BUILD) tests/bench/bench
 	@BUILD=$(BUILD) tests/bench/exports
 	@BUILD=$(BUILD) tests/bench/growth
+	@BUILD=$(BUILD) tests/bench/machines
+	@BUILD=$(BUILD) tests/bench/moves
+	@BUILD=$(BUILD) tests/lib/contain bench-hosts tests/hosts/run tests/bench/beside-qemu.sh
 
 # TIME=10m, SEED=n, NODES=3..5. Interrupted it reports and leaves nothing behind; killed, the next run cleans.
 torture: packages
 	@$(MAKE) --no-print-directory -j2 all tests
 	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) NODES=$(NODES) tests/lib/contain torture tests/torture/torture
+
+# Three hosts with kernels of their own, and Linux guests (tests/hosts/run). SCENARIO=name or file; TIME=10m, SEED=n.
+torture-vm: SCENARIO = torture
+torture-vm hosts: packages
+	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/lun_proxy $(BUILD)/tests/payload.rom
+	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) tests/lib/contain hosts tests/hosts/run $(SCENARIO)
 
 # SEEDS=n histories of whole nodes from FIRST=s on; make sim-shrink SEED=s makes a failing one smaller.
 # make sim-campaign LONG=n SHORT=n CAMPAIGN=s goes on where it was interrupted (tests/sim/campaign).

@@ -19,6 +19,7 @@ struct request {
     const char *device;        // of --device; NULL: the disk is a file
     struct json_object *arguments;
     bool json;
+    bool waits_for_cue; // all is looked up; the daemon is asked when a byte comes
 };
 
 // --- the command line ----------------------------------------------------------------------------
@@ -66,6 +67,8 @@ static bool parse(struct request *request, int argc, char **argv)
         bool has_value = i + 1 < argc;
         if (strcmp(argv[i], "--json") == 0)
             request->json = true;
+        else if (strcmp(argv[i], "--on-cue") == 0)
+            request->waits_for_cue = true;
         else if (strcmp(argv[i], "--read-only") == 0)
             status_add_flag(request->arguments, "read_only", true);
         else if (strcmp(argv[i], "--force") == 0)
@@ -106,8 +109,10 @@ static bool find_target(const struct request *request, struct tool_target *targe
 static struct json_object *ask(struct request *request, const char *verb)
 {
     struct tool_target target;
-    return find_target(request, &target) ? tool_target_ask(&target, verb, request->arguments)
-                                         : NULL;
+    if (!find_target(request, &target) || (request->waits_for_cue && getchar() == EOF))
+        return NULL;
+    request->waits_for_cue = false;
+    return tool_target_ask(&target, verb, request->arguments);
 }
 
 // By the name that it was given, if that is absolute: links of udev stay true when the kernel

@@ -105,3 +105,19 @@ bool card_is_on_tap(const struct card_files *files)
     int header_bytes;
     return ioctl(files->tap, TUNGETVNETHDRSZ, &header_bytes) == 0;
 }
+
+void card_announce(const struct card_files *files, const uint8_t mac[CARD_MAC_BYTES])
+{
+    enum { KIND = 12, SENDER = 22, TARGET = 32 };
+    static const uint8_t request[] = {0x80, 0x35, 0, 1, 8, 0, CARD_MAC_BYTES, 4, 0, 3};
+    uint8_t bytes[sizeof(struct virtio_net_hdr_v1) + ETH_ZLEN] = {0};
+    uint8_t *frame = bytes + sizeof(struct virtio_net_hdr_v1);
+    memset(frame, 0xff, CARD_MAC_BYTES);
+    memcpy(frame + CARD_MAC_BYTES, mac, CARD_MAC_BYTES);
+    memcpy(frame + KIND, request, sizeof(request));
+    memcpy(frame + SENDER, mac, CARD_MAC_BYTES);
+    memcpy(frame + TARGET, mac, CARD_MAC_BYTES);
+    if (card_is_on_tap(files) && write(files->tap, bytes, sizeof(bytes)) < 0)
+        fprintf(stderr, "lunvm: a card cannot be announced, is its tap device up? %s\n",
+                strerror(errno));
+}

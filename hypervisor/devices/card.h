@@ -30,3 +30,5 @@ void card_add_mac(struct text *text, const uint8_t mac[CARD_MAC_BYTES]);
 bool card_open(struct card_files *files, const char *tap, struct text *why);
 void card_close(struct card_files *files);
 bool card_is_on_tap(const struct card_files *files);
+// Switches learn where the card is now: a broadcast in its name, a request of RARP (RFC 903).
+void card_announce(const struct card_files *files, const uint8_t mac[CARD_MAC_BYTES]);

@@ -14,6 +14,13 @@ static void pass_number(struct device_state *state, uint64_t *value, size_t size
         *value |= (uint64_t)bytes[i] << (8 * i);
 }
 
+void device_state_flag(struct device_state *state, bool *value)
+{
+    uint8_t byte = *value;
+    device_state_u8(state, &byte);
+    *value = byte != 0;
+}
+
 void device_state_u8(struct device_state *state, uint8_t *value)
 {
     device_state_bytes(state, value, 1);

@@ -23,6 +23,7 @@ struct device_state {
     bool is_cut;   // there were not enough bytes, or not enough room: what was loaded is no state
 };
 
+void device_state_flag(struct device_state *state, bool *value);
 void device_state_u8(struct device_state *state, uint8_t *value);
 void device_state_u16(struct device_state *state, uint16_t *value);
 void device_state_u32(struct device_state *state, uint32_t *value);

@@ -58,6 +58,15 @@ int guest_ram_init(struct guest_ram *ram, uint64_t bytes, enum guest_pages pages
     return result;
 }
 
+int guest_ram_borrow(struct guest_ram *ram, int file, uint64_t bytes, enum guest_pages pages)
+{
+    *ram = (struct guest_ram){.file = file, .pages = pages};
+    int result = map_region(ram, 0, 0, bytes);
+    if (result != 0)
+        guest_ram_deinit(ram);
+    return result;
+}
+
 int guest_ram_add(struct guest_ram *ram, uint64_t bytes)
 {
     const uint64_t alignment = UINT64_C(2) << 30; // of what Linux adds at a time, at most

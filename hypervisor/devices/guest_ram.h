@@ -30,7 +30,16 @@ enum guest_pages { GUEST_PAGES_SMALL, GUEST_PAGES_THP, GUEST_PAGES_HUGETLB };
 extern const char *const guest_pages_names[];
 bool guest_pages_parse(const char *text, enum guest_pages *pages); // NULL is none
 
+// Where devices mark the pages that they write to while the machine moves: a bit a page, from the
+// guest's address 0 on. A device looks at it when it starts.
+struct guest_ram_log {
+    uint8_t *bits; // NULL: nobody wants to know
+    uint64_t bytes;
+    int file; // has them at its beginning, for other processes
+};
+
 struct guest_ram {
+    struct guest_ram_log log;
     int file; // the memfd
     enum guest_pages pages;
     struct guest_ram_region regions[GUEST_RAM_REGIONS_MAX];
@@ -39,6 +48,8 @@ struct guest_ram {
 
 // `bytes`: a multiple of the pages' size. 0 or a negative errno, with nothing left behind.
 int guest_ram_init(struct guest_ram *ram, uint64_t bytes, enum guest_pages pages);
+// Another process's memfd, which is ours in any case, as one region from 0 on. The same.
+int guest_ram_borrow(struct guest_ram *ram, int file, uint64_t bytes, enum guest_pages pages);
 // One more region behind the others, if `bytes` are more than none. 0 or a negative errno.
 int guest_ram_add(struct guest_ram *ram, uint64_t bytes);
 void guest_ram_deinit(struct guest_ram *ram);

@@ -45,6 +45,10 @@ static bool give_memory(int vhost, const struct guest_ram *ram)
 
 bool vhost_kernel_begin(int vhost, uint64_t features, const struct guest_ram *ram)
 {
+    uint64_t log = (uint64_t)(uintptr_t)ram->log.bits;
+    if (log != 0 && ioctl(vhost, VHOST_SET_LOG_BASE, &log) != 0)
+        return false;
+    features |= log != 0 ? UINT64_C(1) << VHOST_F_LOG_ALL : 0;
     return ioctl(vhost, VHOST_SET_FEATURES, &features) == 0 && give_memory(vhost, ram);
 }
 

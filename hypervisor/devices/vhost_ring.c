@@ -19,6 +19,8 @@ bool vhost_ring_find(const struct guest_ram *ram, const struct virtio_queue *que
     address->desc_user_addr = (uint64_t)(uintptr_t)descriptors;
     address->avail_user_addr = (uint64_t)(uintptr_t)available;
     address->used_user_addr = (uint64_t)(uintptr_t)used;
+    address->flags = ram->log.bits != NULL ? 1u << VHOST_VRING_F_LOG : 0;
+    address->log_guest_addr = queue->used;
     bool is_power_of_two = size > 0 && (size & (size - 1)) == 0;
     return is_power_of_two && size <= VIRTIO_QUEUE_SIZE_MAX && descriptors != NULL &&
            available != NULL && used != NULL;

@@ -17,6 +17,7 @@
 #include "fs/base/local_socket.h"
 #include "fs/base/text.h"
 #include "fs/export/vhost_user.h"
+#include "hypervisor/devices/device_state.h"
 #include "hypervisor/devices/guest_ram.h"
 #include "hypervisor/devices/vhost_ring.h"
 #include "hypervisor/devices/vhost_user_call.h"
@@ -147,25 +148,51 @@ static bool start_ring(struct vhost_user_disk *disk, unsigned index,
            tell(disk, VHOST_USER_SET_VRING_ENABLE, &enable, sizeof(enable));
 }
 
+// Whether all that the other process has taken from a ring, up to `next`, is answered.
+static bool is_answered(const struct vhost_user_disk *disk, unsigned index, uint16_t next)
+{
+    struct vhost_vring_addr address;
+    return vhost_ring_find(disk->ram, &disk->pci.queues[index], &address) &&
+           used_index(&address) == next;
+}
+
 static void stop_rings(struct vhost_user_disk *disk)
 {
+    disk->has_unanswered = false;
     for (unsigned i = 0; i < disk->pci.queue_count; i++) {
         struct vhost_vring_state state = {i, 0};
-        if (disk->pci.queues[i].is_enabled)
-            ask(disk, &(struct vhost_user_call){.request = VHOST_USER_GET_VRING_BASE,
-                                                .payload = &state,
-                                                .size = sizeof(state),
-                                                .answer = &state,
-                                                .answer_size = sizeof(state)});
+        const struct vhost_user_call call = {.request = VHOST_USER_GET_VRING_BASE,
+                                             .payload = &state,
+                                             .size = sizeof(state),
+                                             .answer = &state,
+                                             .answer_size = sizeof(state)};
+        if (disk->pci.queues[i].is_enabled &&
+            !(ask(disk, &call) && is_answered(disk, i, (uint16_t)state.num)))
+            disk->has_unanswered = true;
     }
+}
+
+static bool give_log(struct vhost_user_disk *disk)
+{
+    const struct vhost_user_log log = {.mmap_size = disk->ram->log.bytes};
+    uint64_t answer;
+    return ask(disk, &(struct vhost_user_call){.request = VHOST_USER_SET_LOG_BASE,
+                                               .payload = &log,
+                                               .size = sizeof(log),
+                                               .files = &disk->ram->log.file,
+                                               .file_count = 1,
+                                               .answer = &answer,
+                                               .answer_size = sizeof(answer)});
 }
 
 static bool give_rings(struct vhost_user_disk *disk)
 {
-    uint64_t wanted =
-        (disk->features & disk->backend_features) | BIT(VHOST_USER_F_PROTOCOL_FEATURES);
+    bool logs = disk->ram->log.bits != NULL;
+    uint64_t wanted = (logs ? BIT(VHOST_F_LOG_ALL) : 0) |
+                      (disk->features & disk->backend_features) |
+                      BIT(VHOST_USER_F_PROTOCOL_FEATURES);
     bool is_good = tell(disk, VHOST_USER_SET_FEATURES, &wanted, sizeof(wanted)) &&
-                   give_memory(disk) && exchange_inflight(disk);
+                   give_memory(disk) && (!logs || give_log(disk)) && exchange_inflight(disk);
     for (unsigned i = 0; i < disk->pci.queue_count && is_good; i++)
         is_good = !disk->pci.queues[i].is_enabled || start_ring(disk, i, &disk->pci.queues[i]);
     return is_good;
@@ -193,7 +220,10 @@ static void on_stop(void *context)
     struct vhost_user_disk *disk = context;
     stop_rings(disk);
     disk->is_started = false;
-    if (disk->inflight >= 0) // nothing is in flight
+    if (disk->pci.is_resting && disk->has_unanswered)
+        return;
+    disk->has_unanswered = false;
+    if (disk->inflight >= 0) // nothing is in flight, or the driver wants none of it
         close(disk->inflight);
     disk->inflight = -1;
 }
@@ -240,7 +270,8 @@ static bool offer_news(struct vhost_user_disk *disk)
 static bool negotiate(struct vhost_user_disk *disk, struct offer *offer)
 {
     const uint64_t needed = BIT(VHOST_USER_PROTOCOL_F_MQ) | BIT(VHOST_USER_PROTOCOL_F_CONFIG),
-                   wanted = needed | BIT(VHOST_USER_PROTOCOL_F_INFLIGHT_SHMFD) |
+                   wanted = needed | BIT(VHOST_USER_PROTOCOL_F_LOG_SHMFD) |
+                            BIT(VHOST_USER_PROTOCOL_F_INFLIGHT_SHMFD) |
                             BIT(VHOST_USER_PROTOCOL_F_BACKEND_REQ);
     uint64_t *protocol = &disk->protocol_features;
     if (!ask_number(disk, VHOST_USER_GET_FEATURES, &disk->backend_features) ||
@@ -288,23 +319,24 @@ static bool fail(struct vhost_user_disk *disk, const char *what, struct text *wh
     return false;
 }
 
-bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path,
+bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool is_absent,
                           const struct virtio_place *place, struct text *why)
 {
-    struct offer offer;
+    struct offer offer = {.queue_count = QUEUES_WANTED_MAX};
     struct virtio_blk_config config = {0};
     int pair[2];
     CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0);
     *disk = (struct vhost_user_disk){.path = path,
-                                     .socket = connect_to(path),
+                                     .socket = is_absent ? -1 : connect_to(path),
+                                     .backend_features = disk_features,
                                      .news = pair[0],
                                      .its_news = pair[1],
                                      .ram = place->ram,
                                      .inflight = -1};
     disk->work = (struct virtio_work){disk, on_start, on_stop, NULL};
-    if (disk->socket < 0)
+    if (!is_absent && disk->socket < 0)
         return fail(disk, strerror(errno), why);
-    if (!negotiate(disk, &offer))
+    if (!is_absent && !negotiate(disk, &offer))
         return fail(disk, "this is no disk of vhost-user-blk", why);
     if (offer.queue_count > QUEUES_WANTED_MAX)
         offer.queue_count = QUEUES_WANTED_MAX;
@@ -347,6 +379,25 @@ void vhost_user_disk_resume(struct vhost_user_disk *disk)
         fprintf(stderr, "lunvm: %s: the disk is back\n", disk->path);
     else
         hang_up(disk);
+}
+
+bool vhost_user_disk_leave(struct vhost_user_disk *disk)
+{
+    bool is_drained = disk->socket >= 0 && !disk->has_unanswered;
+    hang_up(disk);
+    return is_drained;
+}
+
+void vhost_user_disk_return(struct vhost_user_disk *disk)
+{
+    if (disk->socket < 0 && !find_again(disk))
+        hang_up(disk);
+}
+
+void vhost_user_disk_state(struct vhost_user_disk *disk, struct device_state *state)
+{
+    device_state_u64(state, &disk->pci.offered);
+    virtio_pci_state(&disk->pci, state);
 }
 
 void vhost_user_disk_deinit(struct vhost_user_disk *disk)

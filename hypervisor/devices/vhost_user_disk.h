@@ -23,16 +23,25 @@ struct vhost_user_disk {
     uint64_t backend_features, protocol_features;
     uint64_t features; // of the guest's driver, if it has started the device
     bool is_started;
-    int inflight; // the region's descriptor; -1: none
+    bool has_unanswered; // when its rings were stopped
+    int inflight;        // the region's descriptor; -1: none
     struct vhost_user_inflight region;
 };
 
 // Connects, and puts the disk on the bus. False with one sentence in `why`, and nothing is left.
-bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path,
+// `is_absent`: nobody serves it yet; its state says what it is, and it has the queues of `lunfs
+// export`.
+bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool is_absent,
                           const struct virtio_place *place, struct text *why);
 // The other process has hung up, or has been gone for a while: goes on with the one that is there
 // now; if there is none yet `socket` is -1. Standard error is told of both.
 void vhost_user_disk_resume(struct vhost_user_disk *disk);
 // `news` is readable: the disk may have grown.
 void vhost_user_disk_hear(struct vhost_user_disk *disk);
+// Of a disk that rests: hangs up. False: not all that the guest has asked for is answered or still
+// in its rings, so the machine cannot go on elsewhere.
+bool vhost_user_disk_leave(struct vhost_user_disk *disk);
+// Connects with whoever serves it now, if somebody does.
+void vhost_user_disk_return(struct vhost_user_disk *disk);
+void vhost_user_disk_state(struct vhost_user_disk *disk, struct device_state *state);
 void vhost_user_disk_deinit(struct vhost_user_disk *disk);

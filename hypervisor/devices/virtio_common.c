@@ -34,7 +34,8 @@ void virtio_common_reset(struct virtio_pci *device)
 
 void virtio_common_start(struct virtio_pci *device)
 {
-    if ((device->status & VIRTIO_CONFIG_S_DRIVER_OK) == 0 || device->is_started)
+    if ((device->status & VIRTIO_CONFIG_S_DRIVER_OK) == 0 || device->is_started ||
+        device->is_resting)
         return;
     device->is_started = device->work->start(device->work->context, device->accepted,
                                              device->queues, device->queue_count);
@@ -216,6 +217,6 @@ void virtio_common_state(struct virtio_pci *device, struct device_state *state)
     device_state_bytes(state, device->config, sizeof(device->config));
     for (unsigned i = 0; i < device->queue_count; i++)
         queue_state(&device->queues[i], state);
-    if ((device->accepted & ~device->offered) != 0) // it is another device's
+    if ((device->accepted & ~device->offered) != 0 && state->loads) // it is another device's
         state->is_cut = true;
 }

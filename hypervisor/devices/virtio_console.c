@@ -280,10 +280,8 @@ void virtio_console_state(struct virtio_console *console, struct device_state *s
 {
     for (unsigned i = 0; i < VIRTIO_CONSOLE_PORTS_MAX; i++) {
         struct virtio_console_port *port = &console->ports[i];
-        uint8_t is_open = port->is_open;
-        device_state_u8(state, &is_open);
+        device_state_flag(state, &port->is_open);
         device_state_u8(state, &port->to_tell);
-        port->is_open = is_open != 0;
         if (state->loads)
             port->to_tell |= TELL_OPEN;
     }

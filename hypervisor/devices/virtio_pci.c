@@ -58,31 +58,37 @@ static void add_msix(struct virtio_pci *device)
 
 // --- kicks ---------------------------------------------------------------------------------------
 
-static void connect_kicks(struct virtio_pci *device, uint64_t address, bool is_connected)
+static void connect_kick(const struct virtio_pci *device, unsigned index, uint32_t flags)
+{
+    struct kvm_ioeventfd wish = {
+        .addr = device->notified_at[index] + NOTIFY_AT + index * NOTIFY_BYTES,
+        .len = 2,
+        .fd = device->queues[index].kick,
+        .flags = flags,
+    };
+    if (device->notified_at[index] != 0)
+        ioctl(device->machine, KVM_IOEVENTFD, &wish); // else write_notify does it
+}
+
+// Only of queues in use: each change waits for all processors, and a guest that arrives for each
+// change.
+static void move_kicks(struct virtio_pci *device, uint64_t address)
 {
     for (unsigned i = 0; i < device->queue_count; i++) {
-        struct kvm_ioeventfd wish = {
-            .addr = address + NOTIFY_AT + i * NOTIFY_BYTES,
-            .len = 2,
-            .fd = device->queues[i].kick,
-            .flags = is_connected ? 0 : KVM_IOEVENTFD_FLAG_DEASSIGN,
-        };
-        ioctl(device->machine, KVM_IOEVENTFD, &wish); // else write_notify does it
+        uint64_t wanted = device->queues[i].is_enabled ? address : 0;
+        if (device->notified_at[i] == wanted)
+            continue;
+        connect_kick(device, i, KVM_IOEVENTFD_FLAG_DEASSIGN);
+        device->notified_at[i] = wanted;
+        connect_kick(device, i, 0);
     }
 }
 
 static void on_configured(void *context)
 {
     struct virtio_pci *device = context;
-    uint64_t address = pci_memory_address(&device->pci);
     uint8_t flags = device->pci.config[device->msix_at + PCI_MSIX_FLAGS + 1];
-    if (address != device->notified_at) {
-        if (device->notified_at != 0)
-            connect_kicks(device, device->notified_at, false);
-        if (address != 0)
-            connect_kicks(device, address, true);
-        device->notified_at = address;
-    }
+    move_kicks(device, pci_memory_address(&device->pci));
     msix_switch(&device->msix, (flags & PCI_MSIX_FLAGS_ENABLE >> 8) != 0 &&
                                    (flags & PCI_MSIX_FLAGS_MASKALL >> 8) == 0);
 }
@@ -129,6 +135,7 @@ static void on_write(void *context, uint32_t offset, const uint8_t *bytes, unsig
     if (part == COMMON_AT && size <= 4) {
         memcpy(&value, bytes, size);
         virtio_common_write(device, inside, value);
+        on_configured(device);
     } else if (part == CONFIG_AT) {
         write_config(device, inside, bytes, size);
     } else if (part == NOTIFY_AT) {
@@ -171,6 +178,29 @@ static void kick_all(const struct virtio_pci *device)
         CHECK(write(device->queues[i].kick, &one, sizeof(one)) == sizeof(one));
 }
 
+void virtio_pci_rest(struct virtio_pci *device)
+{
+    device->is_resting = true;
+    virtio_common_stop(device);
+}
+
+void virtio_pci_wake(struct virtio_pci *device)
+{
+    device->is_resting = false;
+    virtio_common_start(device);
+    kick_all(device);
+}
+
+void virtio_pci_call_all(const struct virtio_pci *device)
+{
+    for (unsigned i = 0; i < device->queue_count && device->is_started; i++) {
+        if (device->queues[i].is_enabled)
+            CHECK(eventfd_write(device->queues[i].call, 1) == 0);
+    }
+    if (device->is_started)
+        call_for_config(device);
+}
+
 void virtio_pci_state(struct virtio_pci *device, struct device_state *state)
 {
     if (state->loads)
@@ -181,6 +211,7 @@ void virtio_pci_state(struct virtio_pci *device, struct device_state *state)
     virtio_common_state(device, state);
     if (state->is_cut && state->loads)
         virtio_common_reset(device);
+    on_configured(device);
     virtio_common_start(device);
     kick_all(device);
 }
@@ -250,8 +281,7 @@ void virtio_pci_deinit(struct virtio_pci *device)
 {
     pci_remove(device->bus, &device->pci);
     virtio_common_stop(device);
-    if (device->notified_at != 0)
-        connect_kicks(device, device->notified_at, false);
+    move_kicks(device, 0);
     for (unsigned i = 0; i < device->queue_count; i++) {
         msix_set_event(&device->msix, i, -1);
         close(device->queues[i].kick);

@@ -52,14 +52,15 @@ struct virtio_pci {
     struct pci *bus;
     struct pci_device pci;
     struct msix msix;
-    uint8_t msix_at;      // in the configuration
-    uint64_t notified_at; // where the kicks are connected; 0: nowhere
+    uint8_t msix_at;                         // in the configuration
+    uint64_t notified_at[VIRTIO_QUEUES_MAX]; // where the kicks are connected; 0: nowhere
     const struct virtio_work *work;
     uint64_t offered, accepted;
     uint32_t offered_select, accepted_select;
     uint16_t queue_select;
     uint8_t status;
     bool is_started;
+    bool is_resting; // whatever the driver has said
     unsigned queue_count;
     struct virtio_queue queues[VIRTIO_QUEUES_MAX];
     uint8_t config[VIRTIO_CONFIG_BYTES_MAX];
@@ -84,6 +85,12 @@ bool virtio_pci_init(struct virtio_pci *device, const struct virtio_place *place
 // The guest does not run meanwhile: the device's work rests for a moment, and goes on where it was,
 // here or where it was loaded.
 void virtio_pci_state(struct virtio_pci *device, struct device_state *state);
+// Between the two the device touches nothing of the guest's memory, and what it was asked for
+// waits.
+void virtio_pci_rest(struct virtio_pci *device);
+void virtio_pci_wake(struct virtio_pci *device);
+// Interrupts that were on their way, or masked, are in no state: the driver is told to look at all.
+void virtio_pci_call_all(const struct virtio_pci *device);
 // Takes it from the bus; the guest may run.
 void virtio_pci_deinit(struct virtio_pci *device);
 // The device says something else of itself from now on, and that it does.

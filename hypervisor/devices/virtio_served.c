@@ -28,6 +28,8 @@ static bool open_ring(struct virtio_served *device, unsigned index,
         .descriptors = address.desc_user_addr,
         .available = address.avail_user_addr,
         .used = address.used_user_addr,
+        .is_logged = device->memory.log != NULL,
+        .log_address = queue->used,
         .next_available = queue->next,
         .has_event_index = (device->features & BIT(VIRTIO_RING_F_EVENT_IDX)) != 0,
         .has_indirect = (device->features & BIT(VIRTIO_RING_F_INDIRECT_DESC)) != 0,
@@ -60,6 +62,8 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
 {
     struct virtio_served *device = context;
     device->features = features;
+    device->memory.log = device->ram->log.bits;
+    device->memory.log_bytes = device->ram->log.bytes;
     for (unsigned i = 0; i < count; i++) {
         if (queues[i].is_enabled && !open_ring(device, i, &queues[i])) {
             on_stop(device);
@@ -95,14 +99,25 @@ size_t virtio_served_write(const struct virtio_chain *chain, const void *bytes, 
     return done;
 }
 
+// Ahead of the writing: the log is read under the lock that is held over both.
+static void mark_writable(const struct virtio_served *device, const struct virtio_chain *chain)
+{
+    for (unsigned i = 0; i < chain->writable_count; i++) {
+        const struct iovec *part = &chain->vectors[chain->readable_count + i];
+        guest_memory_mark(&device->memory, part->iov_base, part->iov_len);
+    }
+}
+
 bool virtio_served_take(struct virtio_served *device, unsigned index, struct virtio_chain *chain)
 {
     struct virtio_ring *ring = device->rings[index];
     if (ring == NULL)
         return false;
     do {
-        if (virtio_ring_take(ring, chain))
+        if (virtio_ring_take(ring, chain)) {
+            mark_writable(device, chain);
             return true;
+        }
     } while (ring->problem == NULL && !virtio_ring_sleep(ring));
     if (ring->problem != NULL)
         virtio_pci_break(&device->pci);

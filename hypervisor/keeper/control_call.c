@@ -16,19 +16,28 @@
 
 enum { AGENT_MARK = 0xff, AGENT_SYNC_SECONDS = 5, AGENT_WORK_SECONDS = 60 };
 
+struct talk {
+    int socket;
+    FILE *answers;                           // the same
+    const struct control_listener *listener; // NULL: events are of no interest
+};
+
 // The member of the next message that has one of these names: events may come between. NULL: none
 // will come.
-static struct json_object *receive(FILE *answers, const char *good, const char *bad, bool *is_good)
+static struct json_object *receive(const struct talk *talk, const char *good, const char *bad,
+                                   bool *is_good)
 {
     CLEANUP_FREE char *line = NULL;
     size_t capacity = 0;
-    while (getline(&line, &capacity, answers) > 0) {
+    while (getline(&line, &capacity, talk->answers) > 0) {
         const char *mark = strrchr(line, AGENT_MARK);
         struct json_object *message = json_tokener_parse(mark != NULL ? mark + 1 : line),
                            *found = NULL;
         *is_good = json_object_object_get_ex(message, good, &found);
         if (!*is_good)
             json_object_object_get_ex(message, bad, &found);
+        if (talk->listener != NULL && json_object_object_get_ex(message, "event", NULL))
+            talk->listener->hear(talk->listener->context, message);
         json_object_get(found);
         json_object_put(message);
         if (found != NULL)
@@ -50,14 +59,14 @@ static bool send_request(int socket, const char *command, struct json_object *ar
     return is_sent;
 }
 
-static bool execute(int socket, FILE *answers, const char *command, struct json_object *arguments,
+static bool execute(const struct talk *talk, const char *command, struct json_object *arguments,
                     struct json_object **result, struct text *why)
 {
     struct json_object *description;
     bool is_done = false;
-    if (!send_request(socket, command, arguments))
+    if (!send_request(talk->socket, command, arguments))
         return false;
-    struct json_object *answer = receive(answers, "return", "error", &is_done);
+    struct json_object *answer = receive(talk, "return", "error", &is_done);
     if (!is_done && json_object_object_get_ex(answer, "desc", &description))
         text_add(why, "%s", json_object_get_string(description));
     if (is_done && result != NULL)
@@ -66,26 +75,39 @@ static bool execute(int socket, FILE *answers, const char *command, struct json_
     return is_done;
 }
 
-static bool talk(int socket, FILE *answers, const char *command, struct json_object *arguments,
-                 struct json_object **result, struct text *why)
+static bool greet_and_execute(const struct talk *talk, const char *command,
+                              struct json_object *arguments, struct json_object **result,
+                              struct text *why)
 {
     bool is_one;
-    struct json_object *greeting = receive(answers, "QMP", "error", &is_one);
+    struct json_object *greeting = receive(talk, "QMP", "error", &is_one);
     json_object_put(greeting);
-    return greeting != NULL && execute(socket, answers, "qmp_capabilities", NULL, NULL, why) &&
-           execute(socket, answers, command, arguments, result, why);
+    return greeting != NULL && execute(talk, "qmp_capabilities", NULL, NULL, why) &&
+           execute(talk, command, arguments, result, why);
+}
+
+static bool call(int socket, const struct control_listener *listener, const char *command,
+                 struct json_object *arguments, struct json_object **result, struct text *why)
+{
+    const struct talk talk = {socket, fdopen(socket, "r"), listener};
+    CHECK(talk.answers != NULL);
+    bool is_done = greet_and_execute(&talk, command, arguments, result, why);
+    fclose(talk.answers);
+    if (!is_done && why->length == 0)
+        text_add(why, "the machine has ended on the node that was asked");
+    return is_done;
 }
 
 bool control_call(int socket, const char *command, struct json_object *arguments,
                   struct json_object **result, struct text *why)
 {
-    FILE *answers = fdopen(socket, "r");
-    CHECK(answers != NULL);
-    bool is_done = talk(socket, answers, command, arguments, result, why);
-    fclose(answers);
-    if (!is_done && why->length == 0)
-        text_add(why, "the machine has ended");
-    return is_done;
+    return call(socket, NULL, command, arguments, result, why);
+}
+
+bool control_follow(int socket, const char *command, struct json_object *arguments,
+                    const struct control_listener *listener, struct text *why)
+{
+    return call(socket, listener, command, arguments, NULL, why);
 }
 
 // --- the guest's agent ---------------------------------------------------------------------------
@@ -98,18 +120,18 @@ static void limit_patience(int socket, int seconds)
 
 // Somebody else may have left before his answer came: what is before ours is not for us. The mark
 // makes the agent forget half a request.
-static bool find_agent(int socket, FILE *answers)
+static bool find_agent(const struct talk *talk)
 {
     const char mark = (char)AGENT_MARK;
     uint32_t number = 0;
     bool is_good = getrandom(&number, sizeof(number), 0) == sizeof(number) &&
-                   send(socket, &mark, 1, MSG_NOSIGNAL) == 1;
+                   send(talk->socket, &mark, 1, MSG_NOSIGNAL) == 1;
     struct json_object *arguments = json_object_new_object(), *answer = NULL;
     json_object_object_add(arguments, "id", json_object_new_int64(number));
-    is_good = is_good && send_request(socket, "guest-sync-delimited", arguments);
+    is_good = is_good && send_request(talk->socket, "guest-sync-delimited", arguments);
     while (is_good && json_object_get_int64(answer) != number) {
         json_object_put(answer);
-        answer = receive(answers, "return", "error", &is_good);
+        answer = receive(talk, "return", "error", &is_good);
         is_good = answer != NULL;
     }
     json_object_put(answer);
@@ -119,13 +141,13 @@ static bool find_agent(int socket, FILE *answers)
 
 bool agent_call(int socket, const char *command, struct json_object **result, struct text *why)
 {
-    FILE *answers = fdopen(socket, "r");
-    CHECK(answers != NULL);
+    const struct talk talk = {socket, fdopen(socket, "r"), NULL};
+    CHECK(talk.answers != NULL);
     limit_patience(socket, AGENT_SYNC_SECONDS);
-    bool is_there = find_agent(socket, answers);
+    bool is_there = find_agent(&talk);
     limit_patience(socket, AGENT_WORK_SECONDS);
-    bool is_done = is_there && execute(socket, answers, command, NULL, result, why);
-    fclose(answers);
+    bool is_done = is_there && execute(&talk, command, NULL, result, why);
+    fclose(talk.answers);
     if (!is_done && why->length == 0)
         text_add(why, is_there ? "the guest's agent has not answered in time"
                                : "no agent answers in the guest (qemu-guest-agent)");

@@ -13,6 +13,15 @@ struct text;
 bool control_call(int socket, const char *command, struct json_object *arguments,
                   struct json_object **result, struct text *why);
 
+struct control_listener {
+    void (*hear)(void *context, struct json_object *event); // the whole message; not its to keep
+    void *context;
+};
+
+// The same, with the events that come until the answer.
+bool control_follow(int socket, const char *command, struct json_object *arguments,
+                    const struct control_listener *listener, struct text *why);
+
 // The same for QEMU's agent in the guest, at the machine's socket "agent"; waits for a minute at
 // most.
 bool agent_call(int socket, const char *command, struct json_object **result, struct text *why);

@@ -20,6 +20,7 @@
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/machine/life.h"
 #include "hypervisor/machine/orders.h"
+#include "hypervisor/moving/arrival.h"
 
 static struct event *watch(struct keeper *keeper, int file, event_callback_fn call)
 {
@@ -66,6 +67,7 @@ static void on_signal(int signals, short what, void *context)
         keeper->life = -1;
         event_base_loopbreak(keeper->base);
     }
+    keeper_move_hear_child(keeper);
 }
 
 // --- one life ------------------------------------------------------------------------------------
@@ -109,8 +111,9 @@ static void take_state(struct keeper *keeper, uint8_t report)
 {
     enum keeper_state before = keeper->state;
     keeper->state = report == REPORT_PAUSED ? KEEPER_PAUSED : KEEPER_RUNS;
+    keeper_move_hear_state(keeper);
     if (keeper->started >= 0) {
-        CHECK(write(keeper->started, "", 1) == 1);
+        send(keeper->started, "", 1, MSG_NOSIGNAL); // he may not have waited
         close(keeper->started);
         keeper->started = -1;
     }
@@ -157,10 +160,14 @@ static void live(struct keeper *keeper)
     keeper_devices_begin(keeper);
     keeper->life = life_begin(&keeper->vm->machine, &files);
     close(pair[1]);
+    keeper->vm->machine.arrives = NULL; // the next one boots
+    if (keeper->move.arrival != NULL)
+        keeper_move_receive(keeper);
     struct event *reports = watch(keeper, keeper->channel, on_report);
     while (keeper->life > 0)
         event_base_loop(keeper->base, EVLOOP_ONCE);
     on_report(keeper->channel, EV_READ, keeper); // what it said last
+    keeper_move_end(keeper);
     keeper_devices_end(keeper);
     event_free(reports);
     close(keeper->channel);
@@ -170,11 +177,12 @@ static void live(struct keeper *keeper)
 static bool tell_end(struct keeper *keeper)
 {
     bool begins = keeper->is_cut ? keeper->begins : keeper->status == LIFE_RESET;
-    const char *why = begins && keeper->is_cut ? "host-qmp-system-reset"
-                      : begins                 ? "guest-reset"
-                      : keeper->is_cut         ? "host-qmp-quit"
-                      : keeper->status == 0    ? "guest-shutdown"
-                                               : "host-error";
+    const char *why = keeper->move.has_left      ? "host-moved"
+                      : begins && keeper->is_cut ? "host-qmp-system-reset"
+                      : begins                   ? "guest-reset"
+                      : keeper->is_cut           ? "host-qmp-quit"
+                      : keeper->status == 0      ? "guest-shutdown"
+                                                 : "host-error";
     struct json_object *data = json_object_new_object();
     json_object_object_add(data, "guest", json_object_new_boolean(strncmp(why, "guest", 5) == 0));
     json_object_object_add(data, "reason", json_object_new_string(why));
@@ -192,14 +200,29 @@ static bool report_socket(const char *path, int error)
     return error == 0;
 }
 
+// A machine that arrives has its disks later, and `running` names its source until then.
+static bool prepare(struct keeper *keeper, struct text *why)
+{
+    struct vm *vm = keeper->vm;
+    const struct arrival *arrival = keeper->move.arrival;
+    if (arrival == NULL)
+        return disk_exports_begin(&keeper->exports, vm, why);
+    vm->machine.arrives = &arrival->manifest.slots;
+    disk_exports_expect(&keeper->exports, vm, vm->machine.arrives);
+    return true;
+}
+
 static void keep(struct keeper *keeper)
 {
     char folder[VM_RUN_PATH_BYTES];
     TEXT(why, PATH_MAX + 500);
-    vm_find_runner(keeper->vm, &keeper->runner);
+    if (keeper->move.arrival != NULL && keeper->move.arrival->is_live)
+        CHECK(vm_choose_runner(&keeper->runner));
+    else
+        vm_find_runner(keeper->vm, &keeper->runner);
     vm_run_path(keeper->vm, "", folder);
     keeper->far = far_lines_new(keeper->base, keeper->runner.group, folder);
-    if (disk_exports_begin(&keeper->exports, keeper->vm, &why)) {
+    if (prepare(keeper, &why)) {
         do {
             live(keeper);
         } while (tell_end(keeper));
@@ -209,13 +232,14 @@ static void keep(struct keeper *keeper)
     disk_exports_end(&keeper->exports);
 }
 
-_Noreturn void keeper_run(struct vm *vm, int started)
+_Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
 {
     static struct keeper keeper;
     char console[VM_RUN_PATH_BYTES], control[VM_RUN_PATH_BYTES], agent[VM_RUN_PATH_BYTES];
     keeper = (struct keeper){.vm = vm,
                              .base = event_base_new(),
                              .started = started,
+                             .move = {.arrival = arrival},
                              .status = EXIT_FAILURE,
                              .guest_patience_s = KEEPER_GUEST_PATIENCE_S};
     CHECK(keeper.base != NULL);

@@ -12,10 +12,12 @@
 // SIGTERM cuts the machine's power.
 #pragma once
 
+struct arrival;
 struct vm;
 
 #define KEEPER_AGENT_PORT "org.qemu.guest_agent.0" // where the agent listens in the guest
 
-// `vm` has been taken, its run directory is there. `started` gets a byte when the guest runs, and
-// is closed if it never does: then the reason stands on standard error. Does not return.
-_Noreturn void keeper_run(struct vm *vm, int started);
+// `vm` has been taken, its run directory is there. It boots, or goes on as `arrival` says, if that
+// is not NULL. The socket `started` gets a byte when the guest runs, and is closed if it never
+// does: then the reason stands on standard error. Does not return.
+_Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started);

@@ -10,6 +10,7 @@
 #include "fs/base/text.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/orders.h"
 
 static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
@@ -31,17 +32,12 @@ static int query_status(struct keeper *keeper, struct json_object **result, cons
     (void)why;
     *result = json_object_new_object();
     const char *name = keeper->is_held ? "io-error" : names[keeper->state];
+    const struct departure *departure = keeper->move.departure;
+    if (departure != NULL && departure->may_be_offered)
+        name = "finish-migrate";
     json_object_object_add(*result, "status", json_object_new_string(name));
-    json_object_object_add(*result, "running",
-                           json_object_new_boolean(keeper->state == KEEPER_RUNS));
+    json_object_object_add(*result, "running", json_object_new_boolean(name == names[KEEPER_RUNS]));
     return 0;
-}
-
-static int64_t now_ns(clockid_t clock)
-{
-    struct timespec now = {0, 0};
-    clock_gettime(clock, &now);
-    return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
 // What the host gives it of its memory, the guest's included.
@@ -66,8 +62,9 @@ static int query_usage(struct keeper *keeper, struct json_object **result, const
         return -ESRCH;
     }
     query_status(keeper, result, why);
-    json_object_object_add(*result, "clock_ns", json_object_new_int64(now_ns(CLOCK_MONOTONIC)));
-    json_object_object_add(*result, "cpu_ns", json_object_new_int64(now_ns(clock)));
+    json_object_object_add(*result, "clock_ns",
+                           json_object_new_uint64(host_clock_ns(CLOCK_MONOTONIC)));
+    json_object_object_add(*result, "cpu_ns", json_object_new_uint64(host_clock_ns(clock)));
     json_object_object_add(*result, "memory_bytes",
                            json_object_new_int64(resident_bytes(keeper->life)));
     json_object_object_add(*result, "disks", disk_exports_count(&keeper->exports));
@@ -200,6 +197,10 @@ static const struct {
     {"block_resize", NULL, resize},
     {"device_add", NULL, keeper_device_add},
     {"device_del", NULL, keeper_device_del},
+    {"migrate", NULL, keeper_migrate},
+    {"migrate_cancel", keeper_cancel, NULL},
+    {"save", NULL, keeper_save},
+    {"calc-dirty-rate", NULL, keeper_measure},
 };
 
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
@@ -217,6 +218,14 @@ static int query_commands(struct keeper *keeper, struct json_object **result, co
     return 0;
 }
 
+// What a machine is does not change under its move.
+static bool must_wait(const struct keeper *keeper, const char *command)
+{
+    return keeper_move_is_under_way(&keeper->move) &&
+           strncmp(command, "query-", strlen("query-")) != 0 &&
+           strcmp(command, "migrate_cancel") != 0 && strcmp(command, "quit") != 0;
+}
+
 int keeper_command(void *context, const struct qmp_request *request, struct json_object **result,
                    const char **why)
 {
@@ -224,6 +233,9 @@ int keeper_command(void *context, const struct qmp_request *request, struct json
     for (size_t i = 0; i < COMMANDS; i++) {
         if (strcmp(commands[i].name, request->command) != 0)
             continue;
+        *why = "the machine is moving: wait for that, or `lunvm cancel` it";
+        if (must_wait(keeper, request->command))
+            return -EBUSY;
         if (commands[i].run_with != NULL)
             return commands[i].run_with(keeper, request->arguments, why);
         if (request->arguments == NULL || json_object_object_length(request->arguments) == 0)

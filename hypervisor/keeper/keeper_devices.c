@@ -60,11 +60,21 @@ static uint8_t choose_card_slot(struct keeper *keeper)
 
 void keeper_devices_begin(struct keeper *keeper)
 {
-    disk_exports_name(&keeper->exports, &keeper->vm->machine);
+    const struct machine_slots *arrives = keeper->vm->machine.arrives;
+    if (arrives == NULL)
+        disk_exports_name(&keeper->exports, &keeper->vm->machine);
     for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++)
-        keeper->card_slots[i] = (uint8_t)(MACHINE_CARD_SLOT + i);
+        keeper->card_slots[i] =
+            arrives != NULL ? arrives->cards[i] : (uint8_t)(MACHINE_CARD_SLOT + i);
     keeper->last_card = MACHINE_CARDS_MAX - 1;
     keeper->unwanted = 0;
+}
+
+void keeper_devices_get_slots(const struct keeper *keeper, struct machine_slots *slots)
+{
+    for (unsigned i = 0; i < keeper->vm->disk_count; i++)
+        slots->disks[i] = (uint8_t)slot_of_disk(keeper, i);
+    memcpy(slots->cards, keeper->card_slots, keeper->vm->machine.card_count);
 }
 
 // --- what the description says -------------------------------------------------------------------
@@ -195,8 +205,7 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
     return is_done;
 }
 
-// NULL: something can come or go.
-static const char *find_hindrance(const struct keeper *keeper)
+const char *keeper_devices_find_hindrance(const struct keeper *keeper)
 {
     return keeper->state == KEEPER_STARTS ? "the machine is only beginning"
            : keeper->change.slot != 0     ? "another device is just coming or going"
@@ -208,7 +217,7 @@ int keeper_device_add(struct keeper *keeper, struct json_object *arguments, cons
     const char *driver = text_of(arguments, "driver");
     struct text text;
     text_init(&text, keeper->why, sizeof(keeper->why));
-    *why = find_hindrance(keeper);
+    *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
         return -EBUSY;
     *why = keeper->why;
@@ -269,7 +278,7 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     const char *id = text_of(arguments, "id");
     bool is_forced = json_object_get_boolean(json_object_object_get(arguments, "force"));
     unsigned slot = id != NULL ? find_slot(keeper, id) : 0;
-    *why = find_hindrance(keeper);
+    *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
         return -EBUSY;
     *why = "id names none of the machine's disks, by its file, or cards, by its address";

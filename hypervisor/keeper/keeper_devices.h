@@ -4,8 +4,7 @@
 //
 //   device_add  file is made, exported ─► vm.json has it ─► the machine's process plugs it in
 //               what goes wrong takes back all that was done before it
-//   device_del  the guest is asked ─► has let go ─► export ends ─► vm.json does not have it any
-//   more
+//   device_del  the guest is asked ─► has let go ─► export ends ─► vm.json forgets it
 //
 // Whoever asked is answered at the end. A life that ends in between ends it, too: the next one has
 // what vm.json says.
@@ -19,6 +18,7 @@ enum { KEEPER_GUEST_PATIENCE_S = 30 };
 
 struct json_object;
 struct keeper;
+struct machine_slots;
 
 // {"driver": "virtio-blk-pci", "drive": SIZE or FILE}
 // {"driver": "virtio-net-pci", "tap": NAME, "mac": ADDRESS}
@@ -29,6 +29,9 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
 
 // Before a life: each disk and card gets its slot.
 void keeper_devices_begin(struct keeper *keeper);
+void keeper_devices_get_slots(const struct keeper *keeper, struct machine_slots *slots);
+// Why nothing can come or go just now, the machine itself neither; or NULL.
+const char *keeper_devices_find_hindrance(const struct keeper *keeper);
 // REPORT_PLUGGED, REPORT_REFUSED or REPORT_LEFT of a slot.
 void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot);
 void keeper_devices_end(struct keeper *keeper); // after a life

@@ -12,6 +12,7 @@
 #include "hypervisor/vm/disk_exports.h"
 
 #include "hypervisor/devices/virtio_mem.h"
+#include "hypervisor/keeper/keeper_move.h"
 
 enum keeper_state { KEEPER_STARTS, KEEPER_RUNS, KEEPER_PAUSED };
 
@@ -41,6 +42,7 @@ struct keeper {
     unsigned last_card;                    // of these slots, the one that was taken last
     uint32_t unwanted;                     // slots whose device was to go, a bit each
     struct keeper_change change;
+    struct keeper_move move;
     int guest_patience_s;
     char why[PATH_MAX + 300]; // the answer to the last wish for a device
     bool is_held;             // paused by us, until its disks are back

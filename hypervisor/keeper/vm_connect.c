@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/base/local_socket.h"
 #include "fs/base/text.h"
@@ -10,16 +11,20 @@
 int vm_connect(const struct vm *vm, const char *name, struct text *why)
 {
     struct vm_runner runner;
-    char path[VM_RUN_PATH_BYTES];
+    char path[VM_RUN_PATH_BYTES], host[HOST_NAME_MAX + 1] = "";
     vm_find_runner(vm, &runner);
     vm_run_path(vm, name, path);
     if (!runner.is_running) {
         text_add(why, "%s: the machine does not run", vm->name);
         return -1;
     }
-    int socket = local_socket_connect(path);
+    // Not with a keeper of this node that waits for the machine, or has seen it off.
+    gethostname(host, sizeof(host) - 1);
+    int socket = strcmp(host, runner.node) == 0 ? local_socket_connect(path) : -1;
     if (socket < 0)
         socket = far_line_open(runner.group, name);
+    if (socket == -EHOSTUNREACH && access(path, F_OK) == 0) // a host alone, with a new name
+        socket = local_socket_connect(path);
     if (socket >= 0)
         return socket;
     text_add(why, "%s: the machine runs on %s, which %s", vm->name, runner.node,

@@ -34,21 +34,27 @@ static int set_hidden_pages(int machine)
     return result != 0 ? result : ioctl(machine, KVM_SET_TSS_ADDR, 0xfeffd000);
 }
 
-static int add_memory(int machine, const struct kvm_machine_options *options)
+int kvm_machine_set_memory(int machine, const struct guest_ram *ram)
 {
-    const struct guest_ram *ram = options->ram;
     int result = 0;
     for (unsigned i = 0; i < ram->region_count && result == 0; i++) {
         struct kvm_userspace_memory_region slot = {
             .slot = i,
+            .flags = ram->log.bits != NULL ? KVM_MEM_LOG_DIRTY_PAGES : 0,
             .guest_phys_addr = ram->regions[i].address,
             .memory_size = ram->regions[i].length,
             .userspace_addr = (uint64_t)(uintptr_t)ram->regions[i].bytes,
         };
         result = ioctl(machine, KVM_SET_USER_MEMORY_REGION, &slot);
     }
+    return result;
+}
+
+static int add_memory(int machine, const struct kvm_machine_options *options)
+{
+    int result = kvm_machine_set_memory(machine, options->ram);
     struct kvm_userspace_memory_region rom = {
-        .slot = ram->region_count,
+        .slot = options->ram->region_count,
         .flags = KVM_MEM_READONLY,
         .guest_phys_addr = GUEST_RAM_HIGH_BEGIN - options->rom_bytes,
         .memory_size = options->rom_bytes,

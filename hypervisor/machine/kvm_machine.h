@@ -19,6 +19,9 @@ struct kvm_machine_options {
 int kvm_machine_open(struct text *why);
 // The machine's descriptor; -1 and errno. `system` is /dev/kvm.
 int kvm_machine_make(int system, const struct kvm_machine_options *options);
+// A slot a region. Once more when the log of `ram` has begun or ended: KVM keeps its own so long.
+// 0, or -1 and errno.
+int kvm_machine_set_memory(int machine, const struct guest_ram *ram);
 // The line of the interrupt controllers rises, or falls.
 void kvm_machine_interrupt(int machine, uint32_t line, bool is_high);
 // The same for lines whose rising edge counts.

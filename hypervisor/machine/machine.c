@@ -46,7 +46,7 @@ static void on_wish(void *context, enum power_wish wish)
 static void on_vcpu_ended(void *context, const struct vcpu *vcpu, enum vcpu_end why)
 {
     struct machine *machine = context;
-    if (why == VCPU_FAILED && atomic_load(&machine->end) == RUNS)
+    if (why == VCPU_FAILED && machine_runs(machine))
         machine->failed_exit = vcpu->run->exit_reason;
     if (why != VCPU_STOPPED)
         end(machine, why == VCPU_RESET ? MACHINE_RESET : MACHINE_FAILED);
@@ -101,11 +101,6 @@ static int64_t now_s(void)
     return (int64_t)time(NULL);
 }
 
-static bool has_firmware(const struct machine *machine)
-{
-    return machine->options->boot.kernel == NULL;
-}
-
 // All that the machine has at ports, and where.
 static void wire(struct machine *machine)
 {
@@ -130,7 +125,7 @@ static void wire(struct machine *machine)
                    &(struct pci_slots_wires){on_slots_interrupt, wake, machine});
     for (size_t i = 0; i < sizeof(devices) / sizeof(devices[0]); i++)
         port_bus_add(&machine->ports, &devices[i]);
-    if (has_firmware(machine))
+    if (machine_has_firmware(machine))
         firmware_init(&machine->firmware, &machine->ports, &machine->power, &machine->pci);
     watchdog_init(&machine->watchdog, &machine->pci,
                   &(struct watchdog_wires){on_watchdog_wait, on_watchdog_bite, machine});
@@ -150,7 +145,7 @@ static bool make_machine(struct machine *machine)
         .ram = &machine->ram,
         .rom = machine->firmware.bytes,
         .rom_bytes = machine->firmware.length,
-        .has_timer = has_firmware(machine),
+        .has_timer = machine_has_firmware(machine),
     };
     machine->file = kvm_machine_make(machine->system, &options);
     bool is_made = machine->file >= 0 &&
@@ -181,16 +176,21 @@ static bool make_vcpus(struct machine *machine, const struct boot_entry *entry)
 
 // --- life ----------------------------------------------------------------------------------------
 
-// Into the guest's memory: a kernel and what it is told, or firmware.
+// Into the guest's memory: a kernel and what it is told, or firmware. Of a machine that arrives it
+// is all zeroes: pages that are so are not sent.
 static bool load(struct machine *machine, struct boot_entry *entry)
 {
     const struct machine_options *options = machine->options;
-    if (!has_firmware(machine))
-        return boot_load(&options->boot, options->vcpu_count, &machine->ram, entry, machine->why);
     entry->mode = BOOT_AS_RESET;
+    if (!machine_has_firmware(machine))
+        return options->arrives != NULL ||
+               boot_load(&options->boot, options->vcpu_count, &machine->ram, entry, machine->why);
     firmware_tell(&machine->firmware, &machine->ram, options->vcpu_count, &machine->rtc);
     const char *file = options->boot.firmware != NULL ? options->boot.firmware : BOOT_FIRMWARE;
-    return firmware_load(&machine->firmware, file, &machine->ram, machine->why);
+    bool is_loaded = firmware_load(&machine->firmware, file, &machine->ram, machine->why);
+    if (options->arrives != NULL)
+        memset(machine->ram.regions[0].bytes, 0, 1 << 20);
+    return is_loaded;
 }
 
 // Behind what the kernel was told of.
@@ -237,6 +237,8 @@ static void take_down(struct machine *machine)
 {
     vcpus_deinit(&machine->vcpus);
     virtio_devices_deinit(&machine->devices);
+    section_stream_close(&machine->move.mover);
+    dirty_pages_unmap(&machine->move.dirty);
     interrupts_deinit(&machine->interrupts);
     if (machine->file >= 0)
         close(machine->file);
@@ -252,7 +254,7 @@ static void take_down(struct machine *machine)
 
 // --- the caller's thread -------------------------------------------------------------------------
 
-enum { WAKE, TYPED, ORDERS, WATCHDOG, DEVICES, FILES = DEVICES + VIRTIO_DEVICES_FILES_MAX };
+enum { WAKE, ORDERS, MOVER, TYPED, WATCHDOG, DEVICES, FILES = DEVICES + VIRTIO_DEVICES_FILES_MAX };
 
 // What is waited for; returns for how long.
 static int list_files(struct machine *machine, bool is_listening, struct pollfd files[FILES])
@@ -260,35 +262,60 @@ static int list_files(struct machine *machine, bool is_listening, struct pollfd 
     files[WAKE] = (struct pollfd){machine->wake, POLLIN, 0};
     files[TYPED] = (struct pollfd){is_listening ? STDIN_FILENO : -1, POLLIN, 0};
     files[ORDERS] = (struct pollfd){machine->channel, POLLIN, 0};
+    files[MOVER] = (struct pollfd){machine->move.mover.file, POLLIN, 0};
     files[WATCHDOG] = (struct pollfd){machine->watchdog_timer, POLLIN, 0};
     port_bus_lock(&machine->ports);
     int patience_ms = virtio_devices_list(&machine->devices, &files[DEVICES]);
     port_bus_unlock(&machine->ports);
-    return patience_ms;
+    int throttle_ms = machine_move_throttle(machine);
+    return throttle_ms >= 0 ? throttle_ms : patience_ms;
+}
+
+// The guest may have spoken in between: then the timer is news again, and nothing is read. One that
+// could not speak gets some more time.
+static void serve_watchdog(struct machine *machine, bool could_run)
+{
+    uint64_t ignored;
+    if (read(machine->watchdog_timer, &ignored, sizeof(ignored)) != sizeof(ignored))
+        return;
+    if (could_run)
+        watchdog_expire(&machine->watchdog);
+    else
+        on_watchdog_wait(machine, UINT64_C(10000000000));
+}
+
+static void serve_devices(struct machine *machine, struct typed *typed,
+                          const struct pollfd files[FILES])
+{
+    if (files[TYPED].revents != 0 && typed_read(typed))
+        end(machine, MACHINE_LEFT);
+    port_bus_lock(&machine->ports);
+    typed_give(typed, &machine->serial);
+    serve_watchdog(machine, !machine->is_paused);
+    virtio_devices_work(&machine->devices, &files[DEVICES]);
+    port_bus_unlock(&machine->ports);
+    machine_report_disks(machine);
+    machine_empty_slots(machine);
 }
 
 static void serve(struct machine *machine)
 {
     struct typed typed = {.count = 0};
-    while (atomic_load(&machine->end) == RUNS) {
+    while (machine_runs(machine)) {
         struct pollfd files[FILES];
         uint64_t ignored;
         int patience_ms = list_files(machine, typed_has_room(&typed), files);
-        if (poll(files, FILES, patience_ms) < 0)
+        bool is_frozen = machine->move.is_frozen;
+        if ((is_frozen ? poll(files, MOVER + 1, -1) : poll(files, FILES, patience_ms)) < 0)
             continue;
         if (files[WAKE].revents != 0)
             CHECK(read(machine->wake, &ignored, sizeof(ignored)) == sizeof(ignored));
-        if (files[TYPED].revents != 0 && typed_read(&typed))
-            end(machine, MACHINE_LEFT);
-        port_bus_lock(&machine->ports);
-        typed_give(&typed, &machine->serial);
-        // The guest may have spoken in between: then the timer is news again, and nothing is read.
-        if (read(machine->watchdog_timer, &ignored, sizeof(ignored)) == sizeof(ignored))
-            watchdog_expire(&machine->watchdog);
-        virtio_devices_work(&machine->devices, &files[DEVICES]);
-        port_bus_unlock(&machine->ports);
-        machine_report_disks(machine);
-        machine_empty_slots(machine);
+        if (is_frozen)
+            serve_watchdog(machine, false);
+        else
+            serve_devices(machine, &typed, files);
+        if (files[MOVER].revents != 0)
+            machine_move_hear(machine);
         if (files[ORDERS].revents != 0) // at last: which disk `files` are of may change
             machine_follow_order(machine);
     }
@@ -296,7 +323,7 @@ static void serve(struct machine *machine)
 
 static void run(struct machine *machine)
 {
-    machine_report(machine, REPORT_RUNS, 0, 0);
+    machine_set_paused(machine, machine->is_paused);
     serve(machine);
     vcpus_join(&machine->vcpus);
     if (atomic_load(&machine->end) == MACHINE_FAILED)
@@ -312,6 +339,7 @@ enum machine_end machine_run(const struct machine_options *options, int channel,
         .system = -1,
         .file = -1,
         .ram = {.file = -1},
+        .move = {.mover = {.file = -1}},
         .end = RUNS,
         .wake = eventfd(0, EFD_CLOEXEC),
         .watchdog_timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK),
@@ -320,7 +348,10 @@ enum machine_end machine_run(const struct machine_options *options, int channel,
     port_bus_init(&machine.ports);
     vcpus_init(&machine.vcpus);
     wire(&machine);
-    if (build(&machine) && confine(&machine) && start(&machine))
+    bool is_ready = build(&machine) && confine(&machine);
+    if (options->arrives != NULL)
+        is_ready = machine_move_arrive(&machine, is_ready);
+    if (is_ready && start(&machine))
         run(&machine);
     else
         atomic_store(&machine.end, MACHINE_FAILED);

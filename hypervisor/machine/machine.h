@@ -34,6 +34,11 @@ static inline bool machine_can_have_memory(uint64_t bytes)
     return bytes >= UINT64_C(64) << 20 && bytes <= UINT64_C(1) << 40 && bytes % (2 << 20) == 0;
 }
 
+// Where disks and cards stand, in their order.
+struct machine_slots {
+    uint8_t disks[MACHINE_DISKS_MAX], cards[MACHINE_CARDS_MAX];
+};
+
 struct machine_options {
     uint64_t memory_bytes;     // machine_can_have_memory
     uint64_t memory_max_bytes; // that it may get while it runs; 0: no more than it has
@@ -47,6 +52,9 @@ struct machine_options {
     unsigned card_count;
     uint32_t vsock_cid; // of the guest's sockets (hypervisor/devices/vhost_vsock.h); 0: it has none
     struct virtio_console_options ports[VIRTIO_CONSOLE_PORTS_MAX];
+    // Not NULL: it does not boot, it arrives (hypervisor/machine/machine_move.h), and its disks are
+    // at the sockets of their slots.
+    const struct machine_slots *arrives;
     bool is_unconfined; // the process keeps its rights (hypervisor/machine/confinement.h)
 };
 
@@ -63,6 +71,11 @@ static inline uint64_t machine_spare_memory(const struct machine_options *option
     return options->memory_max_bytes > options->memory_bytes
                ? options->memory_max_bytes - options->memory_bytes
                : 0;
+}
+
+static inline uint64_t machine_all_memory(const struct machine_options *options)
+{
+    return options->memory_bytes + machine_spare_memory(options);
 }
 
 // Makes the machine, runs it with its console on standard input and output, and takes it down. The

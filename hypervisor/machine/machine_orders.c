@@ -78,6 +78,18 @@ void machine_empty_slots(struct machine *machine)
 
 // --- orders --------------------------------------------------------------------------------------
 
+void machine_set_paused(struct machine *machine, bool is_paused)
+{
+    machine->is_paused = is_paused;
+    if (machine->move.is_frozen)
+        return;
+    if (is_paused)
+        vcpus_pause(&machine->vcpus);
+    else
+        vcpus_resume(&machine->vcpus);
+    machine_report(machine, is_paused ? REPORT_PAUSED : REPORT_RUNS, 0, 0);
+}
+
 static void change_memory(struct machine *machine, const struct message *order)
 {
     if (order->what == ORDER_LEND)
@@ -111,12 +123,14 @@ void machine_follow_order(struct machine *machine)
         kvm_machine_pulse(machine->file, ACPI_BUTTON_INTERRUPT);
         break;
     case ORDER_PAUSE:
-        vcpus_pause(&machine->vcpus);
-        machine_report(machine, REPORT_PAUSED, 0, 0);
-        break;
     case ORDER_RESUME:
-        vcpus_resume(&machine->vcpus);
-        machine_report(machine, REPORT_RUNS, 0, 0);
+        machine_set_paused(machine, order.what == ORDER_PAUSE);
+        break;
+    case ORDER_MOVE:
+        machine_move_begin(machine, files[0], files[1]);
+        break;
+    case ORDER_STAY:
+        machine_move_end(machine);
         break;
     case ORDER_PLUG:
         plug(machine, &order, &(struct card_files){files[0], files[1]});

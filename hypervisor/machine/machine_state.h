@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a machine is made of: for machine.c, which builds and runs it, and for machine_orders.c,
-// which does what its keeper asks for.
+// What a machine is made of: for machine.c, which builds and runs it, and for the other
+// files machine_*.c, which do what its keeper and its mover ask for.
 #pragma once
 
 #include <stdatomic.h>
@@ -17,6 +17,7 @@
 #include "hypervisor/devices/serial.h"
 #include "hypervisor/devices/watchdog.h"
 #include "hypervisor/machine/machine.h"
+#include "hypervisor/machine/machine_move.h"
 #include "hypervisor/machine/orders.h"
 #include "hypervisor/machine/vcpus.h"
 #include "hypervisor/machine/virtio_devices.h"
@@ -43,10 +44,23 @@ struct machine {
     struct virtio_devices devices;
     bool is_disk_gone; // as the keeper knows it
     struct vcpus vcpus;
+    bool is_paused; // by its keeper
+    struct machine_move move;
     atomic_int end;       // enum machine_end, or less: it runs
     unsigned failed_exit; // of KVM, if a processor failed
     int wake;             // an eventfd: there is something to do for the caller's thread
 };
+
+static inline bool machine_has_firmware(const struct machine *machine)
+{
+    return machine->options->boot.kernel == NULL;
+}
+
+// Paused or not: nothing has ended it.
+static inline bool machine_runs(const struct machine *machine)
+{
+    return atomic_load(&machine->end) < 0;
+}
 
 // To its keeper, if there is one. Any thread.
 void machine_report(const struct machine *machine, enum report what, unsigned index,
@@ -55,4 +69,8 @@ void machine_report(const struct machine *machine, enum report what, unsigned in
 // The rest is for the caller's thread, without the lock of the devices.
 void machine_follow_order(struct machine *machine); // one is there
 void machine_report_disks(struct machine *machine);
-void machine_empty_slots(struct machine *machine); // of which the guest has let go
+void machine_empty_slots(struct machine *machine);                // of which the guest has let go
+void machine_set_paused(struct machine *machine, bool is_paused); // and tells the keeper
+// To a stream, or from it: what its processors are; and all else of a frozen one but its memory.
+bool machine_pass_model(struct processor_model *model, struct section_stream *stream, bool loads);
+bool machine_pass_state(struct machine *machine, struct section_stream *stream, bool loads);

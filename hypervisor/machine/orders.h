@@ -20,6 +20,10 @@ enum order {
     ORDER_EJECT = 'e', // ask the guest to let go of the device
     ORDER_KEEP = 'k',  // it may keep it after all
     ORDER_PULL = 'o',  // take the device away, whatever the guest does with it
+    // hypervisor/machine/machine_move.h. The mover's socket comes along, and dirty pages if it
+    // leaves.
+    ORDER_MOVE = 'm',
+    ORDER_STAY = 's',
 };
 
 enum report {

@@ -4,13 +4,11 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/base/memory.h"
 #include "fs/base/text.h"
 #include "hypervisor/boot/boot.h"
 #include "hypervisor/devices/pci.h"
@@ -19,50 +17,12 @@
 
 // --- what it can do ------------------------------------------------------------------------------
 
-enum {
-    CPUID_ENTRIES_MAX = 256,
-    LEAF_FEATURES = 1, // Intel SDM, volume 2, CPUID
-    LEAF_TOPOLOGY = 0xb,
-    LEAF_TOPOLOGY_V2 = 0x1f,
-    FEATURE_TSC_DEADLINE = 1 << 24,
-    FEATURE_HYPERVISOR = 1u << 31,
-};
-
-static void fit(struct kvm_cpuid_entry2 *entry, unsigned index, bool has_deadline)
-{
-    if (entry->function == LEAF_FEATURES) {
-        entry->ebx = (entry->ebx & 0xffffff) | index << 24;
-        entry->ecx |= FEATURE_HYPERVISOR | (has_deadline ? FEATURE_TSC_DEADLINE : 0);
-    }
-    if (entry->function == LEAF_TOPOLOGY || entry->function == LEAF_TOPOLOGY_V2)
-        entry->edx = index;
-}
-
-static int set_cpuid(const struct vcpu *vcpu, int system, int machine)
-{
-    struct kvm_cpuid2 *cpuid =
-        memory_new(sizeof(*cpuid) + CPUID_ENTRIES_MAX * sizeof(cpuid->entries[0]));
-    cpuid->nent = CPUID_ENTRIES_MAX;
-    bool has_deadline = ioctl(machine, KVM_CHECK_EXTENSION, KVM_CAP_TSC_DEADLINE_TIMER) > 0;
-    int result = ioctl(system, KVM_GET_SUPPORTED_CPUID, cpuid);
-    for (uint32_t i = 0; result == 0 && i < cpuid->nent; i++)
-        fit(&cpuid->entries[i], vcpu->index, has_deadline);
-    if (result == 0)
-        result = ioctl(vcpu->file, KVM_SET_CPUID2, cpuid);
-    free(cpuid);
-    return result;
-}
-
 // Memory is cached but where the kernel says otherwise; without this it takes all of it for
 // uncached.
 static int set_memory_type(const struct vcpu *vcpu)
 {
     enum { MSR_DEFAULT_TYPE = 0x2ff, ENABLED = 1 << 11, WRITE_BACK = 6 };
-    struct {
-        struct kvm_msrs head;
-        struct kvm_msr_entry entry;
-    } msrs = {{.nmsrs = 1}, {.index = MSR_DEFAULT_TYPE, .data = ENABLED | WRITE_BACK}};
-    return ioctl(vcpu->file, KVM_SET_MSRS, &msrs) == 1 ? 0 : -1;
+    return processor_set_msr(vcpu->file, MSR_DEFAULT_TYPE, ENABLED | WRITE_BACK) ? 0 : -1;
 }
 
 static int set_registers(const struct vcpu *vcpu, const struct boot_entry *entry)
@@ -98,7 +58,8 @@ bool vcpu_init(struct vcpu *vcpu, int system, int machine, const struct boot_ent
                struct text *why)
 {
     vcpu->file = ioctl(machine, KVM_CREATE_VCPU, vcpu->index);
-    if (vcpu->file >= 0 && map_run(vcpu, system) == 0 && set_cpuid(vcpu, system, machine) == 0 &&
+    if (vcpu->file >= 0 && map_run(vcpu, system) == 0 &&
+        processor_model_give(&vcpu->all->model, vcpu->file, vcpu->index) == 0 &&
         set_memory_type(vcpu) == 0 && set_registers(vcpu, entry) == 0)
         return true;
     text_add(why, "KVM does not make processor %u: %s", vcpu->index, strerror(errno));
@@ -200,6 +161,7 @@ static void on_signal(int number)
 bool vcpu_start(struct vcpu *vcpu)
 {
     struct sigaction action = {.sa_handler = on_signal};
+    vcpu->run->immediate_exit = vcpu->all->is_paused;
     return sigaction(SIGUSR1, &action, NULL) == 0 &&
            pthread_create(&vcpu->thread, NULL, run_thread, vcpu) == 0;
 }

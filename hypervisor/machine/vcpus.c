@@ -2,7 +2,10 @@
 #include "hypervisor/machine/vcpus.h"
 
 #include <errno.h>
+#include <string.h>
 #include <sys/ioctl.h>
+
+#include "fs/base/text.h"
 
 void vcpus_init(struct vcpus *vcpus)
 {
@@ -12,9 +15,18 @@ void vcpus_init(struct vcpus *vcpus)
     pthread_cond_init(&vcpus->changed, NULL);
 }
 
+static bool fail(const char *what, struct text *why)
+{
+    text_add(why, "%s: %s", what, strerror(errno));
+    return false;
+}
+
 bool vcpus_make(struct vcpus *vcpus, unsigned count, const struct vcpu *one, int system,
                 int machine, const struct boot_entry *entry, struct text *why)
 {
+    static const char unknown[] = "KVM does not say what its processors are";
+    if (processor_model_begin(&vcpus->model, system, machine) != 0)
+        return fail(unknown, why);
     for (; vcpus->count < count; vcpus->count++) {
         struct vcpu *vcpu = &vcpus->each[vcpus->count];
         *vcpu = *one;
@@ -23,6 +35,26 @@ bool vcpus_make(struct vcpus *vcpus, unsigned count, const struct vcpu *one, int
         if (!vcpu_init(vcpu, system, machine, entry, why))
             return false;
     }
+    return processor_model_complete(&vcpus->model, system, machine, vcpus->each[0].file) == 0 ||
+           fail(unknown, why);
+}
+
+bool vcpus_remodel(struct vcpus *vcpus, const struct processor_model *model, struct text *why)
+{
+    if (!processor_model_fits(model, &vcpus->model, why))
+        return false;
+    for (unsigned i = 0; i < vcpus->count; i++) {
+        int file = vcpus->each[i].file;
+        if (processor_model_give(model, file, i) != 0)
+            return fail("KVM refuses the guest's CPUID", why);
+        if (model->tsc_khz != vcpus->model.tsc_khz &&
+            ioctl(file, KVM_SET_TSC_KHZ, (unsigned long)model->tsc_khz) != 0) {
+            text_add(why, "this host's TSC has %u kHz, and cannot be scaled to the guest's %u",
+                     vcpus->model.tsc_khz, model->tsc_khz);
+            return false;
+        }
+    }
+    vcpus->model = *model;
     return true;
 }
 

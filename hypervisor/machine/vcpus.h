@@ -6,9 +6,11 @@
 #pragma once
 
 #include "hypervisor/machine/machine.h"
+#include "hypervisor/machine/processor_model.h"
 #include "hypervisor/machine/vcpu.h"
 
 struct vcpus {
+    struct processor_model model;
     struct vcpu each[MACHINE_VCPUS_MAX];
     unsigned count;
     pthread_mutex_t lock; // of what follows, and of what tells a processor to leave the guest
@@ -21,8 +23,11 @@ void vcpus_init(struct vcpus *vcpus); // none yet
 // So many processors like `one`, which says who answers them. As vcpu_init.
 bool vcpus_make(struct vcpus *vcpus, unsigned count, const struct vcpu *one, int system,
                 int machine, const struct boot_entry *entry, struct text *why);
+// Before they start: they become those of a machine that arrives. False with one sentence in `why`.
+bool vcpus_remodel(struct vcpus *vcpus, const struct processor_model *model, struct text *why);
 void vcpus_deinit(struct vcpus *vcpus);
-// False: a thread could not be started (errno), and none is left.
+// With `is_paused` they rest at once. False: a thread could not be started (errno), and none is
+// left.
 bool vcpus_start(struct vcpus *vcpus);
 void vcpus_join(struct vcpus *vcpus);
 // From any thread: all end.

@@ -31,8 +31,8 @@ bool virtio_devices_add_disk(struct virtio_devices *devices, unsigned slot, cons
                              struct text *why)
 {
     const struct virtio_place place = place_in(devices, slot);
-    bool is_added =
-        vhost_user_disk_init(&devices->disks[slot - MACHINE_DISK_SLOT], socket, &place, why);
+    bool is_added = vhost_user_disk_init(&devices->disks[slot - MACHINE_DISK_SLOT], socket,
+                                         devices->lacks_disks, &place, why);
     devices->slots |= (uint32_t)is_added << slot;
     return is_added;
 }
@@ -68,13 +68,17 @@ static bool add_all(struct virtio_devices *devices, const struct machine_options
 {
     struct card_files files;
     for (unsigned i = 0; i < options->disk_count; i++) {
-        if (!virtio_devices_add_disk(devices, MACHINE_DISK_SLOT + i, options->disks[i], why))
+        unsigned slot =
+            options->arrives != NULL ? options->arrives->disks[i] : MACHINE_DISK_SLOT + i;
+        if (!virtio_devices_add_disk(devices, slot, options->disks[slot - MACHINE_DISK_SLOT], why))
             return false;
     }
     for (unsigned i = 0; i < options->card_count; i++) {
         const struct card_options *card = &options->cards[i];
+        unsigned slot =
+            options->arrives != NULL ? options->arrives->cards[i] : MACHINE_CARD_SLOT + i;
         if (!card_open(&files, card->tap, why) ||
-            !virtio_devices_add_card(devices, MACHINE_CARD_SLOT + i, &files, card->mac, why))
+            !virtio_devices_add_card(devices, slot, &files, card->mac, why))
             return false;
     }
     return true;
@@ -87,6 +91,7 @@ bool virtio_devices_init(struct virtio_devices *devices, const struct machine_op
                          const struct virtio_balloon_wires *balloon, struct text *why)
 {
     devices->place = *place;
+    devices->lacks_disks = options->arrives != NULL;
     if (!add_all(devices, options, why))
         return false;
     devices->has_vsock = options->vsock_cid != 0 &&
@@ -153,4 +158,76 @@ bool virtio_devices_lack_disk(const struct virtio_devices *devices)
             return true;
     }
     return false;
+}
+
+// --- when the machine moves ----------------------------------------------------------------------
+
+enum { ALL_MAX = MACHINE_DISKS_MAX + MACHINE_CARDS_MAX + 1 + SERVED_DEVICES_MAX };
+
+struct virtio_pci *virtio_devices_in_slot(struct virtio_devices *devices, unsigned slot)
+{
+    if (!has(devices, slot))
+        return NULL;
+    if (slot < MACHINE_CARD_SLOT)
+        return &devices->disks[slot - MACHINE_DISK_SLOT].pci;
+    struct virtio_card *card = &devices->cards[slot - MACHINE_CARD_SLOT];
+    return card->is_served ? &card->served.served.pci : &card->vhost.pci;
+}
+
+static unsigned list_all(struct virtio_devices *devices, struct virtio_pci *all[ALL_MAX])
+{
+    unsigned count = 0;
+    for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_SLOTS_END; slot++) {
+        if (has(devices, slot))
+            all[count++] = virtio_devices_in_slot(devices, slot);
+    }
+    if (devices->has_vsock)
+        all[count++] = &devices->vsock.pci;
+    for (unsigned i = 0; i < devices->served.count; i++)
+        all[count++] = &devices->served.all[i]->pci;
+    return count;
+}
+
+void virtio_devices_rest(struct virtio_devices *devices)
+{
+    struct virtio_pci *all[ALL_MAX];
+    for (unsigned i = list_all(devices, all); i-- > 0;)
+        virtio_pci_rest(all[i]);
+}
+
+void virtio_devices_wake(struct virtio_devices *devices)
+{
+    struct virtio_pci *all[ALL_MAX];
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX && devices->lacks_disks; i++) {
+        if (has_disk(devices, i))
+            vhost_user_disk_return(&devices->disks[i]);
+    }
+    devices->lacks_disks = false;
+    for (unsigned i = list_all(devices, all); i-- > 0;)
+        virtio_pci_wake(all[i]);
+}
+
+bool virtio_devices_leave_disks(struct virtio_devices *devices)
+{
+    bool are_drained = true;
+    devices->lacks_disks = true;
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (has_disk(devices, i) && !vhost_user_disk_leave(&devices->disks[i]))
+            are_drained = false;
+    }
+    return are_drained;
+}
+
+void virtio_devices_announce(struct virtio_devices *devices)
+{
+    struct virtio_pci *all[ALL_MAX];
+    for (unsigned i = list_all(devices, all); i-- > 0;)
+        virtio_pci_call_all(all[i]);
+    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
+        const struct virtio_card *card = &devices->cards[i];
+        const struct virtio_pci *device = virtio_devices_in_slot(devices, MACHINE_CARD_SLOT + i);
+        if (device != NULL) // its configuration begins with its address
+            card_announce(card->is_served ? &card->served.files : &card->vhost.files,
+                          device->config);
+    }
 }

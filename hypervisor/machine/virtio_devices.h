@@ -29,6 +29,7 @@ struct virtio_devices {
     uint32_t slots; // of the PCI bus that have one of these, a bit each
     struct vhost_vsock vsock;
     bool has_vsock;
+    bool lacks_disks; // they are still another machine's
     struct served_devices served;
 };
 
@@ -53,3 +54,15 @@ int virtio_devices_list(const struct virtio_devices *devices,
 bool virtio_devices_lack_disk(const struct virtio_devices *devices);
 void virtio_devices_work(struct virtio_devices *devices,
                          const struct pollfd files[VIRTIO_DEVICES_FILES_MAX]);
+
+// --- when the machine moves ----------------------------------------------------------------------
+
+// Of a disk or card; NULL: the slot is empty.
+struct virtio_pci *virtio_devices_in_slot(struct virtio_devices *devices, unsigned slot);
+// As virtio_pci_rest and virtio_pci_wake, for all. Disks that were left are connected again.
+void virtio_devices_rest(struct virtio_devices *devices);
+void virtio_devices_wake(struct virtio_devices *devices);
+// They rest. As vhost_user_disk_leave, for all.
+bool virtio_devices_leave_disks(struct virtio_devices *devices);
+// Awake on another host: drivers look for news, and switches learn where the cards are.
+void virtio_devices_announce(struct virtio_devices *devices);

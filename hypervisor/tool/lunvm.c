@@ -29,6 +29,19 @@
     MACHINE_CARD                                                                                   \
     "  --disk SIZE      a thin disk of that size, or a file that is there: up to 16 times\n"
 
+#define COPYING                                                                                    \
+    "  --downtime MS    the guest is stopped when the rest of its memory takes so long: 20\n"      \
+    "  --bandwidth SIZE bytes a second while it runs: no limit\n"                                  \
+    "  --compress       by zstd\n"                                                                 \
+    "  --json           how far it is as events, a line each\n"
+
+#define MOVING                                                                                     \
+    COPYING                                                                                        \
+    "  --quick          its memory goes through the volume, and not over the network\n"            \
+    "  --if-busy cancel|force|lun\n"                                                               \
+    "                   if it writes faster than that is copied, although it is slowed down: it\n" \
+    "                   stays; stands still for longer; or the volume is tried first: cancel\n"
+
 static const struct tool_verb verbs[] = {
     {"create", "DIRECTORY", "makes a machine: all that it is stands in the directory",
      "kiFamxPcsdNl",
@@ -44,7 +57,8 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm import /vm/web --disk /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n",
      tool_import},
-    {"start", "DIRECTORY", "starts a machine in the background; it runs on one node at a time", "",
+    {"start", "DIRECTORY", "starts a machine in the background; it runs on one node at a time", "f",
+     "  --force          although it is saved: that state is lost\n"
      "Examples:\n"
      "  lunvm start /vm/web && lunvm console /vm/web\n",
      tool_start},
@@ -66,6 +80,38 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm reset /vm/web\n",
      tool_reset},
+    {"migrate", "DIRECTORY NODE", "moves a machine to another node while it runs", "DBzjqI",
+     MOVING "`lunvm listen` runs there. Ctrl-C cancels it: the machine goes on where it was.\n"
+            "Examples:\n"
+            "  lunvm migrate /vm/web n2\n",
+     tool_move},
+    {"move", "DIRECTORY NODE", "is another name for `lunvm migrate`", "DBzjqI",
+     MOVING "Examples:\n"
+            "  lunvm move /vm/web n2 --quick\n",
+     tool_move},
+    {"drain", "DIRECTORY NODE", "moves all machines whose directories stand there off a node",
+     "DBzjqI",
+     MOVING "Examples:\n"
+            "  lunvm drain /vm n1 --if-busy force\n",
+     tool_drain},
+    {"listen", "", "takes machines that move to this node, until it is ended", "",
+     "Those that have come go on without it.\n"
+     "Examples:\n"
+     "  systemctl enable --now lunvm-listen\n",
+     tool_listen},
+    {"save", "DIRECTORY", "writes all of a running machine to the volume, and ends it", "DBzj",
+     COPYING "Nobody can write to its disks until it is restored or started.\n"
+             "Examples:\n"
+             "  lunvm save /vm/web\n",
+     tool_move},
+    {"restore", "DIRECTORY", "lets a saved machine go on, on this node", "",
+     "Examples:\n"
+     "  lunvm restore /vm/web\n",
+     tool_restore},
+    {"cancel", "DIRECTORY", "keeps a machine that moves, or is being saved, where it is", "",
+     "Examples:\n"
+     "  lunvm cancel /vm/web\n",
+     tool_cancel},
     {"console", "DIRECTORY", "connects this terminal with a machine's serial port; Ctrl-] leaves",
      "",
      "Examples:\n"

@@ -27,7 +27,9 @@ struct tool_options {
     struct machine_options machine; // but for its disks
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;
-    int on_disk_loss; // enum vm_loss
+    int on_disk_loss;                  // enum vm_loss
+    uint64_t downtime_ms, bytes_per_s; // 0: not said
+    const char *if_busy;
     bool resets, is_forced, json, has_rates;
     const char *target, *second, *third; // the arguments that are no options; NULL: there is none
     char given[32];                      // letters of the options that were given
@@ -52,13 +54,25 @@ int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
 
 // What its keeper answers, on whichever node; the caller's, or NULL.
 struct json_object *tool_ask(const struct vm *vm, const char *command);
-// Who runs it, and "off", "unknown", or what its keeper says.
+// Who runs it, and "off", "saved", "unknown", or what its keeper says.
 struct vm_runner;
 void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text *state);
 // machine_directory_make, and the addresses of its network cards become its own: the exit status.
 int tool_make_machine(const char *target,
                       bool (*fill)(void *context, const char *partial, struct text *why),
                       void *context);
+
+// Leaves a keeper with `vm`, which has been taken and has settled here (keeper_run), and waits
+// until the guest runs: the exit status. `arrival`, or NULL, is ended here.
+struct arrival;
+int tool_launch(struct vm *vm, struct arrival *arrival);
+// Moves it to `node`, or saves it if that is NULL, and says how it went: the exit status. It is
+// cancelled when `stop` comes.
+struct stop_request;
+int tool_move_to(const struct vm *vm, const char *node, const struct tool_options *options,
+                 struct stop_request *stop);
+// Bytes of its memory that the guest writes to in a second; 0 also if nobody tells.
+uint64_t tool_measure(const struct vm *vm);
 
 int tool_run(const struct tool_verb *verb, int argc, char **argv);
 int tool_create(const struct tool_verb *verb, int argc, char **argv);
@@ -82,3 +96,8 @@ int tool_freeze(const struct tool_verb *verb, int argc, char **argv);
 int tool_thaw(const struct tool_verb *verb, int argc, char **argv);
 int tool_addresses(const struct tool_verb *verb, int argc, char **argv);
 int tool_delete(const struct tool_verb *verb, int argc, char **argv);
+int tool_restore(const struct tool_verb *verb, int argc, char **argv);
+int tool_move(const struct tool_verb *verb, int argc, char **argv);
+int tool_cancel(const struct tool_verb *verb, int argc, char **argv);
+int tool_drain(const struct tool_verb *verb, int argc, char **argv);
+int tool_listen(const struct tool_verb *verb, int argc, char **argv);

@@ -57,11 +57,10 @@ static bool fill(void *context, const char *partial, struct text *why)
 {
     static struct vm clone;
     const struct vm *vm = context;
-    TEXT(running, PATH_MAX + 16);
     if (!share(vm->directory, partial, why) || !vm_load(&clone, partial, why))
         return false;
-    text_add(&running, "%s/running", partial);
-    unlink(running.bytes);
+    vm_remove_file(&clone, "running");
+    vm_remove_file(&clone, VM_STATE); // it knows the other's disks
     bool is_done = take_in_disks(vm, &clone, why);
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++)
         is_done = tool_choose_mac(clone.machine.cards[i].mac);

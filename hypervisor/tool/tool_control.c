@@ -42,6 +42,17 @@ static int reset(struct vm *vm, const struct tool_options *options)
     return ask(vm, "system_reset");
 }
 
+static int cancel(struct vm *vm, const struct tool_options *options)
+{
+    (void)options;
+    return ask(vm, "migrate_cancel");
+}
+
+int tool_cancel(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, cancel);
+}
+
 int tool_stop(const struct tool_verb *verb, int argc, char **argv)
 {
     return tool_on_vm(verb, argc, argv, stop);

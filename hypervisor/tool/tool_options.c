@@ -8,6 +8,7 @@
 
 #include "fs/base/text.h"
 #include "hypervisor/devices/vhost_vsock.h"
+#include "hypervisor/moving/departure.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 
@@ -123,6 +124,33 @@ static int take_port(struct machine_options *machine, char *value)
     return 0;
 }
 
+static int take_of_move(struct tool_options *options, int letter, const char *value)
+{
+    enum departure_busy ignored;
+    char *end;
+    switch (letter) {
+    case 'D':
+        options->downtime_ms = strtoull(value, &end, 10);
+        return *value >= '1' && *end == '\0'
+                   ? 0
+                   : tool_refuse(value, "a downtime is a number of milliseconds");
+    case 'B':
+        return text_parse_size(value, &options->bytes_per_s) && options->bytes_per_s >= 1 << 20
+                   ? 0
+                   : tool_refuse(value, "a bandwidth is bytes a second, 1M or more");
+    case 'I':
+        options->if_busy = value;
+        return departure_parse_busy(value, &ignored)
+                   ? 0
+                   : tool_refuse(value, "--if-busy is cancel, force or lun");
+    case 'z': // that they are given is all
+    case 'q':
+        return 0;
+    default: // getopt has said what is wrong
+        return TOOL_EXIT_USAGE;
+    }
+}
+
 static int take(struct tool_options *options, int letter, char *value)
 {
     switch (letter) {
@@ -173,8 +201,8 @@ static int take(struct tool_options *options, int letter, char *value)
     case 'r':
         options->has_rates = true;
         return 0;
-    default: // getopt has said what is wrong
-        return TOOL_EXIT_USAGE;
+    default:
+        return take_of_move(options, letter, value);
     }
 }
 
@@ -202,6 +230,12 @@ static const struct option options_known[] = {
     {"net", required_argument, NULL, 'N'},
     {"port", required_argument, NULL, 'p'},
     {"vsock", required_argument, NULL, 's'},
+    // how it moves
+    {"downtime", required_argument, NULL, 'D'},
+    {"bandwidth", required_argument, NULL, 'B'},
+    {"if-busy", required_argument, NULL, 'I'},
+    {"compress", no_argument, NULL, 'z'},
+    {"quick", no_argument, NULL, 'q'},
     // what is done
     {"no-reset", no_argument, NULL, 'n'},
     {"unconfined", no_argument, NULL, 'u'},

@@ -3,10 +3,12 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "fs/base/text.h"
 #include "hypervisor/keeper/keeper.h"
+#include "hypervisor/moving/arrival.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm.h"
@@ -19,14 +21,14 @@ static int open_log(const struct vm *vm)
     return open(path, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
 }
 
-_Noreturn static void keep(struct vm *vm, int log, int started)
+_Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int started)
 {
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     setsid();
     if (nothing < 0 || dup2(nothing, STDIN_FILENO) < 0 || dup2(nothing, STDOUT_FILENO) < 0 ||
         dup2(log, STDERR_FILENO) < 0 || chdir("/") != 0)
         _exit(TOOL_EXIT_FAILURE);
-    keeper_run(vm, started);
+    keeper_run(vm, arrival, started);
 }
 
 static void show(int log)
@@ -37,35 +39,67 @@ static void show(int log)
         fwrite(bytes, 1, (size_t)count, stderr);
 }
 
-static int start(struct vm *vm)
+int tool_launch(struct vm *vm, struct arrival *arrival)
 {
-    int pipe_ends[2], log = open_log(vm);
+    int pair[2], log = open_log(vm);
     char byte;
-    if (log < 0 || pipe2(pipe_ends, O_CLOEXEC) != 0)
+    if (log < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
         return tool_fail("/run/lunvm: %s", strerror(errno));
     fflush(NULL);
     pid_t child = fork();
     if (child < 0)
         return tool_fail("no process can be started: %s", strerror(errno));
     if (child == 0)
-        keep(vm, log, pipe_ends[1]);
-    close(pipe_ends[1]);
-    if (read(pipe_ends[0], &byte, 1) == 1)
+        keep(vm, arrival, log, pair[1]);
+    close(pair[1]);
+    if (arrival != NULL) // it is the keeper's
+        arrival_end(arrival);
+    if (read(pair[0], &byte, 1) == 1)
         return TOOL_EXIT_OK;
     show(log);
     return tool_fail("%s: the machine has not started", vm->name);
 }
 
+static bool take(struct vm *vm, struct text *why)
+{
+    return vm_take(vm, why) && vm_settle_here(vm, why) && card_pool_claim(vm, why);
+}
+
 static int take_and_start(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
+    if (!take(vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (vm_is_saved(vm) && !options->is_forced)
+        return tool_fail("%s: the machine is saved: `lunvm restore` goes on with it; --force boots "
+                         "it, as after a power cut",
+                         vm->name);
+    if (!vm_remove_file(vm, VM_STATE) || !vm_remove_file(vm, VM_SPOOL))
+        return tool_fail("%s: %s", vm->directory, strerror(errno));
+    return tool_launch(vm, NULL);
+}
+
+static int take_and_restore(struct vm *vm, const struct tool_options *options)
+{
+    static struct arrival arrival;
+    TEXT(why, PATH_MAX + 200);
     (void)options;
-    return vm_take(vm, &why) && vm_settle_here(vm, &why) && card_pool_claim(vm, &why)
-               ? start(vm)
-               : tool_fail("%s", why.bytes);
+    if (!take(vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (!vm_is_saved(vm))
+        return tool_fail("%s: the machine is not saved: `lunvm start` boots it", vm->name);
+    if (arrival_open(&arrival, vm))
+        return tool_launch(vm, &arrival);
+    arrival_end(&arrival);
+    return tool_fail("%s", arrival.why.bytes);
 }
 
 int tool_start(const struct tool_verb *verb, int argc, char **argv)
 {
     return tool_on_vm(verb, argc, argv, take_and_start);
+}
+
+int tool_restore(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, take_and_restore);
 }

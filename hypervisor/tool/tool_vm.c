@@ -40,6 +40,7 @@ void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text 
     text_add(state, "%s",
              status != NULL       ? json_object_get_string(status)
              : runner->is_running ? "unknown"
+             : vm_is_saved(vm)    ? "saved"
                                   : "off");
     json_object_put(answer);
 }

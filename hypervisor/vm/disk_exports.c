@@ -13,7 +13,8 @@
 static void end_export(const char *file, const char *socket)
 {
     const char *const arguments[] = {"lunfs", "export", "delete", file, "--socket", socket, NULL};
-    program_run(arguments);
+    if (access(socket, F_OK) == 0) // else it was handed over
+        program_run(arguments);
 }
 
 // A keeper that was killed has left its exports, and which disk was at which socket is forgotten.
@@ -62,7 +63,7 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
     return is_done;
 }
 
-bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struct text *why)
+static void prepare(struct disk_exports *exports, const struct vm *vm)
 {
     *exports = (struct disk_exports){.vm = vm, .last = MACHINE_DISKS_MAX - 1};
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
@@ -71,6 +72,23 @@ bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struc
         vm_run_path(vm, name, exports->sockets[i]);
         end_old_export(vm, exports->sockets[i]);
     }
+}
+
+void disk_exports_expect(struct disk_exports *exports, struct vm *vm,
+                         const struct machine_slots *slots)
+{
+    prepare(exports, vm);
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++)
+        vm->machine.disks[i] = exports->sockets[i];
+    for (; exports->count < vm->disk_count; exports->count++)
+        exports->used[exports->count] =
+            exports->sockets[slots->disks[exports->count] - MACHINE_DISK_SLOT];
+    vm->machine.disk_count = exports->count;
+}
+
+bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struct text *why)
+{
+    prepare(exports, vm);
     while (exports->count < vm->disk_count) {
         if (!disk_exports_add(exports, why))
             return false;
@@ -113,16 +131,6 @@ bool disk_exports_resize(const struct disk_exports *exports, const char *file, c
     return false;
 }
 
-static bool is_ours(const struct disk_exports *exports, struct json_object *row)
-{
-    const char *socket = json_object_get_string(json_object_object_get(row, "socket"));
-    for (unsigned i = 0; i < exports->count && socket != NULL; i++) {
-        if (strcmp(exports->used[i], socket) == 0)
-            return true;
-    }
-    return false;
-}
-
 static struct json_object *count_one(struct json_object *row)
 {
     static const struct {
@@ -142,17 +150,29 @@ static struct json_object *count_one(struct json_object *row)
 
 struct json_object *disk_exports_count(const struct disk_exports *exports)
 {
-    const char *const arguments[] = {"lunfs",  "export", "list", exports->vm->directory,
+    struct json_object *counts = json_object_new_array();
+    for (unsigned i = 0; i < exports->count; i++) {
+        struct json_object *row = disk_exports_find(exports, i);
+        if (row != NULL)
+            json_object_array_add(counts, count_one(row));
+        json_object_put(row);
+    }
+    return counts;
+}
+
+struct json_object *disk_exports_find(const struct disk_exports *exports, unsigned index)
+{
+    const char *const arguments[] = {"lunfs",  "export", "list", exports->vm->disks[index],
                                      "--json", NULL};
-    struct json_object *rows, *counts = json_object_new_array(),
-                              *answer = exports->count > 0 ? program_ask(arguments) : NULL;
+    struct json_object *rows, *found = NULL, *answer = program_ask(arguments);
     size_t count =
         json_object_object_get_ex(answer, "exports", &rows) ? json_object_array_length(rows) : 0;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && found == NULL; i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        if (is_ours(exports, row))
-            json_object_array_add(counts, count_one(row));
+        const char *socket = json_object_get_string(json_object_object_get(row, "socket"));
+        if (socket != NULL && strcmp(socket, exports->used[index]) == 0)
+            found = json_object_get(row);
     }
     json_object_put(answer);
-    return counts;
+    return found;
 }

@@ -21,6 +21,10 @@ struct disk_exports {
 
 // All disks of `vm`. False: `why` has what lunfs says, and what was exported so far still is.
 bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struct text *why);
+// In its place, for a machine that arrives: the sockets have their names, also in vm->machine, and
+// nothing is exported yet (hypervisor/moving/hand_over.h).
+void disk_exports_expect(struct disk_exports *exports, struct vm *vm,
+                         const struct machine_slots *slots);
 void disk_exports_end(struct disk_exports *exports);
 // The disk that has been added to vm->disks. False: `why` has what lunfs says.
 bool disk_exports_add(struct disk_exports *exports, struct text *why);
@@ -35,3 +39,5 @@ bool disk_exports_resize(const struct disk_exports *exports, const char *file, c
 // requests are "waiting_for_space", a list of objects; the caller's; empty if the daemon does not
 // say.
 struct json_object *disk_exports_count(const struct disk_exports *exports);
+// What `lunfs export list` says of one, the caller's; NULL: it is not served.
+struct json_object *disk_exports_find(const struct disk_exports *exports, unsigned index);

@@ -37,18 +37,22 @@ static pid_t begin(const char *const *arguments, int end, int its_file)
     return result == 0 ? child : -1;
 }
 
-static bool end(pid_t child)
+pid_t program_begin(const char *const *arguments, int input)
+{
+    return begin(arguments, input, STDIN_FILENO);
+}
+
+int program_wait(pid_t child)
 {
     int waited = 0;
-    while (waitpid(child, &waited, 0) < 0 && errno == EINTR)
-        continue;
-    return waited == 0;
+    if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &waited, 0)) < 0)
+        return -1;
+    return WIFEXITED(waited) ? WEXITSTATUS(waited) : -1;
 }
 
 bool program_run(const char *const *arguments)
 {
-    pid_t child = begin(arguments, -1, -1);
-    return child >= 0 && end(child);
+    return program_wait(program_begin(arguments, -1)) == 0;
 }
 
 bool program_run_quietly(const char *const *arguments, struct text *why)
@@ -66,7 +70,7 @@ bool program_run_quietly(const char *const *arguments, struct text *why)
         text_add(why, "%.*s", got > 0 ? (int)got : 0, bytes);
     }
     close(ends[0]);
-    return child >= 0 && end(child);
+    return program_wait(child) == 0;
 }
 
 struct json_object *program_ask(const char *const *arguments)
@@ -78,7 +82,7 @@ struct json_object *program_ask(const char *const *arguments)
     close(ends[1]);
     struct json_object *answer = child >= 0 ? json_object_from_fd(ends[0]) : NULL;
     close(ends[0]);
-    if (child >= 0 && !end(child)) {
+    if (program_wait(child) != 0) {
         json_object_put(answer);
         answer = NULL;
     }

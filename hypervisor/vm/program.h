@@ -4,6 +4,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 struct json_object;
 struct text;
@@ -15,3 +16,7 @@ bool program_run(const char *const *arguments);
 bool program_run_quietly(const char *const *arguments, struct text *why);
 // The same, for what it prints as JSON: the caller's, or NULL.
 struct json_object *program_ask(const char *const *arguments);
+// program_run in two steps, for several at once: its exit status, or -1 if it has none.
+// It reads from `input`, which stays ours; -1: from what we do.
+pid_t program_begin(const char *const *arguments, int input);
+int program_wait(pid_t child);

@@ -323,3 +323,30 @@ void vm_unload(struct vm *vm)
         close(vm->here);
     *vm = (struct vm){.lock = -1, .here = -1};
 }
+
+// --- its files -----------------------------------------------------------------------------------
+
+void vm_path(const struct vm *vm, const char *name, char path[VM_PATH_BYTES])
+{
+    snprintf(path, VM_PATH_BYTES, "%s/%s", vm->directory, name);
+}
+
+bool vm_is_saved(const struct vm *vm)
+{
+    char path[VM_PATH_BYTES];
+    vm_path(vm, VM_STATE, path);
+    return access(path, F_OK) == 0;
+}
+
+bool vm_sync(const struct vm *vm)
+{
+    CLEANUP_CLOSE int directory = open(vm->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return directory >= 0 && fsync(directory) == 0;
+}
+
+bool vm_remove_file(const struct vm *vm, const char *name)
+{
+    char path[VM_PATH_BYTES];
+    vm_path(vm, name, path);
+    return unlink(path) == 0 ? vm_sync(vm) : errno == ENOENT;
+}

@@ -4,6 +4,7 @@
 //   DIRECTORY/vm.json    what it is; replaced as a whole
 //             running    whoever runs or changes it holds a lock on this file, which goes with him,
 //                        and has written there which node that is, and in which group it is reached
+//             state      of a machine that is saved (docs/moving.md)
 //             kernel, initrd, disk0.raw ...
 //
 //   /run/lunvm/NAME-INODE/   of the node that runs it: sockets of its disks, its console and its
@@ -63,6 +64,17 @@ struct json_object *vm_describe(const struct vm *vm);
 // one is there or the new one.
 bool vm_save(const struct vm *vm, const char *directory, struct text *why);
 
+#define VM_STATE "state"
+#define VM_SPOOL ".memory" // of one that moves through the volume
+enum { VM_PATH_BYTES = PATH_MAX + 16 };
+
+// A file of its directory, with a name as short as these.
+void vm_path(const struct vm *vm, const char *name, char path[VM_PATH_BYTES]);
+bool vm_is_saved(const struct vm *vm);
+// The names in its directory are durable; that one is gone, durably. False with errno.
+bool vm_sync(const struct vm *vm);
+bool vm_remove_file(const struct vm *vm, const char *name);
+
 // From now on it is this process's, and its children's, until all have ended. If it runs already
 // `why` says where.
 bool vm_lock(struct vm *vm, struct text *why);
@@ -77,6 +89,11 @@ struct vm_runner {
     char group[VM_GROUP_BYTES]; // where other nodes reach the keeper: hypervisor/keeper/far_line.h
 };
 void vm_find_runner(const struct vm *vm, struct vm_runner *runner);
+// This node, and a new group. False: the host has no random numbers.
+bool vm_choose_runner(struct vm_runner *runner);
+// The machine is to move: its lock is shared from now on, with whoever knows the group of this run.
+bool vm_lock_share(const struct vm *vm, struct text *why);
+bool vm_lock_beside(struct vm *vm, const char *group, struct text *why);
 // Waits until nobody runs it.
 void vm_wait(const struct vm *vm);
 
@@ -88,7 +105,7 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why);
 // if the file system's daemon dies under a running guest: another node is kept out by the claims of
 // the disks then, and this node by this.
 bool vm_settle_here(struct vm *vm, struct text *why);
-// The volume is back, and the lock on it is to be held again.
+// The volume is back, or a move is over: the lock is held again, and `running` names `runner`.
 void vm_lock_again(struct vm *vm, const struct vm_runner *runner);
 // Where the node that runs it has `name`.
 void vm_run_path(const struct vm *vm, const char *name, char path[VM_RUN_PATH_BYTES]);

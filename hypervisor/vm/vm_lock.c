@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Who runs a machine: whoever holds the lock on its file `running`. The file system frees it when
-// the node dies.
+// the node dies. It is taken for writing; the two ends of a move hold it for reading, so that there
+// is no moment in which a third one gets it.
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -14,17 +15,19 @@
 #include "fs/base/text.h"
 #include "hypervisor/vm/vm.h"
 
+enum { SETTLE_TRIES = 300, SETTLE_REST_US = 10000 };
+
 static int open_lock(const struct vm *vm, int flags)
 {
-    TEXT(path, PATH_MAX + 16);
-    text_add(&path, "%s/running", vm->directory);
-    return open(path.bytes, flags | O_CLOEXEC, 0644);
+    char path[VM_PATH_BYTES];
+    vm_path(vm, "running", path);
+    return open(path, flags | O_CLOEXEC, 0644);
 }
 
 // -1 with errno.
-static int lock(const struct vm *vm, int command)
+static int lock(const struct vm *vm, int command, short type)
 {
-    struct flock all = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    struct flock all = {.l_type = type, .l_whence = SEEK_SET};
     int file = open_lock(vm, O_RDWR | O_CREAT);
     if (file < 0 || fcntl(file, command, &all) == 0)
         return file;
@@ -51,11 +54,12 @@ static bool write_runner(int file, const struct vm_runner *runner)
 {
     TEXT(line, HOST_NAME_MAX + VM_GROUP_BYTES + 2);
     text_add(&line, "%s %s", runner->node, runner->group);
-    return ftruncate(file, 0) == 0 &&
-           pwrite(file, line.bytes, line.length, 0) == (ssize_t)line.length;
+    // With its 0: no reader finds it empty, or takes the rest of a longer one for a part of it.
+    return pwrite(file, line.bytes, line.length + 1, 0) > (ssize_t)line.length &&
+           ftruncate(file, (off_t)line.length) == 0;
 }
 
-static bool choose_runner(struct vm_runner *runner)
+bool vm_choose_runner(struct vm_runner *runner)
 {
     uint64_t chosen = 0;
     *runner = (struct vm_runner){.is_running = true};
@@ -96,10 +100,10 @@ static bool refuse(const struct vm *vm, int error, struct text *why)
 bool vm_lock(struct vm *vm, struct text *why)
 {
     struct vm_runner runner;
-    int file = lock(vm, F_OFD_SETLK);
+    int file = lock(vm, F_OFD_SETLK, F_WRLCK);
     if (file < 0)
         return refuse(vm, errno, why);
-    if (choose_runner(&runner) && write_runner(file, &runner)) {
+    if (vm_choose_runner(&runner) && write_runner(file, &runner)) {
         vm->lock = file;
         return true;
     }
@@ -134,12 +138,30 @@ bool vm_take(struct vm *vm, struct text *why)
 // What the old descriptor held went with the daemon that is gone.
 void vm_lock_again(struct vm *vm, const struct vm_runner *runner)
 {
-    int file = lock(vm, F_OFD_SETLK);
+    int file = lock(vm, F_OFD_SETLK, F_RDLCK);
     if (file < 0)
         return; // it was never gone
     write_runner(file, runner);
     close(vm->lock);
     vm->lock = file;
+}
+
+bool vm_lock_share(const struct vm *vm, struct text *why)
+{
+    struct flock all = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+    return fcntl(vm->lock, F_OFD_SETLK, &all) == 0 || refuse(vm, errno, why);
+}
+
+bool vm_lock_beside(struct vm *vm, const char *group, struct text *why)
+{
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    if (!runner.is_running || strcmp(runner.group, group) != 0) {
+        text_add(why, "%s is another machine here: is it the same volume?", vm->directory);
+        return false;
+    }
+    vm->lock = lock(vm, F_OFD_SETLK, F_RDLCK);
+    return vm->lock >= 0 || refuse(vm, errno, why);
 }
 
 bool vm_settle_here(struct vm *vm, struct text *why)
@@ -152,8 +174,11 @@ bool vm_settle_here(struct vm *vm, struct text *why)
         text_add(why, "%s: %s", path, strerror(errno));
         return false;
     }
-    if (flock(vm->here, LOCK_EX | LOCK_NB) == 0)
-        return true;
+    for (int i = 0; i < SETTLE_TRIES; i++) { // one that has just left may be ending still
+        if (flock(vm->here, LOCK_EX | LOCK_NB) == 0)
+            return true;
+        usleep(SETTLE_REST_US);
+    }
     text_add(why, "%s: the machine runs on this node, though its volume was away", vm->directory);
     return false;
 }
@@ -162,7 +187,7 @@ void vm_wait(const struct vm *vm)
 {
     int file;
     do {
-        file = lock(vm, F_OFD_SETLKW);
+        file = lock(vm, F_OFD_SETLKW, F_WRLCK);
     } while (file < 0 && errno == EINTR);
     if (file >= 0)
         close(file);

@@ -20,7 +20,8 @@ FUZZ_vhd          := $(FUZZ_BASE) $(filter-out vhd/file_posix.c,$(vhd_PURE) $(vh
                      fs/base/random.c tests/lib/image_states.c tests/sim/cut_file.c tests/sim/disk_pages.c
 FUZZ_ring         := $(FUZZ_BASE) fs/export/virtio_ring.c fs/export/virtio_block.c fs/export/guest_memory.c
 FUZZ_device       := $(FUZZ_BASE) fs/export/virtio_ring.c fs/export/guest_memory.c \
-                     $(addprefix hypervisor/,devices/device_state.c devices/guest_ram.c devices/interrupts.c devices/msix.c devices/pci.c devices/vhost_ring.c devices/virtio_balloon.c \ devices/virtio_common.c devices/virtio_console.c devices/virtio_mem.c devices/virtio_pci.c devices/virtio_rng.c devices/virtio_served.c)
+                     $(addprefix hypervisor/devices/,device_state.c guest_ram.c interrupts.c msix.c pci.c vhost_ring.c \
+                     virtio_balloon.c virtio_common.c virtio_console.c virtio_mem.c virtio_pci.c virtio_rng.c virtio_served.c)
 FUZZ_LDLIBS_membership := -lcpg
 FUZZ_LDLIBS_control    := -ljson-c
 

@@ -6,9 +6,11 @@
 PAYLOAD=$BUILD/tests/payload.rom
 vm=$MOUNT/vm
 
+has_kvm() { { : <> /dev/kvm; } 2> /dev/null; }
+
 # kvm_case NAME FUNCTION...: a test case that is skipped where there is no KVM.
 kvm_case() {
-    if { : <> /dev/kvm; } 2> /dev/null; then test_case "$@"; else echo "skip $1 # this host has no /dev/kvm"; fi
+    if has_kvm; then test_case "$@"; else echo "skip $1 # this host has no /dev/kvm"; fi
 }
 
 # payload_ask NODE ORDER: prints the guest's answer; fails if it has found something wrong.

@@ -161,8 +161,9 @@ struct ring3_life {
     struct heartbeat *heartbeat;
     struct ring3_guard *guard;
     uint32_t slot;
-    uint64_t incarnation; // 0: it has no slot yet
-    bool is_mounted;      // operations may begin
+    uint64_t incarnation;  // 0: it has no slot yet
+    bool is_mounted;       // operations may begin
+    unsigned mount_number; // in the order in which that became so
     bool wants_leave;
     bool leaves_in_peace; // asked when all was well: nothing excuses it
     bool is_killed;       // its process is gone: what follows is only for its memory
@@ -395,7 +396,8 @@ struct ring3 {
     struct world_event strike; // ring3_move.c
     uint64_t grown_inode;      // the file in the new groups,
     uint64_t grown_from;       // which begin there
-    unsigned deaths;           // lives that ended otherwise than cleanly
+    unsigned mount_count;
+    unsigned deaths; // lives that ended otherwise than cleanly
     unsigned client_count;
     struct ring3_client *clients[RING3_CLIENTS_MAX];
     unsigned clients_at_work;

@@ -78,14 +78,15 @@ static bool sees_all(const struct ring3_life *grower, const struct ring3_life *l
     return life->machine->lun_bytes >= grower->volume->geometry.block_count * BLOCK_BYTES;
 }
 
-// Whoever is about to mount finds out by himself, and whoever has been recovered, though he may not
-// know, has no say.
-static void check_sight(const struct ring3_life *grower)
+// Whoever has mounted meanwhile finds out by himself, and whoever has been recovered, though he may
+// not know, has no say.
+static void check_sight(const struct ring3_life *grower, unsigned mounts_before)
 {
     struct ring3 *ring3 = grower->ring3;
     for (unsigned i = 0; i < ring3->machine_count; i++) {
         const struct ring3_machine *machine = &ring3->machines[i];
         if (machine->life != NULL && machine->life->is_mounted &&
+            machine->life->mount_number <= mounts_before &&
             ring3_life_knows(grower, machine->life) && !sees_all(grower, machine->life))
             ring3_fail(ring3, "the volume has grown, and n%u does not see all of it",
                        machine->node_id);
@@ -96,12 +97,13 @@ static int grow_on(struct ring3_life *life, bool is_last)
 {
     struct volume_laggard laggard = {.node_name = ""};
     TEXT(why, 128);
+    unsigned mounts_before = life->ring3->mount_count;
     int result = ring3_has_luns(life->ring3) ? ring3_luns_add(life, is_last)
                                              : volume_change_size(life->volume, &laggard, &why);
     ring3_trace(life->ring3, "life %u lets the volume grow: %s %s", life->number,
                 error_text(result), laggard.node_name);
     if (result == 0)
-        check_sight(life);
+        check_sight(life, mounts_before);
     return result;
 }
 

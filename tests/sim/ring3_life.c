@@ -306,6 +306,7 @@ static void live(void *argument)
         result = start(life);
     }
     life->is_mounted = result == 0 && !life->is_killed;
+    life->mount_number = ++life->ring3->mount_count;
     if (life->is_mounted)
         ring3_trace(life->ring3, "life %u is mounted in slot %u", life->number, life->volume->slot);
     if (result == 0)

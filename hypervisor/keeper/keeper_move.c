@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_move.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <json-c/json.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/base/check.h"
+#include "fs/base/cleanup.h"
+#include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/moving/arrival.h"
+#include "hypervisor/moving/hand_over.h"
+#include "hypervisor/moving/step.h"
+
+enum { TICK_US = 250000, DOWNTIME_MS_MAX = 3600000, BYTES_PER_S_MIN = 1 << 20 };
+
+static void announce(const struct keeper *keeper, const char *status)
+{
+    const struct departure *departure = keeper->move.departure;
+    const struct {
+        const char *name;
+        uint64_t number;
+    } figures[] = {
+        {"copied_bytes", departure->copied_bytes},
+        {"left_bytes", departure->left_bytes},
+        {"bytes_per_s", departure->bytes_per_s},
+        {"dirty_bytes_per_s", departure->dirty_bytes_per_s},
+        {"rounds", departure->round_count},
+        {"throttle_percent", departure->throttle_percent},
+        {"downtime_us", departure->downtime_us},
+        {"hand_over_us", departure->hand_over_us},
+    };
+    struct json_object *data = json_object_new_object();
+    json_object_object_add(data, "status", json_object_new_string(status));
+    for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++)
+        json_object_object_add(data, figures[i].name, json_object_new_uint64(figures[i].number));
+    control_socket_announce(keeper->control, "MIGRATION", data);
+}
+
+// --- how it ends ---------------------------------------------------------------------------------
+
+static void stop_timer(struct keeper_move *move)
+{
+    if (move->timer != NULL)
+        event_free(move->timer);
+    move->timer = NULL;
+}
+
+// `whereabouts`: of the machine, if it did not go as it should.
+static void end_departure(struct keeper *keeper, const char *whereabouts)
+{
+    struct keeper_move *move = &keeper->move;
+    struct departure *departure = move->departure;
+    bool is_done = departure->is_done;
+    TEXT(why, sizeof(departure->why) + 200);
+    const char *trouble = *departure->why != '\0' ? departure->why : "the move was cut off";
+    text_add(&why, "%s; %s", move->is_cancelled ? "cancelled" : trouble, whereabouts);
+    if (!is_done)
+        fprintf(stderr, "lunvm: %s\n", why.bytes);
+    announce(keeper, is_done ? "completed" : move->is_cancelled ? "cancelled" : "failed");
+    stop_timer(move);
+    munmap(departure, sizeof(*departure));
+    move->departure = NULL;
+    control_socket_settle(keeper->control, KEEPER_MOVE_ANSWER, is_done ? NULL : why.bytes);
+}
+
+// `trouble`: NULL, or what is said if nothing else was.
+static void end_arrival(struct keeper_move *move, const char *trouble)
+{
+    if (trouble != NULL) {
+        section_stream_fail(&move->arrival->from, "%s", trouble);
+        fprintf(stderr, "lunvm: %s\n", move->arrival->why.bytes);
+    }
+    stop_timer(move);
+    arrival_end(move->arrival);
+    move->arrival = NULL;
+}
+
+static void run_here(struct keeper *keeper)
+{
+    stop_timer(&keeper->move);
+    keeper_order(keeper, ORDER_STAY, 0);
+    if (keeper->move.departure == NULL)
+        return;
+    vm_lock_again(keeper->vm, &keeper->runner);
+    vm_remove_file(keeper->vm, VM_SPOOL);
+    end_departure(keeper, "the machine goes on where it was");
+}
+
+static void end_here(struct keeper *keeper)
+{
+    keeper->move.has_left = true;
+    keeper_cut(keeper);
+    if (keeper->move.departure != NULL)
+        end_departure(keeper,
+                      "but the other node has taken the machine over: `lunvm show` says how it is");
+    else
+        end_arrival(&keeper->move,
+                    "the machine's disks have been used since: this state is of no use any more");
+}
+
+// --- whose it is ---------------------------------------------------------------------------------
+
+// No state stays behind a machine that goes on: one without disks could be restored from it.
+static void take_disks(struct keeper *keeper, struct hand_over *hand_over)
+{
+    const struct keeper_move *move = &keeper->move;
+    bool has_state = move->arrival != NULL ? !move->arrival->is_live
+                                           : move->departure->wish.kind == DEPARTURE_SAVES;
+    enum hand_over_outcome outcome = hand_over_take(hand_over);
+    if (outcome == HAND_OVER_LOST)
+        end_here(keeper);
+    else if (outcome == HAND_OVER_OURS && (!has_state || vm_remove_file(keeper->vm, VM_STATE)))
+        run_here(keeper);
+}
+
+static void ask_for_disks(struct keeper *keeper)
+{
+    const struct keeper_move *move = &keeper->move;
+    const struct manifest *manifest =
+        move->arrival != NULL ? &move->arrival->manifest : &move->departure->manifest;
+    struct hand_over hand_over;
+    hand_over_init(&hand_over, &keeper->exports, manifest->generations, move->ticket);
+    take_disks(keeper, &hand_over);
+    hand_over_deinit(&hand_over);
+}
+
+static void on_tick(int none, short what, void *context)
+{
+    struct keeper *keeper = context;
+    (void)none, (void)what;
+    if (keeper->move.departure != NULL)
+        announce(keeper, "active");
+    if (keeper->move.mover == 0 && !keeper->is_cut)
+        ask_for_disks(keeper);
+}
+
+static void begin(struct keeper *keeper)
+{
+    struct keeper_move *move = &keeper->move;
+    move->is_cancelled = false;
+    move->timer = event_new(keeper->base, -1, EV_PERSIST, on_tick, keeper);
+    CHECK(move->timer != NULL &&
+          event_add(move->timer, &(struct timeval){.tv_usec = TICK_US}) == 0);
+    CHECK(getrandom(&move->ticket, sizeof(move->ticket), 0) == sizeof(move->ticket));
+    move->ticket = move->ticket >> 1 | 1;
+}
+
+// Without a disk nothing decides between both sides: then "go" does.
+void keeper_move_hear_child(struct keeper *keeper)
+{
+    struct keeper_move *move = &keeper->move;
+    if (move->mover == 0 || waitpid(move->mover, NULL, WNOHANG) != move->mover)
+        return;
+    move->mover = 0;
+    if (keeper->is_cut || keeper->life < 0)
+        return;
+    if (!move->departure->may_be_offered)
+        run_here(keeper);
+    else if (move->departure->is_done ||
+             (move->departure->may_have_gone && keeper->exports.count == 0))
+        end_here(keeper);
+    else
+        ask_for_disks(keeper);
+}
+
+void keeper_move_end(struct keeper *keeper)
+{
+    struct keeper_move *move = &keeper->move;
+    if (move->mover != 0 && kill(move->mover, SIGKILL) == 0)
+        waitpid(move->mover, NULL, 0);
+    move->mover = 0;
+    if (move->departure != NULL)
+        end_departure(keeper, "the machine has ended, or was reset");
+    if (move->arrival != NULL)
+        end_arrival(move, "the machine has ended as it arrived");
+}
+
+// The mover's socket to the machine's process; -1 and errno. `dirty_pages` may be -1.
+static int call_machine(const struct keeper *keeper, int dirty_pages)
+{
+    int pair[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+        return -1;
+    const int files[] = {pair[1], dirty_pages};
+    message_send_files(keeper->channel, &(struct message){ORDER_MOVE, 0, 0}, files,
+                       dirty_pages >= 0 ? 2 : 1);
+    close(pair[1]);
+    return pair[0];
+}
+
+// --- arriving ------------------------------------------------------------------------------------
+
+void keeper_move_receive(struct keeper *keeper)
+{
+    struct arrival *arrival = keeper->move.arrival;
+    keeper->memory[VIRTIO_BALLOON_LENT] = arrival->manifest.lent_bytes;
+    keeper->memory[VIRTIO_MEM_PLUGGED] = arrival->manifest.plugged_bytes;
+    struct hand_over hand_over;
+    begin(keeper);
+    hand_over_init(&hand_over, &keeper->exports, arrival->manifest.generations,
+                   keeper->move.ticket);
+    if (arrival_receive(arrival, keeper->vm, call_machine(keeper, -1)))
+        take_disks(keeper, &hand_over);
+    else
+        keeper_cut(keeper);
+    hand_over_deinit(&hand_over);
+}
+
+void keeper_move_hear_state(struct keeper *keeper)
+{
+    struct arrival *arrival = keeper->move.arrival;
+    if (arrival == NULL || keeper->move.timer != NULL)
+        return;
+    move_step_reach(MOVE_runs);
+    arrival_say(arrival, "runs");
+    vm_lock_again(keeper->vm, &keeper->runner);
+    arrival_say(arrival, "settled");
+    end_arrival(&keeper->move, NULL);
+}
+
+// --- leaving -------------------------------------------------------------------------------------
+
+static void describe(const struct keeper *keeper, struct manifest *manifest)
+{
+    text_copy(manifest->directory, sizeof(manifest->directory), keeper->vm->directory);
+    text_copy(manifest->group, sizeof(manifest->group), keeper->runner.group);
+    keeper_devices_get_slots(keeper, &manifest->slots);
+    manifest->lent_bytes = keeper->memory[VIRTIO_BALLOON_LENT];
+    manifest->plugged_bytes = keeper->memory[VIRTIO_MEM_PLUGGED];
+}
+
+static pid_t start_mover(const struct keeper *keeper, struct departure *departure)
+{
+    CLEANUP_CLOSE int dirty_pages = dirty_pages_make(machine_all_memory(&keeper->vm->machine));
+    CLEANUP_CLOSE int machine = dirty_pages >= 0 ? call_machine(keeper, dirty_pages) : -1;
+    pid_t parent = getpid(), child = machine >= 0 ? fork() : -1;
+    if (child != 0)
+        return child;
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent)
+        departure_run(departure, &keeper->exports, machine, dirty_pages);
+    _exit(0);
+}
+
+static int depart(struct keeper *keeper, const struct departure_wish *wish, const char **why)
+{
+    *why =
+        keeper->is_held ? "the machine waits for its disks" : keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -EBUSY;
+    struct departure *departure =
+        mmap(NULL, sizeof(*departure), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    *why = "this host has no memory, or no process, to spare for it";
+    if (departure == MAP_FAILED)
+        return -ENOMEM;
+    departure->wish = *wish;
+    describe(keeper, &departure->manifest);
+    pid_t mover = start_mover(keeper, departure);
+    if (mover < 0) {
+        keeper_order(keeper, ORDER_STAY, 0);
+        munmap(departure, sizeof(*departure));
+        return -ENOMEM;
+    }
+    keeper->move.departure = departure;
+    keeper->move.mover = mover;
+    begin(keeper);
+    return KEEPER_MOVE_ANSWER;
+}
+
+static struct departure_wish wish_of(enum departure_kind kind, struct json_object *arguments)
+{
+    uint64_t downtime_ms = json_object_get_uint64(json_object_object_get(arguments, "downtime_ms"));
+    uint64_t bytes_per_s = json_object_get_uint64(json_object_object_get(arguments, "bytes_per_s"));
+    downtime_ms = downtime_ms < DOWNTIME_MS_MAX ? downtime_ms : DOWNTIME_MS_MAX;
+    return (struct departure_wish){
+        .kind = kind,
+        .downtime_ms = downtime_ms > 0 ? downtime_ms : DEPARTURE_DOWNTIME_MS,
+        .bytes_per_s =
+            bytes_per_s > 0 && bytes_per_s < BYTES_PER_S_MIN ? BYTES_PER_S_MIN : bytes_per_s,
+        .if_busy = DEPARTURE_FORCE,
+        .compresses = json_object_get_boolean(json_object_object_get(arguments, "compress")),
+    };
+}
+
+int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct departure_wish wish = wish_of(DEPARTURE_MIGRATES, arguments);
+    const char *node = json_object_get_string(json_object_object_get(arguments, "node"));
+    const char *if_busy = json_object_get_string(json_object_object_get(arguments, "if_busy"));
+    *why = "it takes node, a name; if_busy is cancel, force or lun";
+    if (node == NULL || !departure_parse_busy(if_busy != NULL ? if_busy : "cancel", &wish.if_busy))
+        return -EINVAL;
+    text_copy(wish.node, sizeof(wish.node), node);
+    wish.is_through_lun = json_object_get_boolean(json_object_object_get(arguments, "through_lun"));
+    return depart(keeper, &wish, why);
+}
+
+int keeper_save(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const struct departure_wish wish = wish_of(DEPARTURE_SAVES, arguments);
+    return depart(keeper, &wish, why);
+}
+
+int keeper_measure(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const struct departure_wish wish = wish_of(DEPARTURE_MEASURES, arguments);
+    return depart(keeper, &wish, why);
+}
+
+int keeper_cancel(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)result;
+    *why = "the machine is not on its way anywhere";
+    if (keeper->move.departure == NULL)
+        return -ESRCH;
+    if (keeper->move.mover != 0)
+        keeper->move.is_cancelled = kill(keeper->move.mover, SIGKILL) == 0;
+    return 0;
+}

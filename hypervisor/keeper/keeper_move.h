@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// A keeper's part in a move: it starts the mover or receives the machine, and then finds out whose
+// the machine is (hypervisor/moving/hand_over.h). Until it knows, the guest stays frozen.
+//
+//   leaves    copies ─ the mover is done ───────────────────────────► the machine ends here
+//                    ├ has failed, or is killed, before the offer ──► it goes on
+//                    └ ... after it ─► asks for the disks ─┬─ ours ─► it goes on
+//   arrives   all is received ───────►   again and again   └─ lost ─► it ends here
+//
+// Events MIGRATION tell how far it is, and with a "status" other than "active" how it has ended.
+#pragma once
+
+#include "hypervisor/moving/departure.h"
+
+struct arrival;
+struct keeper;
+
+enum { KEEPER_MOVE_ANSWER = 512 }; // what whoever asked waits for (control_socket_config)
+
+struct keeper_move {
+    struct departure *departure; // shared with the mover; NULL: the machine does not leave
+    pid_t mover;                 // 0: it has ended
+    struct arrival *arrival;     // NULL: it does not arrive
+    struct event *timer;
+    uint64_t ticket;
+    bool is_cancelled;
+    bool has_left; // that is why it ends
+};
+
+static inline bool keeper_move_is_under_way(const struct keeper_move *move)
+{
+    return move->departure != NULL || move->arrival != NULL;
+}
+
+// Commands, as handlers of control_socket_config (docs/moving.md has their arguments).
+int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const char **why);
+int keeper_save(struct keeper *keeper, struct json_object *arguments, const char **why);
+int keeper_measure(struct keeper *keeper, struct json_object *arguments, const char **why);
+int keeper_cancel(struct keeper *keeper, struct json_object **result, const char **why);
+
+// A life has begun for `move.arrival`. Waits until all is received, or nothing more comes.
+void keeper_move_receive(struct keeper *keeper);
+void keeper_move_hear_child(struct keeper *keeper); // SIGCHLD
+void keeper_move_hear_state(struct keeper *keeper); // REPORT_RUNS, REPORT_PAUSED
+void keeper_move_end(struct keeper *keeper);        // after a life

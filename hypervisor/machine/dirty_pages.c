@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/machine/dirty_pages.h"
+
+#include <errno.h>
+#include <linux/kvm.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/memory.h"
+
+enum { WORD_BITS = 64, WORD_COVERS = WORD_BITS * DIRTY_PAGE_BYTES };
+
+// Gaps between regions are less than the first 4 GiB. Others map the log alone: so whole pages.
+static uint64_t log_bytes_of(uint64_t memory_bytes)
+{
+    uint64_t bytes = (memory_bytes + GUEST_RAM_HIGH_BEGIN) / WORD_COVERS * sizeof(uint64_t);
+    return (bytes / DIRTY_PAGE_BYTES + 1) * DIRTY_PAGE_BYTES;
+}
+
+int dirty_pages_make(uint64_t memory_bytes)
+{
+    int file = memfd_create("dirty pages", MFD_CLOEXEC);
+    if (file < 0 || ftruncate(file, (off_t)(2 * log_bytes_of(memory_bytes))) == 0)
+        return file;
+    close(file);
+    return -1;
+}
+
+bool dirty_pages_map(struct dirty_pages *pages, int file, uint64_t memory_bytes)
+{
+    uint64_t bytes = log_bytes_of(memory_bytes);
+    uint8_t *both = mmap(NULL, 2 * bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    if (both == MAP_FAILED) {
+        close(file);
+        return false;
+    }
+    *pages = (struct dirty_pages){
+        {both, bytes, file}, (void *)(both + bytes), memory_bytes / WORD_COVERS};
+    return true;
+}
+
+void dirty_pages_unmap(struct dirty_pages *pages)
+{
+    if (pages->words == NULL)
+        return;
+    munmap(pages->log.bits, 2 * pages->log.bytes);
+    close(pages->log.file);
+    *pages = (struct dirty_pages){.words = NULL};
+}
+
+bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct guest_ram *ram)
+{
+    CLEANUP_FREE uint64_t *of_kvm = memory_resize(NULL, pages->word_count, sizeof(uint64_t));
+    for (unsigned slot = 0; slot < ram->region_count; slot++) {
+        const struct guest_ram_region *region = &ram->regions[slot];
+        uint64_t *logged = (uint64_t *)(void *)pages->log.bits + region->address / WORD_COVERS;
+        uint64_t *dirty = pages->words + region->offset / WORD_COVERS;
+        struct kvm_dirty_log wish = {.slot = slot, .dirty_bitmap = of_kvm};
+        if (ioctl(machine, KVM_GET_DIRTY_LOG, &wish) != 0)
+            return false;
+        for (uint64_t i = 0; i < region->length / WORD_COVERS; i++)
+            dirty[i] |= of_kvm[i] | __atomic_exchange_n(&logged[i], 0, __ATOMIC_SEQ_CST);
+    }
+    return true;
+}
+
+bool dirty_pages_add_used(struct dirty_pages *pages, int memory)
+{
+    off_t first, end = 0;
+    while ((first = lseek(memory, end, SEEK_DATA)) >= 0 &&
+           (end = lseek(memory, first, SEEK_HOLE)) >= 0) {
+        uint64_t page = (uint64_t)first / DIRTY_PAGE_BYTES;
+        for (; page < (uint64_t)end / DIRTY_PAGE_BYTES && page / WORD_BITS < pages->word_count;
+             page++)
+            pages->words[page / WORD_BITS] |= UINT64_C(1) << page % WORD_BITS;
+    }
+    return errno == ENXIO;
+}
+
+uint64_t dirty_pages_bytes(const struct dirty_pages *pages)
+{
+    uint64_t count = 0;
+    for (uint64_t i = 0; i < pages->word_count; i++)
+        count += (uint64_t)__builtin_popcountll(pages->words[i]);
+    return count * DIRTY_PAGE_BYTES;
+}
+
+bool dirty_pages_take(struct dirty_pages *pages, uint64_t *page)
+{
+    for (uint64_t i = *page / WORD_BITS; i < pages->word_count; i++) {
+        uint64_t word = pages->words[i];
+        if (word == 0)
+            continue;
+        pages->words[i] = word & (word - 1);
+        *page = i * WORD_BITS + (uint64_t)__builtin_ctzll(word);
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/machine/machine_move.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "hypervisor/devices/socket_files.h"
+#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/machine/kvm_machine.h"
+#include "hypervisor/machine/machine_state.h"
+
+enum { THROTTLE_PERCENT_MAX = 98, THROTTLE_RUNS_MS = 2, MS_NS = 1000000 };
+
+static bool fail(struct machine *machine, const char *what)
+{
+    return section_stream_fail(&machine->move.mover, "%s: %s", what, strerror(errno));
+}
+
+static bool give_memory(struct machine *machine)
+{
+    const struct iovec byte = {(void *)"", 1};
+    struct section_stream *mover = &machine->move.mover;
+    return section_say(mover, "memory") &&
+           (socket_files_send(mover->file, &byte, 1, &machine->ram.file, 1, 0) ||
+            fail(machine, "the memory cannot be shared"));
+}
+
+static void hang_up(struct machine_move *move)
+{
+    if (move->mover.bytes != NULL && move->mover.why->length > 0)
+        section_put_error(&move->mover);
+    section_stream_close(&move->mover);
+    move->throttle_percent = 0;
+}
+
+// --- leaving -------------------------------------------------------------------------------------
+
+// Devices rest in between: each write of theirs is before the log began, or in it.
+static int set_log(struct machine *machine, struct guest_ram_log log)
+{
+    port_bus_lock(&machine->ports);
+    virtio_devices_rest(&machine->devices);
+    machine->ram.log = log;
+    virtio_devices_wake(&machine->devices);
+    port_bus_unlock(&machine->ports);
+    return kvm_machine_set_memory(machine->file, &machine->ram);
+}
+
+void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
+{
+    struct machine_move *move = &machine->move;
+    text_init(&move->why, move->why_bytes, sizeof(move->why_bytes));
+    section_stream_open(&move->mover, socket, "", &move->why);
+    bool logs = (dirty_pages_map(&move->dirty, dirty_pages, machine_all_memory(machine->options)) &&
+                 set_log(machine, move->dirty.log) == 0) ||
+                fail(machine, "writes to the memory cannot be logged");
+    if (!logs || !give_memory(machine) ||
+        !machine_pass_model(&machine->vcpus.model, &move->mover, false))
+        hang_up(move);
+}
+
+static bool harvest(struct machine *machine)
+{
+    port_bus_lock(&machine->ports);
+    bool is_done = dirty_pages_harvest(&machine->move.dirty, machine->file, &machine->ram);
+    port_bus_unlock(&machine->ports);
+    return is_done ? section_say(&machine->move.mover, "harvested")
+                   : fail(machine, "KVM does not say which pages were written");
+}
+
+// Devices rest before the processors are read: what they finish may raise an interrupt.
+static bool freeze(struct machine *machine)
+{
+    struct machine_move *move = &machine->move;
+    move->is_frozen = true;
+    vcpus_pause(&machine->vcpus);
+    if (!machine_runs(machine))
+        return section_stream_fail(&move->mover, "the guest has just ended, or reset");
+    virtio_devices_rest(&machine->devices);
+    if (!virtio_devices_leave_disks(&machine->devices))
+        return section_stream_fail(&move->mover,
+                                   "a disk has not answered all that the guest asked for");
+    return section_say(&move->mover, "frozen");
+}
+
+static bool follow(struct machine *machine)
+{
+    struct machine_move *move = &machine->move;
+    if (section_is(&move->mover, "harvest"))
+        return harvest(machine);
+    if (section_is(&move->mover, "freeze"))
+        return freeze(machine);
+    if (section_is(&move->mover, "state") && move->is_frozen)
+        return machine_pass_state(machine, &move->mover, false);
+    uint64_t percent = section_number(&move->mover);
+    move->throttle_percent =
+        percent < THROTTLE_PERCENT_MAX ? (unsigned)percent : THROTTLE_PERCENT_MAX;
+    return section_require(&move->mover, "throttle");
+}
+
+void machine_move_hear(struct machine *machine)
+{
+    if (!section_get(&machine->move.mover) || !follow(machine))
+        hang_up(&machine->move);
+}
+
+int machine_move_throttle(struct machine *machine)
+{
+    struct machine_move *move = &machine->move;
+    unsigned percent = move->throttle_percent;
+    if (percent == 0 || move->is_frozen || machine->is_paused)
+        return -1;
+    if (host_clock_ns(CLOCK_MONOTONIC) < move->runs_until_ns)
+        return 1;
+    struct pollfd mover = {move->mover.file, POLLIN, 0};
+    vcpus_pause(&machine->vcpus);
+    poll(&mover, 1, (int)(THROTTLE_RUNS_MS * percent / (100 - percent)));
+    vcpus_resume(&machine->vcpus);
+    move->runs_until_ns = host_clock_ns(CLOCK_MONOTONIC) + (uint64_t)THROTTLE_RUNS_MS * MS_NS;
+    return THROTTLE_RUNS_MS;
+}
+
+// --- staying -------------------------------------------------------------------------------------
+
+void machine_move_end(struct machine *machine)
+{
+    struct machine_move *move = &machine->move;
+    hang_up(move);
+    set_log(machine, (struct guest_ram_log){.bits = NULL}); // a log that goes on costs time only
+    dirty_pages_unmap(&move->dirty);
+    if (move->has_arrived)
+        virtio_devices_announce(&machine->devices);
+    move->is_frozen = move->has_arrived = false;
+    machine_set_paused(machine, machine->is_paused);
+}
+
+// --- arriving ------------------------------------------------------------------------------------
+
+// The mover gets rid of all of the state before it listens for what is wrong with it.
+static bool load(struct machine *machine, struct section_stream *mover)
+{
+    virtio_devices_rest(&machine->devices);
+    if (machine_pass_state(machine, mover, true))
+        return section_say(mover, "loaded");
+    while (!section_is(mover, "end") && section_get(mover))
+        continue;
+    return false;
+}
+
+bool machine_move_arrive(struct machine *machine, bool is_built)
+{
+    struct machine_move *move = &machine->move;
+    struct pollfd keeper = {machine->channel, POLLIN, 0};
+    struct processor_model model = {0};
+    struct message order;
+    int files[MESSAGE_FILES_MAX];
+    if (TEMP_FAILURE_RETRY(poll(&keeper, 1, -1)) < 0 ||
+        !message_receive_files(machine->channel, &order, files))
+        return false;
+    section_stream_open(&move->mover, files[0], "", machine->why);
+    move->has_arrived = is_built && give_memory(machine) &&
+                        machine_pass_model(&model, &move->mover, true) &&
+                        vcpus_remodel(&machine->vcpus, &model, machine->why) &&
+                        section_say(&move->mover, "fits") && load(machine, &move->mover);
+    move->is_frozen = machine->vcpus.is_paused = true;
+    hang_up(move);
+    return move->has_arrived;
+}

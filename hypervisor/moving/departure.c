@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/moving/departure.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/moving/hand_over.h"
+#include "hypervisor/moving/link.h"
+#include "hypervisor/moving/precopy.h"
+#include "hypervisor/moving/step.h"
+
+static const uint64_t skew_ns_max = 2000000000; // by so much a guest's clock may jump
+enum { MEASURES_A_SECOND = 5 };
+
+struct mover {
+    struct departure *departure;
+    const struct disk_exports *exports;
+    struct text why;
+    struct section_stream machine, to;
+    struct precopy copy;
+    struct hand_over hand_over;
+    uint64_t frozen_ns, offered_ns;
+};
+
+bool departure_parse_busy(const char *text, enum departure_busy *busy)
+{
+    static const char *const names[] = {[DEPARTURE_CANCEL] = "cancel",
+                                        [DEPARTURE_FORCE] = "force",
+                                        [DEPARTURE_THROUGH_LUN] = "lun"};
+    for (*busy = DEPARTURE_CANCEL; *busy <= DEPARTURE_THROUGH_LUN; ++*busy) {
+        if (strcmp(text, names[*busy]) == 0)
+            return true;
+    }
+    return false;
+}
+
+// --- what all ways share -------------------------------------------------------------------------
+
+// The section "model" is left in the machine's stream.
+static bool meet_machine(struct mover *mover, int memory, int dirty_pages)
+{
+    struct stat found;
+    page_sender_init(&mover->copy.sender, memory, mover->departure->wish.compresses);
+    if (!dirty_pages_map(&mover->copy.dirty, dirty_pages,
+                         machine_all_memory(&mover->copy.vm->machine)) ||
+        fstat(memory, &found) != 0)
+        return section_stream_fail(&mover->machine, "the guest's memory: %s", strerror(errno));
+    mover->departure->manifest.resident_bytes = (uint64_t)found.st_blocks * 512;
+    return section_expect(&mover->machine, "model");
+}
+
+static bool put_manifest(struct mover *mover)
+{
+    struct manifest *manifest = &mover->departure->manifest;
+    if (!hand_over_prepare(mover->exports, manifest->generations, &mover->why))
+        return false;
+    hand_over_init(&mover->hand_over, mover->exports, manifest->generations, 0);
+    return manifest_put(manifest, mover->copy.vm, &mover->to);
+}
+
+// The state comes behind the last pages: KVM writes to the guest's memory when it is given one.
+static bool put_machine(struct mover *mover)
+{
+    if (!precopy_converge(&mover->copy))
+        return false;
+    move_step_reach(MOVE_copied);
+    mover->frozen_ns = host_clock_ns(CLOCK_MONOTONIC);
+    if (!section_say(&mover->machine, "freeze") || !section_expect(&mover->machine, "frozen"))
+        return false;
+    move_step_reach(MOVE_frozen);
+    return precopy_finish(&mover->copy) && section_say(&mover->machine, "state") &&
+           section_say(&mover->to, "state") && section_pass_all(&mover->machine, &mover->to);
+}
+
+static bool offer(struct mover *mover)
+{
+    move_step_reach(MOVE_sent);
+    mover->offered_ns = host_clock_ns(CLOCK_MONOTONIC);
+    mover->departure->may_be_offered = true;
+    if (!hand_over_offer(&mover->hand_over, &mover->why))
+        return false;
+    move_step_reach(MOVE_offered);
+    return true;
+}
+
+// --- to another node -----------------------------------------------------------------------------
+
+// Its clock was read between two looks at ours, however long it took to answer.
+static bool knock(struct mover *mover)
+{
+    uint64_t asked_ns = host_clock_ns(CLOCK_REALTIME);
+    move_step_reach(MOVE_connected);
+    if (!put_manifest(mover) || !section_expect(&mover->to, "welcome"))
+        return false;
+    uint64_t its_ns = section_number(&mover->to), now_ns = host_clock_ns(CLOCK_REALTIME);
+    if (its_ns + skew_ns_max < asked_ns || its_ns > now_ns + skew_ns_max)
+        return section_stream_fail(&mover->to,
+                                   "its clock is %+.1f s off this node's: have NTP set both",
+                                   ((double)its_ns - (double)now_ns) / 1e9);
+    move_step_reach(MOVE_welcomed);
+    return section_pass(&mover->machine, &mover->to) && section_expect(&mover->to, "fits");
+}
+
+static bool migrate(struct mover *mover)
+{
+    if (!link_connect(&mover->to, mover->departure->wish.node, &mover->why) ||
+        !vm_lock_share(mover->copy.vm, &mover->why) || !knock(mover) || !put_machine(mover) ||
+        !section_expect(&mover->to, "loaded") || !offer(mover))
+        return false;
+    mover->departure->may_have_gone = true;
+    if (!section_say(&mover->to, "go"))
+        return false;
+    move_step_reach(MOVE_said_go);
+    return section_expect(&mover->to, "runs");
+}
+
+// --- into a file ---------------------------------------------------------------------------------
+
+// It has no name until it is whole, and its disks are as it knows them.
+static bool save(struct mover *mover)
+{
+    const struct vm *vm = mover->copy.vm;
+    char path[VM_PATH_BYTES];
+    TEXT(unnamed, 32);
+    int file = open(vm->directory, O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
+    section_stream_open(&mover->to, file, "its state", &mover->why);
+    vm_path(vm, VM_STATE, path);
+    text_add(&unnamed, "/proc/self/fd/%d", file);
+    return (file >= 0 && put_manifest(mover) && section_pass(&mover->machine, &mover->to) &&
+            put_machine(mover) && fsync(file) == 0 && offer(mover) &&
+            linkat(AT_FDCWD, unnamed.bytes, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0 &&
+            vm_sync(vm)) ||
+           section_stream_fail(&mover->to, "%s", strerror(errno));
+}
+
+// --- nowhere -------------------------------------------------------------------------------------
+
+static bool measure(struct mover *mover)
+{
+    usleep(1000000 / MEASURES_A_SECOND);
+    bool is_done = precopy_harvest(&mover->copy);
+    mover->departure->dirty_bytes_per_s = mover->departure->left_bytes * MEASURES_A_SECOND;
+    return is_done;
+}
+
+void departure_run(struct departure *departure, const struct disk_exports *exports, int machine,
+                   int dirty_pages)
+{
+    static bool (*const ways[])(struct mover * mover) = {
+        [DEPARTURE_MIGRATES] = migrate, [DEPARTURE_SAVES] = save, [DEPARTURE_MEASURES] = measure};
+    struct mover mover = {.departure = departure, .exports = exports};
+    mover.copy = (struct precopy){
+        .departure = departure, .vm = exports->vm, .machine = &mover.machine, .to = &mover.to};
+    text_init(&mover.why, departure->why, sizeof(departure->why));
+    section_stream_open(&mover.machine, machine, "", &mover.why);
+    int memory = pages_get_memory(&mover.machine);
+    departure->is_done =
+        meet_machine(&mover, memory, dirty_pages) && ways[departure->wish.kind](&mover);
+    if (departure->is_done && departure->may_be_offered) {
+        departure->downtime_us = (host_clock_ns(CLOCK_MONOTONIC) - mover.frozen_ns) / 1000;
+        departure->hand_over_us = (host_clock_ns(CLOCK_MONOTONIC) - mover.offered_ns) / 1000;
+    }
+    if (departure->is_done && departure->may_have_gone) // who is told finds it over there
+        section_expect(&mover.to, "settled");
+    hand_over_deinit(&mover.hand_over);
+    page_sender_deinit(&mover.copy.sender);
+    dirty_pages_unmap(&mover.copy.dirty);
+    section_stream_close(&mover.copy.spool);
+    section_stream_close(&mover.machine);
+    link_close(&mover.to);
+    close(memory);
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+// All machines leave a node, the calm ones first: they are gone soonest. Each goes to the node
+// whose machines have the least memory, or, if that one does not take it, to the next.
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/base/memory.h"
+#include "fs/base/stop_request.h"
+#include "fs/base/text.h"
+#include "hypervisor/moving/nodes.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm.h"
+
+struct leaver {
+    struct vm *vm;
+    uint64_t dirty_bytes_per_s;
+};
+
+struct drain {
+    struct tool_options options;
+    struct stop_request stop;
+    struct nodes nodes;
+    unsigned node; // that is drained
+    uint64_t memory_bytes[NODES_MAX];
+    struct leaver *leavers;
+    size_t count;
+    bool is_unsure; // a machine may be there that we know nothing of
+};
+
+// Hosts and corosync may know each other with their domains, or without. NODES_MAX: none.
+static unsigned find_host(const struct nodes *nodes, const char *host)
+{
+    size_t length = strcspn(host, ".");
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if (strcspn(nodes->each[i].name, ".") == length &&
+            strncmp(nodes->each[i].name, host, length) == 0)
+            return i;
+    }
+    return NODES_MAX;
+}
+
+// True: it is to leave, and is loaded.
+static bool look_at(struct drain *drain, struct vm *vm, const char *directory)
+{
+    struct vm_runner runner = {.is_running = false};
+    TEXT(why, PATH_MAX + 300);
+    if (vm_find(vm, directory, &why))
+        vm_find_runner(vm, &runner);
+    if (!runner.is_running)
+        return false;
+    unsigned node = find_host(&drain->nodes, runner.node);
+    if (node == NODES_MAX)
+        text_add(&why, "%s runs on %s, which corosync knows by another name", vm->name,
+                 runner.node);
+    if (node == NODES_MAX || !vm_load(vm, directory, &why)) {
+        drain->is_unsure = true;
+        tool_fail("%s", why.bytes);
+        return false;
+    }
+    drain->memory_bytes[node] += vm->machine.memory_bytes;
+    if (node != drain->node)
+        vm_unload(vm);
+    return node == drain->node;
+}
+
+static void find_leavers(struct drain *drain, DIR *folder)
+{
+    const struct dirent *entry;
+    while ((entry = readdir(folder)) != NULL) {
+        struct vm *vm = memory_new(sizeof(*vm));
+        TEXT(directory, 2 * PATH_MAX);
+        text_add(&directory, "%s/%s", drain->options.target, entry->d_name);
+        if (entry->d_name[0] == '.' || !look_at(drain, vm, directory.bytes)) {
+            free(vm);
+            continue;
+        }
+        drain->leavers = memory_resize(drain->leavers, drain->count + 1, sizeof(*drain->leavers));
+        drain->leavers[drain->count++] = (struct leaver){vm, tool_measure(vm)};
+    }
+}
+
+static int by_calm(const void *a, const void *b)
+{
+    const struct leaver *one = a, *other = b;
+    return (one->dirty_bytes_per_s > other->dirty_bytes_per_s) -
+           (one->dirty_bytes_per_s < other->dirty_bytes_per_s);
+}
+
+static bool send_off(struct drain *drain, const struct vm *vm)
+{
+    bool is_tried[NODES_MAX] = {false};
+    is_tried[drain->node] = true;
+    for (unsigned left = drain->nodes.count - 1; left > 0 && !stop_request_has_come(&drain->stop);
+         left--) {
+        unsigned best = drain->node;
+        for (unsigned i = 0; i < drain->nodes.count; i++) {
+            if (!is_tried[i] &&
+                (is_tried[best] || drain->memory_bytes[i] < drain->memory_bytes[best]))
+                best = i;
+        }
+        is_tried[best] = true;
+        if (tool_move_to(vm, drain->nodes.each[best].name, &drain->options, &drain->stop) ==
+            TOOL_EXIT_OK) {
+            drain->memory_bytes[best] += vm->machine.memory_bytes;
+            return true;
+        }
+    }
+    return false;
+}
+
+static int send_all_off(struct drain *drain)
+{
+    size_t staying = 0;
+    if (drain->count > 0)
+        qsort(drain->leavers, drain->count, sizeof(*drain->leavers), by_calm);
+    for (size_t i = 0; i < drain->count; i++) {
+        staying += !send_off(drain, drain->leavers[i].vm);
+        vm_unload(drain->leavers[i].vm);
+        free(drain->leavers[i].vm);
+    }
+    free(drain->leavers);
+    if (staying > 0)
+        return tool_fail("%zu of %zu machines have not left %s", staying, drain->count,
+                         drain->options.second);
+    return drain->is_unsure ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
+}
+
+int tool_drain(const struct tool_verb *verb, int argc, char **argv)
+{
+    static struct drain drain;
+    TEXT(why, 2048);
+    int status = tool_parse(verb, argc, argv, &drain.options);
+    if (status >= 0)
+        return status;
+    const struct node *node = nodes_read(&drain.nodes, &why)
+                                  ? nodes_find(&drain.nodes, drain.options.second, &why)
+                                  : NULL;
+    if (node == NULL)
+        return tool_fail("%s", why.bytes);
+    drain.node = (unsigned)(node - drain.nodes.each);
+    DIR *folder = opendir(drain.options.target);
+    if (folder == NULL)
+        return tool_fail("%s: %s", drain.options.target, strerror(errno));
+    stop_request_init(&drain.stop);
+    find_leavers(&drain, folder);
+    closedir(folder);
+    return send_all_off(&drain);
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// A node takes machines from the others. Each that comes gets a process, which becomes its keeper
+// and needs us no more.
+#include <errno.h>
+#include <netdb.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "hypervisor/moving/arrival.h"
+#include "hypervisor/moving/link.h"
+#include "hypervisor/tool/tool.h"
+
+enum { AT_ONCE_MAX = 32 }; // strangers among them
+
+static int receive(int socket, const struct sockaddr *address, socklen_t length)
+{
+    static struct arrival arrival;
+    static struct vm vm;
+    char peer[NI_MAXHOST] = "somebody";
+    getnameinfo(address, length, peer, sizeof(peer), NULL, 0, NI_NUMERICHOST);
+    if (!arrival_accept(&arrival, socket, peer, &vm) || !vm_settle_here(&vm, &arrival.why)) {
+        arrival_end(&arrival);
+        return tool_fail("%s", arrival.why.bytes);
+    }
+    int status = tool_launch(&vm, &arrival);
+    if (status == TOOL_EXIT_OK)
+        fprintf(stderr, "lunvm: %s has come from %s\n", vm.directory, peer);
+    return status;
+}
+
+// True: there is one more child.
+static bool accept_one(int listener)
+{
+    struct sockaddr_storage address;
+    socklen_t length = sizeof(address);
+    int socket = accept4(listener, (struct sockaddr *)&address, &length, SOCK_CLOEXEC);
+    if (socket < 0)
+        return false;
+    pid_t child = fork();
+    if (child == 0) {
+        close(listener);
+        signal(SIGCHLD, SIG_DFL);
+        _exit(receive(socket, (struct sockaddr *)&address, length));
+    }
+    close(socket);
+    return child > 0;
+}
+
+static void on_child(int number)
+{
+    (void)number; // interrupts accept
+}
+
+int tool_listen(const struct tool_verb *verb, int argc, char **argv)
+{
+    struct tool_options options;
+    TEXT(why, 600);
+    int status = tool_parse(verb, argc, argv, &options);
+    if (status >= 0)
+        return status;
+    int listener = link_listen(&why);
+    if (listener < 0)
+        return tool_fail("%s", why.bytes);
+    sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child}, NULL);
+    fputs("lunvm: machines may come, at port " LINK_PORT "\n", stderr);
+    for (unsigned count = 0;; count += accept_one(listener)) {
+        while (count > 0 &&
+               TEMP_FAILURE_RETRY(waitpid(-1, NULL, count < AT_ONCE_MAX ? WNOHANG : 0)) > 0)
+            count--;
+    }
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+// Verbs that send a machine on its way, and watch. Its keeper does the work: it goes on when we are
+// killed, and Ctrl-C cancels it.
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <string.h>
+
+#include "fs/base/progress.h"
+#include "fs/base/stop_request.h"
+#include "fs/base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/program.h"
+#include "hypervisor/vm/vm.h"
+
+struct watch {
+    const struct vm *vm;
+    bool json;
+    struct stop_request *stop; // NULL: nothing to cancel, or done
+    struct progress progress;
+    char title[80];
+    struct json_object *last; // what the last event said; NULL: there was none
+};
+
+static uint64_t figure(const struct watch *watch, const char *name)
+{
+    return json_object_get_uint64(json_object_object_get(watch->last, name));
+}
+
+static void draw(struct watch *watch)
+{
+    uint64_t copied = figure(watch, "copied_bytes");
+    struct text title;
+    text_init(&title, watch->title, sizeof(watch->title));
+    text_add(&title, "round %" PRIu64, figure(watch, "rounds") + 1);
+    if (figure(watch, "rounds") > 0)
+        text_add(&title, ", dirties %" PRIu64 " MiB/s", figure(watch, "dirty_bytes_per_s") >> 20);
+    progress_update(&watch->progress, host_clock_ns(CLOCK_MONOTONIC), copied >> 20,
+                    (copied + figure(watch, "left_bytes")) >> 20);
+}
+
+// A process has one line to a keeper, and ours waits for its answer: another one cancels.
+static void hear(void *context, struct json_object *event)
+{
+    struct watch *watch = context;
+    const char *const cancel[] = {"/proc/self/exe", "cancel", watch->vm->directory, NULL};
+    const char *name = json_object_get_string(json_object_object_get(event, "event"));
+    if (name == NULL || strcmp(name, "MIGRATION") != 0)
+        return;
+    json_object_put(watch->last);
+    watch->last = json_object_get(json_object_object_get(event, "data"));
+    if (watch->json) {
+        json_object_object_add(event, "machine", json_object_new_string(watch->vm->name));
+        puts(json_object_to_json_string_ext(event, JSON_C_TO_STRING_PLAIN));
+        fflush(stdout);
+    }
+    draw(watch);
+    if (stop_request_has_come(watch->stop)) {
+        watch->stop = NULL;
+        program_run(cancel);
+    }
+}
+
+static bool follow(struct watch *watch, const char *command, struct json_object *arguments,
+                   struct text *why)
+{
+    TEXT(trouble, PATH_MAX + 500);
+    int socket = vm_connect(watch->vm, "control", why);
+    progress_begin(&watch->progress, watch->title, "MiB");
+    bool is_done = socket >= 0 && control_follow(socket, command, arguments,
+                                                 &(struct control_listener){hear, watch}, &trouble);
+    progress_clear(&watch->progress);
+    if (trouble.length > 0)
+        text_add(why, "%s: %s", watch->vm->name, trouble.bytes);
+    return is_done;
+}
+
+static struct json_object *arguments_of(const char *node, const struct tool_options *options)
+{
+    struct json_object *arguments = json_object_new_object();
+    json_object_object_add(arguments, "downtime_ms", json_object_new_uint64(options->downtime_ms));
+    json_object_object_add(arguments, "bytes_per_s", json_object_new_uint64(options->bytes_per_s));
+    json_object_object_add(arguments, "compress",
+                           json_object_new_boolean(tool_is_given(options, 'z')));
+    json_object_object_add(arguments, "through_lun",
+                           json_object_new_boolean(tool_is_given(options, 'q')));
+    if (node != NULL)
+        json_object_object_add(arguments, "node", json_object_new_string(node));
+    if (options->if_busy != NULL)
+        json_object_object_add(arguments, "if_busy", json_object_new_string(options->if_busy));
+    return arguments;
+}
+
+int tool_move_to(const struct vm *vm, const char *node, const struct tool_options *options,
+                 struct stop_request *stop)
+{
+    struct watch watch = {.vm = vm, .json = options->json, .stop = stop};
+    struct json_object *arguments = arguments_of(node, options);
+    TEXT(why, PATH_MAX + 800);
+    TEXT(copied, 32);
+    if (!options->json)
+        progress_init(&watch.progress);
+    bool is_done = follow(&watch, node != NULL ? "migrate" : "save", arguments, &why);
+    text_add_size(&copied, figure(&watch, "copied_bytes"));
+    if (is_done && !options->json)
+        printf("%s is %s%s: %s copied, and the guest waited %.0f ms for the last of it\n", vm->name,
+               node != NULL ? "on " : "saved", node != NULL ? node : "", copied.bytes,
+               (double)figure(&watch, "downtime_us") / 1000);
+    json_object_put(watch.last);
+    json_object_put(arguments);
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+uint64_t tool_measure(const struct vm *vm)
+{
+    struct watch watch = {.vm = vm};
+    TEXT(ignored, 100);
+    follow(&watch, "calc-dirty-rate", NULL, &ignored);
+    uint64_t bytes_per_s = figure(&watch, "dirty_bytes_per_s");
+    json_object_put(watch.last);
+    return bytes_per_s;
+}
+
+static int move(struct vm *vm, const struct tool_options *options)
+{
+    struct stop_request stop;
+    stop_request_init(&stop);
+    int status = tool_move_to(vm, options->second, options, &stop);
+    if (status == TOOL_EXIT_OK && options->second == NULL)
+        vm_wait(vm);
+    return status;
+}
+
+int tool_move(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, move);
+}

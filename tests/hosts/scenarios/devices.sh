@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # scripts for a guest's shell
+# What two Linux guests on two hosts make of their devices. All is asked for on the third host.
+
+boot() {
+    guest_create n3 2 --memory 256M --memory-max 512M
+    guest_create n3 3
+    guest_start n1 2
+    guest_start n2 3
+    expect_equal "processors" "$(in_guest 2 nproc)" 1
+}
+
+fio_verifies() { # format
+    local image=$VOLUME/data.$1
+    if [ "$1" = raw ]; then on n3 truncate --size 32M "$image"; else on n3 lunvhd create "$image" 32M; fi
+    machine n3 attach 2 --disk "$image"
+    wait_until 120 "the guest to find the disk" in_guest 2 'test -b /dev/vdb'
+    in_guest 2 'fio --max-jobs=4 --name=verify --filename=/dev/vdb --direct=1 --ioengine=libaio --iodepth=8 --rw=randwrite
+        --bsrange=4k-128k --io_size=8M --verify=crc32c --verify_fatal=1 --end_fsync=1' | grep 'err= 0'
+    machine n3 detach 2 --disk "$image"
+    in_guest 2 'test ! -e /dev/vdb'
+    [ "$1" = raw ] || on n3 lunvhd check "$image"
+}
+
+available_mib() { in_guest 2 "free -m | awk '/Mem/ { print \$7 }'"; }
+has_mib() { test "$(available_mib)" "$@"; }
+
+balloon_to() {
+    on n1 sh -c 'echo "$1" | socat -t 5 - UNIX-CONNECT:"$(echo /run/lunvm/guest2-*/control)"' sh \
+        "{\"execute\": \"qmp_capabilities\"} {\"execute\": \"balloon\", \"arguments\": {\"value\": $(($1 << 20))}}" > /dev/null
+}
+
+memory_goes_and_comes() {
+    local before
+    before=$(available_mib)
+    balloon_to 192
+    wait_until 120 "the guest to lend 64 MiB" has_mib -lt $((before - 48))
+    balloon_to 384
+    wait_until 120 "the guest to have 128 MiB more" has_mib -gt $((before + 96))
+}
+
+agent_freezes() {
+    machine n3 addresses 2 | grep 10.77.1.102
+    machine n3 freeze 2
+    in_guest 2 'touch /data/late > /dev/null 2>&1 & echo $! > /toucher'
+    wait_until 60 "a writer to wait" in_guest 2 'grep -q rwsem "/proc/$(cat /toucher)/wchan"'
+    machine n3 thaw 2
+    wait_until 60 "the writer to go on" in_guest 2 'test -e /data/late'
+}
+
+console_answers() {
+    on n3 sh -c 'echo "echo \$((6 * 7)) it is" | lunvm console "$1/guest2"' sh "$VOLUME" > /dev/null
+    wait_until 60 "the guest's answer" on n3 sh -c 'lunvm console "$1/guest2" | grep "^42 it is"' sh "$VOLUME"
+}
+
+is_saved_with_all_that() {
+    guest_writes 2
+    machine n3 save 2 --downtime 1000
+    machine n3 restore 2
+    guest_goes_on 2
+    machine n1 addresses 2 | grep 10.77.1.102
+    guest_kept_its_promises 2
+}
+
+step "two guests boot" boot
+step "they reach each other" in_guest 2 'ping -c 3 -W 30 -s 8000 10.77.1.103 | grep " 0% packet loss"'
+step "one is switched off" machine n3 stop 3 --force
+for format in raw vhd vhdx; do
+    step "a disk comes, fio verifies it, it goes: $format" fio_verifies "$format"
+done
+step "the balloon takes memory, and virtio-mem brings more" memory_goes_and_comes
+step "QEMU's guest agent tells addresses, and freezes" agent_freezes
+step "the console, from another host" console_answers
+step "it is saved, and goes on elsewhere with its connection and its agent" is_saved_with_all_that
+step "the other one is switched off" machine n3 stop 2 --force

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+// Linked into a lunvm of the tests: whoever reaches a step for which there is a file /run/halt-STEP
+// takes that away, makes /run/halted a link that says his process's number, and stands still until
+// SIGCONT.
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "hypervisor/moving/step.h"
+
+void real_reach(enum move_step step) __asm__("__real_move_step_reach");
+void halting_reach(enum move_step step) __asm__("__wrap_move_step_reach");
+
+void halting_reach(enum move_step step)
+{
+    char path[64], process[16];
+    real_reach(step);
+    snprintf(path, sizeof(path), "/run/halt-%s", move_step_name(step));
+    snprintf(process, sizeof(process), "%d", getpid());
+    if (unlink(path) == 0 && symlink(process, "/run/halted") == 0)
+        raise(SIGSTOP);
+}

@@ -74,6 +74,6 @@ install: all
 	done
 	ln -sf mkfs.lunfs $(DESTDIR)$(SBINDIR)/mkfs.fuse.lunfs
 	ln -sf fsck.lunfs $(DESTDIR)$(SBINDIR)/fsck.fuse.lunfs
-	$(INSTALL) -m 0644 fs/system/lunfs-volume@.service hypervisor/moving/lunvm-listen.service $(DESTDIR)$(UNITDIR)
+	$(INSTALL) -m 0644 fs/system/lunfs-volume@.service hypervisor/*/*.service $(DESTDIR)$(UNITDIR)
 	$(INSTALL) -m 0644 fs/system/61-lunfs.rules $(DESTDIR)$(UDEVDIR)
 	$(INSTALL) -m 0644 docs/man/*.8 $(DESTDIR)$(MANDIR)/man8

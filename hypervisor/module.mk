@@ -4,11 +4,11 @@ LIBRARIES += machine
 machine_PURE  := $(addprefix hypervisor/boot/,acpi.c acpi_devices.c aml.c fw_cfg.c) \
                  $(addprefix hypervisor/devices/,device_state.c pc_bridges.c pc_power.c pci.c pci_slots.c power.c \
                    pvpanic.c serial.c watchdog.c) \
-                 hypervisor/vm/disk_firmware.c hypervisor/moving/convergence.c \
+                 hypervisor/vm/disk_firmware.c hypervisor/moving/convergence.c hypervisor/memory/shares.c \
                  fs/export/guest_memory.c fs/export/virtio_ring.c
 machine_SHELL := $(filter-out $(machine_PURE),$(wildcard $(addprefix hypervisor/,boot/*.c devices/*.c machine/*.c)))
 
 PROGRAMS += lunvm
-lunvm_SOURCES   := $(filter-out $(machine_PURE),$(wildcard $(addprefix hypervisor/,vm/*.c moving/*.c keeper/*.c tool/*.c)))
-lunvm_LIBRARIES := machine base
+lunvm_SOURCES   := $(filter-out $(machine_PURE),$(wildcard $(addprefix hypervisor/,vm/*.c moving/*.c storage/*.c memory/*.c keeper/*.c tool/*.c)))
+lunvm_LIBRARIES := machine vhd base
 lunvm_LDLIBS    := -lseccomp -ljson-c -levent_core -lcpg -lcmap -lssl -lcrypto -lzstd

@@ -7,7 +7,7 @@ vhd_SHELL := vhd/chain.c vhd/create.c vhd/create_vhd.c vhd/create_vhdx.c vhd/fil
              vhd/file_posix.c vhd/image.c vhd/image_read.c vhd/image_uuid.c vhd/image_write.c \
              vhd/layout_vhd.c vhd/layout_vhdx.c vhd/open_vhd.c vhd/open_vhdx.c \
              vhd/replayed_file.c vhd/vhdx_header.c
-vhd_SHELL += vhd/check.c vhd/compact.c vhd/copy.c vhd/link.c vhd/rebase.c vhd/resize.c vhd/space.c
+vhd_SHELL += vhd/check.c vhd/compact.c vhd/copy.c vhd/link.c vhd/name.c vhd/rebase.c vhd/resize.c vhd/space.c
 
 PROGRAMS += lunvhd
 lunvhd_SOURCES   := vhd/tool.c vhd/tool_options.c vhd/tool_image.c vhd/tool_create.c vhd/tool_info.c \

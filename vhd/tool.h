@@ -9,6 +9,7 @@
 #include "vhd/copy.h"
 #include "vhd/create.h"
 #include "vhd/file_posix.h"
+#include "vhd/name.h"
 
 enum tool_exit {
     TOOL_EXIT_OK = 0,
@@ -61,8 +62,6 @@ int tool_fail_file(const char *path, int error, const struct text *why);
 
 // --- images ----------------------------------------------------------------------------------
 
-// What a file's name says of its format: .vhd, .vhdx, .raw, .img; else VHD_FORMAT_AUTO.
-enum vhd_format tool_format_of(const char *path);
 const char *tool_format_text(enum vhd_format format);
 
 // By --from, else by the name, else by what is in it: 0, or the exit code after a message.

@@ -24,7 +24,7 @@ int tool_convert(struct tool_options *options)
     const char *from = options->arguments[0], *to = options->arguments[1];
     struct vhd_image *source, *target;
     struct vhd_create_request request = {
-        .format = options->format != VHD_FORMAT_AUTO ? options->format : tool_format_of(to),
+        .format = options->format != VHD_FORMAT_AUTO ? options->format : vhd_format_of_name(to),
         .kind = options->is_fixed ? VHD_FIXED : VHD_DYNAMIC,
         .block_bytes = (uint32_t)options->block_bytes,
         .sector_bytes = (uint32_t)options->sector_bytes,

@@ -6,7 +6,7 @@ int tool_create(struct tool_options *options)
     const char *path = options->arguments[0], *size = options->arguments[1];
     struct vhd_image *image;
     struct vhd_create_request request = {
-        .format = options->format != VHD_FORMAT_AUTO ? options->format : tool_format_of(path),
+        .format = options->format != VHD_FORMAT_AUTO ? options->format : vhd_format_of_name(path),
         .kind = options->is_fixed ? VHD_FIXED : VHD_DYNAMIC,
         .block_bytes = (uint32_t)options->block_bytes,
         .sector_bytes = (uint32_t)options->sector_bytes,

@@ -15,23 +15,6 @@
 #include "fs/base/memory.h"
 #include "vhd/tool.h"
 
-static const struct {
-    const char *suffix;
-    enum vhd_format format;
-} names[] = {
-    {".vhd", VHD_FORMAT_VHD},    {".avhd", VHD_FORMAT_VHD}, {".vhdx", VHD_FORMAT_VHDX},
-    {".avhdx", VHD_FORMAT_VHDX}, {".raw", VHD_FORMAT_RAW},  {".img", VHD_FORMAT_RAW},
-};
-
-enum vhd_format tool_format_of(const char *path)
-{
-    const char *dot = strrchr(path, '.');
-    for (size_t i = 0; dot != NULL && i < sizeof(names) / sizeof(names[0]); i++)
-        if (strcasecmp(dot, names[i].suffix) == 0)
-            return names[i].format;
-    return VHD_FORMAT_AUTO;
-}
-
 const char *tool_format_text(enum vhd_format format)
 {
     static const char *const texts[] = {"unknown", "raw", "vhd", "vhdx"};
@@ -45,7 +28,7 @@ int tool_open(struct tool_options *options, const char *path, unsigned flags,
     TEXT(why, 1024);
     enum vhd_format format = options->from;
     if (format == VHD_FORMAT_AUTO)
-        format = tool_format_of(path);
+        format = vhd_format_of_name(path);
     vhd_posix_opener_init(&opener, 0);
     int result = vhd_chain_open(&opener.opener, path, format, flags, image, &why);
     return result < 0 ? tool_fail_file(path, result, &why) : TOOL_EXIT_OK;

@@ -326,6 +326,7 @@ static int handle_df(struct status_source *source, struct json_object *arguments
 
 struct extent_list {
     struct json_object *rows;
+    uint64_t from; // no rows for what ends before this byte of the file
     size_t row_count;
     size_t extent_count; // those that continue each other in the file and on the LUN are one
     uint64_t bytes;
@@ -341,7 +342,7 @@ static void add_extent(void *context, const struct extent_report *extent)
     list->bytes += extent->length;
     list->file_end = extent->file_offset + extent->length;
     list->volume_end = extent->volume_offset + extent->length;
-    if (list->row_count++ >= EXTENTS_MAX)
+    if (list->file_end <= list->from || list->row_count++ >= EXTENTS_MAX)
         return;
     struct json_object *row = json_object_new_object();
     status_add_number(row, "file_offset", extent->file_offset);
@@ -357,7 +358,8 @@ static int handle_stat(struct status_source *source, struct json_object *argumen
 {
     struct json_object *inode;
     struct attributes attributes;
-    struct extent_list list = {0};
+    struct extent_list list = {
+        .from = json_object_get_uint64(json_object_object_get(arguments, "from"))};
     if (!json_object_object_get_ex(arguments, "inode", &inode) ||
         !json_object_is_type(inode, json_type_int)) {
         *why = "stat needs the argument inode";

@@ -83,6 +83,11 @@ static void guest_broke(struct export_disk *disk, const char *why)
     vhost_server_cut(((struct export *)disk)->server, why);
 }
 
+static void tell_of_space(struct export_disk *disk)
+{
+    vhost_server_tell_change(((struct export *)disk)->server);
+}
+
 static void on_ended(struct environment_post *post)
 {
     struct export *export = (struct export *)((char *)post - offsetof(struct export, ended_post));
@@ -293,6 +298,7 @@ static void make_disk(struct export *export)
         disk->is_settled = export_core_is_settled;
     }
     disk->broken = guest_broke;
+    disk->space.changed = tell_of_space;
     disk->block.is_read_only = export->options.is_read_only;
     disk->block.queue_count = (uint16_t) export->options.queues;
     memcpy(disk->block.serial, export->options.serial, sizeof(disk->block.serial));

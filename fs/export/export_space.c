@@ -38,6 +38,12 @@ void export_space_init(struct export_queue *queue)
     queue->space_source.serve = try_first;
 }
 
+static void tell(struct export_disk *disk)
+{
+    if (disk->space.changed != NULL)
+        disk->space.changed(disk);
+}
+
 static void note_waiting(struct export_request *request)
 {
     struct export_space *space = &request->disk->space;
@@ -50,6 +56,7 @@ static void note_waiting(struct export_request *request)
         return;
     clock_gettime(CLOCK_REALTIME, &now);
     atomic_store(&space->waiting_since_s, (uint64_t)now.tv_sec);
+    tell(request->disk);
 }
 
 bool export_space_wait(struct export_request *request)
@@ -73,7 +80,8 @@ void export_space_leave(struct export_request *request)
         return;
     request->is_waiting = false;
     queue->waiting_count--;
-    atomic_fetch_sub(&queue->disk->space.waiting_count, 1);
+    if (atomic_fetch_sub(&queue->disk->space.waiting_count, 1) == 1)
+        tell(queue->disk);
     export_lane_forget(queue->lane, &queue->space_source); // its rest
     export_lane_activate(queue->lane, &queue->space_source);
 }

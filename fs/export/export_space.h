@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct export_disk;
 struct export_queue;
 struct export_request;
 
@@ -22,6 +23,8 @@ struct export_space {
     atomic_bool is_waited_for;        // false: its requests fail, those that wait too
     atomic_uint waiting_count;        // requests, of all queues
     _Atomic uint64_t waiting_since_s; // of CLOCK_REALTIME: when the first of these began to
+    // The first one has begun to wait, or the last one waits no more. May be NULL.
+    void (*changed)(struct export_disk *disk);
 };
 
 void export_space_init(struct export_queue *queue);

@@ -247,6 +247,8 @@ static const char *get_vring_base(struct vhost_session *session, struct vhost_me
     struct vhost_ring *ring = ring_of(session, index);
     if (ring == NULL)
         return no_ring;
+    if (message->state.num == VHOST_USER_LUNFS_KEEP)
+        vhost_session_pause(session, index);
     vhost_session_return(session, index);
     vhost_replace_descriptor(&ring->kick, -1);
     message->is_answered = true;
@@ -305,6 +307,7 @@ static const char *get_config(struct vhost_session *session, struct vhost_messag
     if (config->size > VHOST_USER_CONFIG_BYTES_MAX || config->offset > VHOST_USER_CONFIG_BYTES_MAX)
         return "more of the configuration is asked for than there is";
     virtio_block_config(&session->disk->block, bytes);
+    bytes[VHOST_USER_LUNFS_WAITS_AT] = atomic_load(&session->disk->space.waiting_count) > 0;
     memcpy(config->bytes, bytes + config->offset, config->size);
     message->is_answered = true;
     message->header.size = (uint32_t)(offsetof(struct vhost_user_config, bytes) + config->size);

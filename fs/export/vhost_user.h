@@ -116,3 +116,12 @@ enum { VHOST_USER_PAYLOAD_MAX = sizeof(struct vhost_user_config) };
 _Static_assert(sizeof(struct vhost_user_memory) == 264, "memory");
 _Static_assert(sizeof(struct vhost_user_config) == 268, "config");
 _Static_assert(sizeof(struct vhost_user_inflight) == 24, "inflight");
+
+// Between lunfsd and lunvm, in places that others leave 0 and do not look at.
+enum {
+    // Of a disk's configuration, the last byte of virtio's `unused1`. 1: requests wait for space.
+    VHOST_USER_LUNFS_WAITS_AT = 59,
+    // The number of GET_VRING_BASE: the guest stays here unless all is answered, so what waits need
+    // not fail.
+    VHOST_USER_LUNFS_KEEP = 0x6c756e66,
+};

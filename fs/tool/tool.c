@@ -25,7 +25,7 @@ static const struct tool_verb verbs[] = {
      "  lunfs df /vm --all           also what thin files may come to take\n"
      "  lunfs df /dev/mapper/lun0\n",
      tool_df},
-    {"stat", "FILE [--json]", "shows a file and where its data stands on the LUN",
+    {"stat", "FILE [OFFSET] [--json]", "shows a file and where its data stands on the LUN",
      "  lunfs stat /vm/guest1.img\n", tool_stat},
     {"allocate", "FILE SIZE [--zeroed]", "makes a file that has space for all of its bytes",
      "  lunfs allocate /vm/disk.img 40G\n"

@@ -22,7 +22,7 @@ static void print_extents(struct json_object *result)
                tool_flag(extent, "shared") ? "  shared" : "");
     }
     if (tool_flag(result, "truncated"))
-        printf("... and more\n");
+        printf("... and more: name an offset behind the file\n");
 }
 
 static void print_stat(const char *file, struct json_object *result)
@@ -45,16 +45,21 @@ int tool_stat(const struct tool_verb *verb, int argc, char **argv)
     struct tool_target target;
     struct stat found;
     TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 1, 1, &options);
+    int exit_code = tool_parse(verb, argc, argv, 1, 2, &options);
     if (exit_code >= 0)
         return exit_code;
     const char *file = options.arguments[0];
+    uint64_t from = 0;
+    if (options.argument_count == 2 && !text_parse_size(options.arguments[1], &from))
+        return tool_fail(TOOL_EXIT_USAGE, "%s: an offset is a number of bytes, or like 20G",
+                         options.arguments[1]);
     if (!tool_target_of_file(file, &target, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     if (lstat(file, &found) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", file, strerror(errno));
     struct json_object *arguments = json_object_new_object();
     status_add_number(arguments, "inode", found.st_ino);
+    status_add_number(arguments, "from", from);
     struct json_object *result = tool_target_ask(&target, "stat", arguments);
     json_object_put(arguments);
     if (result == NULL)

@@ -22,10 +22,12 @@ enum {
     ACPI_SLEEP_OFF = 5, // what the guest writes as type to power off
     ACPI_RESET = 1,     // and to reset
 
-    ACPI_PORT_SLOTS = 0x630, // pci_slots
+    ACPI_PORT_SLOTS = 0x630,      // pci_slots
+    ACPI_PORT_GENERATION = 0x640, // vmgenid
 
-    ACPI_BUTTON_INTERRUPT = 17, // the power button was pressed
-    ACPI_SLOTS_INTERRUPT = 18,  // devices come or go
+    ACPI_BUTTON_INTERRUPT = 17,     // the power button was pressed
+    ACPI_SLOTS_INTERRUPT = 18,      // devices come or go
+    ACPI_GENERATION_INTERRUPT = 19, // it goes on from where it has been before
 
     ACPI_IOAPIC_ADDRESS = 0xfec00000,
     ACPI_LAPIC_ADDRESS = 0xfee00000,

@@ -7,7 +7,7 @@
 #include "hypervisor/devices/pvpanic.h"
 
 // What the kernel is told of a device (ACPI 6.4, 5.6.6).
-enum { LOOK_AGAIN = 0, LET_GO = 3, PRESSED = 0x80 };
+enum { LOOK_AGAIN = 0, LET_GO = 3, PRESSED = 0x80, CHANGED = 0x80 };
 
 static void describe_device(struct aml *aml, const char *name, const char *id, uint16_t port,
                             uint8_t port_count, uint8_t interrupt)
@@ -52,7 +52,7 @@ static void name_slot(struct text *name, unsigned slot)
 // user, too: Debian calls a network card after it, ens24.
 static void describe_slots(struct aml *aml)
 {
-    aml_name_ports(aml, "SLTS", ACPI_PORT_SLOTS);
+    aml_name_ports(aml, "SLTS", ACPI_PORT_SLOTS, sizeof(uint32_t));
     for (unsigned i = PCI_SLOT_FIRST; i < PCI_DEVICES_MAX; i++) {
         TEXT(name, 8);
         name_slot(&name, i);
@@ -138,6 +138,16 @@ static size_t describe_generation(struct aml *aml)
     aml_name_text(aml, "_CID", "VM_Gen_Counter");
     aml_name_text(aml, "_DDN", "VM_Gen_Counter");
     size_t address = aml_name_address(aml, "ADDR");
+    aml_name_ports(aml, "NEXT", ACPI_PORT_GENERATION, ACPI_GENERATION_BYTES);
+    aml_end(aml, device);
+
+    // The guest fetches the next one itself: it alone knows where firmware has put the tables.
+    device = begin_event(aml, "GED2", 2, ACPI_GENERATION_INTERRUPT);
+    size_t event = aml_begin_method(aml, "_EVT", 1);
+    aml_read(aml, "_SB_.VGEN.NEXT");
+    aml_write_memory(aml, "_SB_.VGEN.ADDR", ACPI_GENERATION_BYTES);
+    aml_notify(aml, "_SB_.VGEN", CHANGED);
+    aml_end(aml, event);
     aml_end(aml, device);
     return address;
 }

@@ -26,7 +26,9 @@ enum {
     OP_VALUE = 0x60, // a method's first variable
     OP_STORE = 0x70,
     OP_AND = 0x7b,
+    OP_FOLLOW = 0x83,
     OP_NOTIFY = 0x86,
+    OP_ELEMENT = 0x88,
     OP_IF = 0xa0,
 
     LENGTH_BYTES = 3, // of a length: enough for all that we build
@@ -179,24 +181,52 @@ static void add_path(struct aml *aml, const char *path)
 }
 
 // A region of ports, and in it one field that is read and written at once.
-void aml_name_ports(struct aml *aml, const char *name, uint16_t port)
+enum { SPACE_MEMORY, SPACE_PORTS };
+
+// Where it begins follows.
+static void begin_region(struct aml *aml, const char *name, uint8_t space)
 {
-    enum { PORTS = 1, COUNT = 4, BY_FOUR = 3, BITS = 32 };
-    char region[] = {name[0], name[1], name[2], '_', '\0'};
     add_byte(aml, OP_EXTENDED);
     add_byte(aml, OP_REGION);
-    add_segment(aml, region);
-    add_byte(aml, PORTS);
-    add_dword(aml, port);
-    add_dword(aml, COUNT);
+    add_segment(aml, (char[]){name[0], name[1], name[2], '_', '\0'});
+    add_byte(aml, space);
+}
+
+// With one field over all of it.
+static void end_region(struct aml *aml, const char *name, uint8_t bytes)
+{
+    enum { BY_FOUR = 3, ONE_MORE_BYTE = 0x40 };
+    add_dword(aml, bytes);
     add_byte(aml, OP_EXTENDED);
     add_byte(aml, OP_FIELD);
     size_t begun = begin(aml);
-    add_segment(aml, region);
+    add_segment(aml, (char[]){name[0], name[1], name[2], '_', '\0'});
     add_byte(aml, BY_FOUR);
     add_segment(aml, name);
-    add_byte(aml, BITS);
+    add_byte(aml, (uint8_t)(ONE_MORE_BYTE | 8 * bytes % 16));
+    add_byte(aml, (uint8_t)(8 * bytes / 16));
     aml_end(aml, begun);
+}
+
+void aml_name_ports(struct aml *aml, const char *name, uint16_t port, uint8_t count)
+{
+    begin_region(aml, name, SPACE_PORTS);
+    add_dword(aml, port);
+    end_region(aml, name, count);
+}
+
+void aml_write_memory(struct aml *aml, const char *address_path, uint8_t bytes)
+{
+    begin_region(aml, "MEMO", SPACE_MEMORY);
+    add_byte(aml, OP_FOLLOW);
+    add_byte(aml, OP_ELEMENT);
+    add_path(aml, address_path);
+    add_dword(aml, 0);
+    add_byte(aml, 0); // the result goes nowhere else
+    end_region(aml, "MEMO", bytes);
+    add_byte(aml, OP_STORE);
+    add_byte(aml, OP_VALUE);
+    add_segment(aml, "MEMO");
 }
 
 size_t aml_begin_method(struct aml *aml, const char *name, uint8_t argument_count)

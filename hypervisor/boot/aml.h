@@ -32,13 +32,15 @@ void aml_name_text(struct aml *aml, const char *name, const char *text);
 size_t aml_name_address(struct aml *aml, const char *name);
 void aml_name_package(struct aml *aml, const char *name, const uint8_t *numbers, uint8_t count);
 
-// Four ports from `port` on, whose value has the name `name`.
-void aml_name_ports(struct aml *aml, const char *name, uint16_t port);
+// Ports from `port` on, a multiple of four, whose value has the name `name`.
+void aml_name_ports(struct aml *aml, const char *name, uint16_t port, uint8_t count);
 // Methods, whose steps follow. A path goes from the root: "_SB_.PCI0".
 size_t aml_begin_method(struct aml *aml, const char *name, uint8_t argument_count);
 void aml_read(struct aml *aml, const char *path);    // its value is looked at by the next steps
 size_t aml_begin_if(struct aml *aml, uint32_t bits); // if the value has one of them
 void aml_write(struct aml *aml, const char *path, uint32_t value);
+// The value that was read, to where an aml_name_address points.
+void aml_write_memory(struct aml *aml, const char *address_path, uint8_t bytes);
 // Tells the kernel that something is with a device; `what` is one of ACPI 6.4, 5.6.6.
 void aml_notify(struct aml *aml, const char *path, uint8_t what);
 

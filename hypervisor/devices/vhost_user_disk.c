@@ -160,7 +160,7 @@ static void stop_rings(struct vhost_user_disk *disk)
 {
     disk->has_unanswered = false;
     for (unsigned i = 0; i < disk->pci.queue_count; i++) {
-        struct vhost_vring_state state = {i, 0};
+        struct vhost_vring_state state = {i, VHOST_USER_LUNFS_KEEP};
         const struct vhost_user_call call = {.request = VHOST_USER_GET_VRING_BASE,
                                              .payload = &state,
                                              .size = sizeof(state),
@@ -292,6 +292,8 @@ static void take_config(struct vhost_user_disk *disk, const struct vhost_user_co
     struct virtio_blk_config config;
     memcpy(&config, told->bytes, CONFIG_BYTES);
     config.num_queues = (uint16_t)disk->pci.queue_count;
+    disk->waits_for_space = told->bytes[VHOST_USER_LUNFS_WAITS_AT] != 0;
+    memset(config.unused1, 0, sizeof(config.unused1));
     if (memcmp(disk->pci.config, &config, CONFIG_BYTES) != 0)
         virtio_pci_set_config(&disk->pci, 0, &config, CONFIG_BYTES);
 }

@@ -23,6 +23,7 @@ struct vhost_user_disk {
     uint64_t backend_features, protocol_features;
     uint64_t features; // of the guest's driver, if it has started the device
     bool is_started;
+    bool waits_for_space;
     bool has_unanswered; // when its rings were stopped
     int inflight;        // the region's descriptor; -1: none
     struct vhost_user_inflight region;
@@ -36,7 +37,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
 // The other process has hung up, or has been gone for a while: goes on with the one that is there
 // now; if there is none yet `socket` is -1. Standard error is told of both.
 void vhost_user_disk_resume(struct vhost_user_disk *disk);
-// `news` is readable: the disk may have grown.
+// `news` is readable: the disk may have grown, or found no space, or some again.
 void vhost_user_disk_hear(struct vhost_user_disk *disk);
 // Of a disk that rests: hangs up. False: not all that the guest has asked for is answered or still
 // in its rings, so the machine cannot go on elsewhere.

@@ -17,6 +17,8 @@ static bool joins(const struct far_group *group, const char *name)
     group_name.length = (size_t)snprintf(group_name.value, sizeof(group_name.value), "%s", name);
     for (int i = 0; i < TRIES && result == CS_ERR_TRY_AGAIN; i++) {
         result = cpg_join(group->handle, &group_name);
+        if (result == CS_ERR_EXIST) // our last line is just ending
+            result = CS_ERR_TRY_AGAIN;
         if (result == CS_ERR_TRY_AGAIN)
             usleep(REST_US);
     }

@@ -93,7 +93,8 @@ static void on_disk_gone(struct keeper *keeper)
         [VM_LOSS_PAUSE] = "stop", [VM_LOSS_RUN] = "report", [VM_LOSS_STOP] = "quit"};
     enum vm_loss policy = keeper->vm->on_disk_loss;
     announce_action(keeper, "BLOCK_IO_ERROR", actions[policy]);
-    if (policy == VM_LOSS_PAUSE && keeper->state == KEEPER_RUNS)
+    keeper_move_hear_trouble(keeper);
+    if (policy == VM_LOSS_PAUSE && !keeper->is_stopped)
         keeper->is_held = keeper_order(keeper, ORDER_PAUSE, 0);
     if (policy == VM_LOSS_STOP)
         keeper_cut(keeper);
@@ -111,6 +112,8 @@ static void take_state(struct keeper *keeper, uint8_t report)
 {
     enum keeper_state before = keeper->state;
     keeper->state = report == REPORT_PAUSED ? KEEPER_PAUSED : KEEPER_RUNS;
+    if (before == KEEPER_STARTS)
+        keeper->is_stopped = report == REPORT_PAUSED;
     keeper_move_hear_state(keeper);
     if (keeper->started >= 0) {
         send(keeper->started, "", 1, MSG_NOSIGNAL); // he may not have waited

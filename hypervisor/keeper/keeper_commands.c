@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <json-c/json.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -12,6 +13,8 @@
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/orders.h"
+#include "hypervisor/storage/disk_switch.h"
+#include "hypervisor/vm/vm_parts.h"
 
 static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
                        const char **why)
@@ -75,6 +78,7 @@ static int stop(struct keeper *keeper, struct json_object **result, const char *
 {
     (void)result;
     keeper->is_held = false; // it is not ours to resume
+    keeper->is_stopped = true;
     if (keeper->state == KEEPER_PAUSED)
         return 0;
     int error = give(keeper, ORDER_PAUSE, why);
@@ -84,7 +88,7 @@ static int stop(struct keeper *keeper, struct json_object **result, const char *
 static int go_on(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
-    keeper->is_held = false;
+    keeper->is_held = keeper->is_stopped = false;
     if (keeper->state == KEEPER_RUNS)
         return 0;
     int error = give(keeper, ORDER_RESUME, why);
@@ -128,6 +132,13 @@ static int query_balloon(struct keeper *keeper, struct json_object **result, con
     *result = json_object_new_object();
     json_object_object_add(*result, "actual", json_object_new_int64((int64_t)has));
     json_object_object_add(*result, "statistics", statistics);
+    uint64_t shares = keeper->vm->memory.shares != 0 ? keeper->vm->memory.shares : all >> 20;
+    json_object_object_add(*result, "memory_bytes", json_object_new_uint64(all));
+    json_object_object_add(*result, "reserved_bytes",
+                           json_object_new_uint64(vm_reserved_bytes(keeper->vm)));
+    json_object_object_add(*result, "limit_bytes",
+                           json_object_new_uint64(vm_limit_bytes(keeper->vm)));
+    json_object_object_add(*result, "shares", json_object_new_uint64(shares));
     return give(keeper, ORDER_ASK, why);
 }
 
@@ -168,6 +179,30 @@ static int resize(struct keeper *keeper, struct json_object *arguments, const ch
                : -EIO;
 }
 
+// {"device": its file, "target": the one to which that has been mirrored}
+static int switch_disk(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const char *device = json_object_get_string(json_object_object_get(arguments, "device"));
+    const char *target = json_object_get_string(json_object_object_get(arguments, "target"));
+    int index = device != NULL ? vm_find_disk(keeper->vm, device) : -1;
+    char folder[PATH_MAX];
+    struct text text;
+    *why = index < 0 || target == NULL || *target != '/'
+               ? "the arguments are device, a disk's file, and target, an absolute path"
+               : keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -EINVAL;
+    *why = keeper->why;
+    text_init(&text, keeper->why, sizeof(keeper->why));
+    text_copy(folder, sizeof(folder), target);
+    if (!disk_exports_can_serve(dirname(folder), &text))
+        return -EXDEV;
+    keeper_order(keeper, ORDER_EXPECT_LOSS, true);
+    bool is_done = disk_switch(keeper->vm, &keeper->exports, (unsigned)index, target, &text);
+    keeper_order(keeper, ORDER_EXPECT_LOSS, false);
+    return is_done ? 0 : -EIO;
+}
+
 static int quit(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
@@ -195,11 +230,13 @@ static const struct {
     {"query-balloon", query_balloon, NULL},
     {"balloon", NULL, balloon},
     {"block_resize", NULL, resize},
+    {"block-switch", NULL, switch_disk},
     {"device_add", NULL, keeper_device_add},
     {"device_del", NULL, keeper_device_del},
     {"migrate", NULL, keeper_migrate},
     {"migrate_cancel", keeper_cancel, NULL},
     {"save", NULL, keeper_save},
+    {"snapshot-save", NULL, keeper_snapshot},
     {"calc-dirty-rate", NULL, keeper_measure},
 };
 

@@ -56,6 +56,12 @@ static void stop_timer(struct keeper_move *move)
     move->timer = NULL;
 }
 
+static void stop_mover(struct keeper_move *move, const char *why)
+{
+    if (move->mover != 0 && kill(move->mover, SIGKILL) == 0)
+        move->cancelled = why;
+}
+
 // `whereabouts`: of the machine, if it did not go as it should.
 static void end_departure(struct keeper *keeper, const char *whereabouts)
 {
@@ -64,10 +70,10 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
     bool is_done = departure->is_done;
     TEXT(why, sizeof(departure->why) + 200);
     const char *trouble = *departure->why != '\0' ? departure->why : "the move was cut off";
-    text_add(&why, "%s; %s", move->is_cancelled ? "cancelled" : trouble, whereabouts);
+    text_add(&why, "%s; %s", move->cancelled != NULL ? move->cancelled : trouble, whereabouts);
     if (!is_done)
         fprintf(stderr, "lunvm: %s\n", why.bytes);
-    announce(keeper, is_done ? "completed" : move->is_cancelled ? "cancelled" : "failed");
+    announce(keeper, is_done ? "completed" : move->cancelled != NULL ? "cancelled" : "failed");
     stop_timer(move);
     munmap(departure, sizeof(*departure));
     move->departure = NULL;
@@ -118,7 +124,12 @@ static void take_disks(struct keeper *keeper, struct hand_over *hand_over)
     bool has_state = move->arrival != NULL ? !move->arrival->is_live
                                            : move->departure->wish.kind == DEPARTURE_SAVES;
     enum hand_over_outcome outcome = hand_over_take(hand_over);
-    if (outcome == HAND_OVER_LOST)
+    bool is_of_snapshot = move->arrival != NULL && move->arrival->is_of_snapshot;
+    if (is_of_snapshot)
+        keeper_order(keeper, ORDER_GENERATION, 0);
+    if (outcome != HAND_OVER_OURS && is_of_snapshot) // it can be tried again, and nothing is lost
+        keeper_cut(keeper);
+    else if (outcome == HAND_OVER_LOST)
         end_here(keeper);
     else if (outcome == HAND_OVER_OURS && (!has_state || vm_remove_file(keeper->vm, VM_STATE)))
         run_here(keeper);
@@ -148,7 +159,7 @@ static void on_tick(int none, short what, void *context)
 static void begin(struct keeper *keeper)
 {
     struct keeper_move *move = &keeper->move;
-    move->is_cancelled = false;
+    move->cancelled = NULL;
     move->timer = event_new(keeper->base, -1, EV_PERSIST, on_tick, keeper);
     CHECK(move->timer != NULL &&
           event_add(move->timer, &(struct timeval){.tv_usec = TICK_US}) == 0);
@@ -172,6 +183,13 @@ void keeper_move_hear_child(struct keeper *keeper)
         end_here(keeper);
     else
         ask_for_disks(keeper);
+}
+
+// It would arrive paused, and nobody there would know what for. A state may be what fills the
+// volume.
+void keeper_move_hear_trouble(struct keeper *keeper)
+{
+    stop_mover(&keeper->move, "a disk has no space, or nobody serves it");
 }
 
 void keeper_move_end(struct keeper *keeper)
@@ -295,12 +313,12 @@ static struct departure_wish wish_of(enum departure_kind kind, struct json_objec
 int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct departure_wish wish = wish_of(DEPARTURE_MIGRATES, arguments);
-    const char *node = json_object_get_string(json_object_object_get(arguments, "node"));
+    const char *node = json_object_get_string(json_object_object_get(arguments, "name"));
     const char *if_busy = json_object_get_string(json_object_object_get(arguments, "if_busy"));
-    *why = "it takes node, a name; if_busy is cancel, force or lun";
+    *why = "it takes name, a node's; if_busy is cancel, force or lun";
     if (node == NULL || !departure_parse_busy(if_busy != NULL ? if_busy : "cancel", &wish.if_busy))
         return -EINVAL;
-    text_copy(wish.node, sizeof(wish.node), node);
+    text_copy(wish.name, sizeof(wish.name), node);
     wish.is_through_lun = json_object_get_boolean(json_object_object_get(arguments, "through_lun"));
     return depart(keeper, &wish, why);
 }
@@ -308,6 +326,14 @@ int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const c
 int keeper_save(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     const struct departure_wish wish = wish_of(DEPARTURE_SAVES, arguments);
+    return depart(keeper, &wish, why);
+}
+
+int keeper_snapshot(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct departure_wish wish = wish_of(DEPARTURE_SNAPSHOTS, arguments);
+    const char *name = json_object_get_string(json_object_object_get(arguments, "name"));
+    text_copy(wish.name, sizeof(wish.name), name != NULL ? name : "");
     return depart(keeper, &wish, why);
 }
 
@@ -323,7 +349,6 @@ int keeper_cancel(struct keeper *keeper, struct json_object **result, const char
     *why = "the machine is not on its way anywhere";
     if (keeper->move.departure == NULL)
         return -ESRCH;
-    if (keeper->move.mover != 0)
-        keeper->move.is_cancelled = kill(keeper->move.mover, SIGKILL) == 0;
+    stop_mover(&keeper->move, "cancelled");
     return 0;
 }

@@ -23,8 +23,8 @@ struct keeper_move {
     struct arrival *arrival;     // NULL: it does not arrive
     struct event *timer;
     uint64_t ticket;
-    bool is_cancelled;
-    bool has_left; // that is why it ends
+    const char *cancelled; // why; NULL: it was not
+    bool has_left;         // that is why it ends
 };
 
 static inline bool keeper_move_is_under_way(const struct keeper_move *move)
@@ -35,11 +35,13 @@ static inline bool keeper_move_is_under_way(const struct keeper_move *move)
 // Commands, as handlers of control_socket_config (docs/moving.md has their arguments).
 int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_save(struct keeper *keeper, struct json_object *arguments, const char **why);
+int keeper_snapshot(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_measure(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_cancel(struct keeper *keeper, struct json_object **result, const char **why);
 
 // A life has begun for `move.arrival`. Waits until all is received, or nothing more comes.
 void keeper_move_receive(struct keeper *keeper);
-void keeper_move_hear_child(struct keeper *keeper); // SIGCHLD
-void keeper_move_hear_state(struct keeper *keeper); // REPORT_RUNS, REPORT_PAUSED
-void keeper_move_end(struct keeper *keeper);        // after a life
+void keeper_move_hear_child(struct keeper *keeper);   // SIGCHLD
+void keeper_move_hear_state(struct keeper *keeper);   // REPORT_RUNS, REPORT_PAUSED
+void keeper_move_hear_trouble(struct keeper *keeper); // REPORT_DISK_GONE
+void keeper_move_end(struct keeper *keeper);          // after a life

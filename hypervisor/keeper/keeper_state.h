@@ -45,6 +45,7 @@ struct keeper {
     struct keeper_move move;
     int guest_patience_s;
     char why[PATH_MAX + 300]; // the answer to the last wish for a device
+    bool is_stopped;          // somebody has asked for a pause; `state` follows a moment later
     bool is_held;             // paused by us, until its disks are back
     bool is_cut;              // its end is our doing,
     bool begins;              // and another one follows

@@ -11,6 +11,7 @@
 #include "fs/base/check.h"
 #include "fs/base/text.h"
 #include "hypervisor/boot/acpi.h"
+#include "hypervisor/devices/vmgenid.h"
 #include "hypervisor/machine/confinement.h"
 #include "hypervisor/machine/kvm_machine.h"
 #include "hypervisor/machine/machine_state.h"
@@ -113,6 +114,7 @@ static void wire(struct machine *machine)
         {PCI_PORT_ADDRESS, PCI_PORTS, &machine->pci, pci_port_read, pci_port_write},
         {ACPI_PORT_SLOTS, PCI_SLOTS_PORTS, &machine->slots, pci_slots_read, pci_slots_write},
         {PVPANIC_PORT, PVPANIC_PORTS, &machine->pvpanic, pvpanic_read, pvpanic_write},
+        {ACPI_PORT_GENERATION, ACPI_GENERATION_BYTES, NULL, vmgenid_read, vmgenid_write},
     };
     machine->serial_wires =
         (struct serial_wires){on_serial_byte, on_serial_interrupt, wake, machine};
@@ -294,7 +296,6 @@ static void serve_devices(struct machine *machine, struct typed *typed,
     serve_watchdog(machine, !machine->is_paused);
     virtio_devices_work(&machine->devices, &files[DEVICES]);
     port_bus_unlock(&machine->ports);
-    machine_report_disks(machine);
     machine_empty_slots(machine);
 }
 
@@ -318,6 +319,8 @@ static void serve(struct machine *machine)
             machine_move_hear(machine);
         if (files[ORDERS].revents != 0) // at last: which disk `files` are of may change
             machine_follow_order(machine);
+        if (!machine->move.is_frozen)
+            machine_report_disks(machine);
     }
 }
 

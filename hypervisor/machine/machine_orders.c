@@ -17,6 +17,8 @@ void machine_report(const struct machine *machine, enum report what, unsigned in
 void machine_report_disks(struct machine *machine)
 {
     bool is_gone = virtio_devices_lack_disk(&machine->devices);
+    if (machine->expects_loss)
+        return;
     if (is_gone != machine->is_disk_gone)
         machine_report(machine, is_gone ? REPORT_DISK_GONE : REPORT_DISKS_BACK, 0, 0);
     machine->is_disk_gone = is_gone;
@@ -121,6 +123,12 @@ void machine_follow_order(struct machine *machine)
     switch (order.what) {
     case ORDER_BUTTON:
         kvm_machine_pulse(machine->file, ACPI_BUTTON_INTERRUPT);
+        break;
+    case ORDER_GENERATION:
+        kvm_machine_pulse(machine->file, ACPI_GENERATION_INTERRUPT);
+        break;
+    case ORDER_EXPECT_LOSS:
+        machine->expects_loss = order.number != 0;
         break;
     case ORDER_PAUSE:
     case ORDER_RESUME:

@@ -43,6 +43,7 @@ struct machine {
     struct pci_slots slots;
     struct virtio_devices devices;
     bool is_disk_gone; // as the keeper knows it
+    bool expects_loss;
     struct vcpus vcpus;
     bool is_paused; // by its keeper
     struct machine_move move;

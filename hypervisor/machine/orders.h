@@ -7,12 +7,14 @@
 #include <stdint.h>
 
 enum order {
-    ORDER_BUTTON = 'b', // press the power button
+    ORDER_BUTTON = 'b',     // press the power button
+    ORDER_GENERATION = 'n', // tell the guest that it has been here before
     ORDER_PAUSE = 'p',
     ORDER_RESUME = 'r',
-    ORDER_LEND = 'l', // `number`: bytes of its memory that the guest shall lend to the host
-    ORDER_GROW = 'g', // `number`: bytes that it shall have besides those it started with
-    ORDER_ASK = 'a',  // the guest for REPORT_MEMORY of each kind
+    ORDER_EXPECT_LOSS = 'x', // `number` 1: no REPORT_DISK_GONE until it comes with 0
+    ORDER_LEND = 'l',        // `number`: bytes of its memory that the guest shall lend to the host
+    ORDER_GROW = 'g',        // `number`: bytes that it shall have besides those it started with
+    ORDER_ASK = 'a',         // the guest for REPORT_MEMORY of each kind
     // `index` is a slot of the PCI bus (hypervisor/machine/machine.h). A disk is at the socket that
     // was named for that slot when the machine began; a card has the address `number`, and its two
     // open files come along.
@@ -34,7 +36,7 @@ enum report {
     REPORT_WATCHDOG = 'W', // the guest is reset, since it was silent
     REPORT_MEMORY =
         'M', // `number` of the kind `index`: virtio_balloon.h and virtio_mem.h have them
-    REPORT_DISK_GONE = 'G', // nobody serves one of its disks; what the guest wants of it waits
+    REPORT_DISK_GONE = 'G', // nobody serves one of its disks, or it has no space: requests wait
     REPORT_DISKS_BACK = 'B',
     REPORT_PLUGGED = 'I', // of the slot `index`
     REPORT_REFUSED = 'F', // the device cannot be made; standard error has said why

@@ -49,7 +49,9 @@ bool vcpus_remodel(struct vcpus *vcpus, const struct processor_model *model, str
             return fail("KVM refuses the guest's CPUID", why);
         if (model->tsc_khz != vcpus->model.tsc_khz &&
             ioctl(file, KVM_SET_TSC_KHZ, (unsigned long)model->tsc_khz) != 0) {
-            text_add(why, "this host's TSC has %u kHz, and cannot be scaled to the guest's %u",
+            text_add(why,
+                     "this host's TSC has %u kHz, and cannot be scaled to the guest's %u "
+                     "(kvm.tsc_tolerance_ppm allows more)",
                      vcpus->model.tsc_khz, model->tsc_khz);
             return false;
         }

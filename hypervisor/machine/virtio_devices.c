@@ -154,7 +154,8 @@ void virtio_devices_work(struct virtio_devices *devices,
 bool virtio_devices_lack_disk(const struct virtio_devices *devices)
 {
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
-        if (has_disk(devices, i) && devices->disks[i].socket < 0)
+        if (has_disk(devices, i) &&
+            (devices->disks[i].socket < 0 || devices->disks[i].waits_for_space))
             return true;
     }
     return false;

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,7 +11,8 @@
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/step.h"
-#include "hypervisor/vm/program.h"
+#include "hypervisor/vm/disk_exports.h"
+#include "hypervisor/vm/snapshot.h"
 
 // --- before anything is made ---------------------------------------------------------------------
 
@@ -41,15 +41,8 @@ static bool has_memory(struct arrival *arrival, const struct vm *vm)
 static bool has_disks(struct arrival *arrival, const struct vm *vm)
 {
     for (unsigned i = 0; i < vm->disk_count; i++) {
-        const char *const arguments[] = {"lunfs", "export", "list", vm->disks[i], "--json", NULL};
-        struct json_object *answer =
-            access(vm->disks[i], W_OK) == 0 ? program_ask(arguments) : NULL;
-        if (answer == NULL) {
-            text_add(&arrival->why, "%s is on no volume that this node has mounted for writing",
-                     vm->disks[i]);
+        if (!disk_exports_can_serve(vm->disks[i], &arrival->why))
             return false;
-        }
-        json_object_put(answer);
     }
     return true;
 }
@@ -85,19 +78,26 @@ bool arrival_accept(struct arrival *arrival, int socket, const char *peer, struc
 
 // For writing too: so it is read past the host's cache, where it would stand beside the machine's
 // memory.
-static bool open_file(struct section_stream *stream, const struct vm *vm, const char *name,
-                      char path[VM_PATH_BYTES], struct text *why)
+static bool open_file(struct section_stream *stream, const char *path, struct text *why)
 {
-    vm_path(vm, name, path);
     section_stream_open(stream, open(path, O_RDWR | O_CLOEXEC), path, why);
     return stream->file >= 0 || section_stream_fail(stream, "%s", strerror(errno));
 }
 
-bool arrival_open(struct arrival *arrival, const struct vm *vm)
+bool arrival_open(struct arrival *arrival, const struct vm *vm, const char *snapshot)
 {
     begin(arrival);
-    return open_file(&arrival->from, vm, VM_STATE, arrival->name, &arrival->why) &&
-           manifest_get(&arrival->manifest, &arrival->from) && can_run(arrival, vm);
+    arrival->is_of_snapshot = snapshot != NULL;
+    if (snapshot != NULL)
+        snapshot_path(vm, snapshot, SNAPSHOT_STATE, arrival->name);
+    else
+        vm_path(vm, VM_STATE, arrival->name);
+    if (!open_file(&arrival->from, arrival->name, &arrival->why) ||
+        !manifest_get(&arrival->manifest, &arrival->from) || !can_run(arrival, vm))
+        return false;
+    if (snapshot != NULL)
+        memset(arrival->manifest.generations, 0, sizeof(arrival->manifest.generations));
+    return true;
 }
 
 // --- into the machine's process ------------------------------------------------------------------
@@ -144,8 +144,7 @@ static bool take_pages(struct arrival *arrival, struct section_stream *from)
 // Once both have it open it needs no name, and goes with the last of them.
 static bool take_spooled(struct receiving *r)
 {
-    if (r->spool.bytes == NULL &&
-        open_file(&r->spool, r->vm, VM_SPOOL, r->spool_path, &r->arrival->why))
+    if (r->spool.bytes == NULL && open_file(&r->spool, r->spool_path, &r->arrival->why))
         unlink(r->spool_path);
     return take_pages(r->arrival, &r->spool) && section_require(&r->spool, "end");
 }
@@ -182,6 +181,7 @@ static bool take_state(struct receiving *r)
 bool arrival_receive(struct arrival *arrival, const struct vm *vm, int machine)
 {
     struct receiving r = {.arrival = arrival, .vm = vm};
+    vm_path(vm, VM_SPOOL, r.spool_path);
     section_stream_open(&r.machine, machine, "", &arrival->why);
     bool is_there = welcome(&r) && take_memory(&r) && take_state(&r);
     section_stream_close(&r.spool);

@@ -11,7 +11,8 @@
 
 struct arrival {
     struct section_stream from;
-    bool is_live; // from another node, which is answered
+    bool is_live;        // from another node, which is answered
+    bool is_of_snapshot; // its disks are new files, which nobody has claimed
     struct manifest manifest;
     struct page_receiver receiver;
     char name[VM_PATH_BYTES]; // of `from`
@@ -22,8 +23,9 @@ struct arrival {
 // Who has come to `socket`, which is the arrival's, names a machine: it is loaded into `vm`, and
 // locked beside its source.
 bool arrival_accept(struct arrival *arrival, int socket, const char *peer, struct vm *vm);
-// The state of `vm`, which has been taken.
-bool arrival_open(struct arrival *arrival, const struct vm *vm);
+// The state of `vm`, which has been taken; or, unless NULL, that of the `snapshot` to which it was
+// just reverted.
+bool arrival_open(struct arrival *arrival, const struct vm *vm, const char *snapshot);
 // All into the machine's process at the socket `machine`, which is closed. True: its disks are
 // offered.
 bool arrival_receive(struct arrival *arrival, const struct vm *vm, int machine);

@@ -7,12 +7,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
 #include "fs/base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/hand_over.h"
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/precopy.h"
 #include "hypervisor/moving/step.h"
+#include "hypervisor/vm/snapshot.h"
 
 static const uint64_t skew_ns_max = 2000000000; // by so much a guest's clock may jump
 enum { MEASURES_A_SECOND = 5 };
@@ -108,7 +110,7 @@ static bool knock(struct mover *mover)
 
 static bool migrate(struct mover *mover)
 {
-    if (!link_connect(&mover->to, mover->departure->wish.node, &mover->why) ||
+    if (!link_connect(&mover->to, mover->departure->wish.name, &mover->why) ||
         !vm_lock_share(mover->copy.vm, &mover->why) || !knock(mover) || !put_machine(mover) ||
         !section_expect(&mover->to, "loaded") || !offer(mover))
         return false;
@@ -122,20 +124,39 @@ static bool migrate(struct mover *mover)
 // --- into a file ---------------------------------------------------------------------------------
 
 // It has no name until it is whole, and its disks are as it knows them.
+static bool write_state(struct mover *mover)
+{
+    int file = open(mover->copy.vm->directory, O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
+    section_stream_open(&mover->to, file, "its state", &mover->why);
+    return (file >= 0 && put_manifest(mover) && section_pass(&mover->machine, &mover->to) &&
+            put_machine(mover) && fsync(file) == 0) ||
+           section_stream_fail(&mover->to, "%s", strerror(errno));
+}
+
+static bool name_state(struct mover *mover, const char *directory, const char *name)
+{
+    TEXT(unnamed, 32);
+    text_add(&unnamed, "/proc/self/fd/%d", mover->to.file);
+    CLEANUP_CLOSE int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return (folder >= 0 && linkat(AT_FDCWD, unnamed.bytes, folder, name, AT_SYMLINK_FOLLOW) == 0 &&
+            fsync(folder) == 0) ||
+           section_stream_fail(&mover->to, "%s", strerror(errno));
+}
+
 static bool save(struct mover *mover)
 {
+    return write_state(mover) && offer(mover) &&
+           name_state(mover, mover->copy.vm->directory, VM_STATE);
+}
+
+static bool snapshot(struct mover *mover)
+{
     const struct vm *vm = mover->copy.vm;
-    char path[VM_PATH_BYTES];
-    TEXT(unnamed, 32);
-    int file = open(vm->directory, O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
-    section_stream_open(&mover->to, file, "its state", &mover->why);
-    vm_path(vm, VM_STATE, path);
-    text_add(&unnamed, "/proc/self/fd/%d", file);
-    return (file >= 0 && put_manifest(mover) && section_pass(&mover->machine, &mover->to) &&
-            put_machine(mover) && fsync(file) == 0 && offer(mover) &&
-            linkat(AT_FDCWD, unnamed.bytes, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0 &&
-            vm_sync(vm)) ||
-           section_stream_fail(&mover->to, "%s", strerror(errno));
+    const char *name = mover->departure->wish.name;
+    char directory[VM_PATH_BYTES];
+    snapshot_path(vm, name, "", directory);
+    return snapshot_prepare(vm, name, &mover->why) && write_state(mover) &&
+           snapshot_create(vm, name, &mover->why) && name_state(mover, directory, SNAPSHOT_STATE);
 }
 
 // --- nowhere -------------------------------------------------------------------------------------
@@ -151,8 +172,10 @@ static bool measure(struct mover *mover)
 void departure_run(struct departure *departure, const struct disk_exports *exports, int machine,
                    int dirty_pages)
 {
-    static bool (*const ways[])(struct mover * mover) = {
-        [DEPARTURE_MIGRATES] = migrate, [DEPARTURE_SAVES] = save, [DEPARTURE_MEASURES] = measure};
+    static bool (*const ways[])(struct mover * mover) = {[DEPARTURE_MIGRATES] = migrate,
+                                                         [DEPARTURE_SAVES] = save,
+                                                         [DEPARTURE_SNAPSHOTS] = snapshot,
+                                                         [DEPARTURE_MEASURES] = measure};
     struct mover mover = {.departure = departure, .exports = exports};
     mover.copy = (struct precopy){
         .departure = departure, .vm = exports->vm, .machine = &mover.machine, .to = &mover.to};
@@ -161,10 +184,10 @@ void departure_run(struct departure *departure, const struct disk_exports *expor
     int memory = pages_get_memory(&mover.machine);
     departure->is_done =
         meet_machine(&mover, memory, dirty_pages) && ways[departure->wish.kind](&mover);
-    if (departure->is_done && departure->may_be_offered) {
+    if (departure->is_done && mover.frozen_ns != 0)
         departure->downtime_us = (host_clock_ns(CLOCK_MONOTONIC) - mover.frozen_ns) / 1000;
+    if (departure->is_done && mover.offered_ns != 0)
         departure->hand_over_us = (host_clock_ns(CLOCK_MONOTONIC) - mover.offered_ns) / 1000;
-    }
     if (departure->is_done && departure->may_have_gone) // who is told finds it over there
         section_expect(&mover.to, "settled");
     hand_over_deinit(&mover.hand_over);

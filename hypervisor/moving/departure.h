@@ -13,7 +13,8 @@
 enum departure_kind {
     DEPARTURE_MIGRATES,
     DEPARTURE_SAVES,
-    DEPARTURE_MEASURES, // how fast the guest writes to its memory, and stays
+    DEPARTURE_SNAPSHOTS, // and stays
+    DEPARTURE_MEASURES,  // how fast the guest writes to its memory, and stays
 };
 
 // With a guest that writes faster than its memory is copied, however it is throttled.
@@ -24,9 +25,9 @@ enum { DEPARTURE_DOWNTIME_MS = 20 };
 
 struct departure_wish {
     enum departure_kind kind;
-    char node[NODE_TEXT_BYTES];
-    uint64_t downtime_ms; // for the last of the memory
-    uint64_t bytes_per_s; // while the guest runs; 0: no limit
+    char name[NODE_TEXT_BYTES]; // of the node, or of the snapshot
+    uint64_t downtime_ms;       // for the last of the memory
+    uint64_t bytes_per_s;       // while the guest runs; 0: no limit
     enum departure_busy if_busy;
     bool compresses;
     bool is_through_lun; // the memory, from the beginning

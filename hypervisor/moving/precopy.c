@@ -68,7 +68,7 @@ static bool copy_dirty(struct precopy *copy, uint64_t bytes_per_s)
 // Nothing is on its way any more: it would not be measured, and the frozen guest would wait for it.
 static bool drain(struct precopy *copy)
 {
-    if (copy->departure->wish.kind == DEPARTURE_SAVES)
+    if (copy->departure->wish.kind != DEPARTURE_MIGRATES)
         return fdatasync(copy->to->file) == 0 ||
                section_stream_fail(copy->to, "%s", strerror(errno));
     return section_say(copy->to, "round") && section_expect(copy->to, "round");

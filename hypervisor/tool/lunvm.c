@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/base/text.h"
 #include "hypervisor/tool/tool.h"
 
 #define MACHINE_SETTINGS                                                                           \
@@ -21,9 +22,12 @@
     "  --net TAP[,MAC]  a network card on a tap device of the host; up to 8 times. `user` in\n"    \
     "                   the place of TAP needs no privileges: passt connects it\n"
 
-#define MACHINE_LOSS                                                                               \
+#define MACHINE_POLICY                                                                             \
+    "  --reserve SIZE   of its memory, that it always has; a node without it refuses it: none\n"   \
+    "  --limit SIZE     of its memory, that `lunvm balance` lets it keep: all\n"                   \
+    "  --shares N       its weight when memory is short: one for each MiB\n"                       \
     "  --on-disk-loss pause|run|stop\n"                                                            \
-    "                   what it does while nobody serves one of its disks: pause\n"
+    "                   what it does while a disk is not served, or has no space: pause\n"
 
 #define MACHINE_PARTS                                                                              \
     MACHINE_CARD                                                                                   \
@@ -44,13 +48,14 @@
 
 static const struct tool_verb verbs[] = {
     {"create", "DIRECTORY", "makes a machine: all that it is stands in the directory",
-     "kiFamxPcsdNl",
-     MACHINE_SETTINGS MACHINE_PARTS MACHINE_LOSS
+     "kiFamxPcsdNlRLS",
+     MACHINE_SETTINGS MACHINE_PARTS MACHINE_POLICY
      "Examples:\n"
      "  lunvm create /vm/web --kernel /boot/vmlinuz-6.1.0-28-cloud-amd64 --disk 40G --net tap0\n",
      tool_create},
-    {"import", "DIRECTORY", "makes a machine of disks that another hypervisor had", "kiFamxPcsdNl",
-     MACHINE_SETTINGS MACHINE_CARD MACHINE_LOSS
+    {"import", "DIRECTORY", "makes a machine of disks that another hypervisor had",
+     "kiFamxPcsdNlRLS",
+     MACHINE_SETTINGS MACHINE_CARD MACHINE_POLICY
      "  --disk FILE      up to 16 times. VHD, VHDX and raw disks stay as they are, and where they "
      "are\n"
      "                   if that is on the volume; .qcow2, .vmdk, .vdi and .qed become raw ones\n"
@@ -112,6 +117,52 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm cancel /vm/web\n",
      tool_cancel},
+    {"move-storage", "DIRECTORY TARGET",
+     "moves a machine's disks to a directory, also while it runs", "dofA",
+     "  --disk FILE      only this one; up to 16 times\n"
+     "  --format raw|vhd|vhdx  what they become: what they are\n"
+     "  --force          although the guest writes so fast that it would wait long at the end\n"
+     "  --abandon        removes what the same command has left when it was cut off\n"
+     "Examples:\n"
+     "  lunvm move-storage /vm/web /fast/web\n"
+     "  lunvm move-storage /vm/web /vm/web --disk disk1.vhd --format raw\n",
+     tool_move_storage},
+    {"snapshot create", "DIRECTORY NAME", "keeps all disks of a machine as of one moment", "MDBz",
+     "  --memory         and its memory: a revert lets it go on from there. As for `lunvm save`:\n"
+     "  --downtime MS, --bandwidth SIZE, --compress\n"
+     "Without it the guest's file systems are frozen for that moment, if its agent answers.\n"
+     "Examples:\n"
+     "  lunvm snapshot create /vm/web before-update --memory\n",
+     tool_snapshot_create},
+    {"snapshot list", "DIRECTORY", "shows a machine's snapshots", "j",
+     "  --json           as JSON\n"
+     "Examples:\n"
+     "  lunvm snapshot list /vm/web\n",
+     tool_snapshot_list},
+    {"snapshot revert", "DIRECTORY NAME", "takes a machine that is off back to a snapshot", "",
+     "What it has written since is lost. If the snapshot has memory the machine goes on, here.\n"
+     "Examples:\n"
+     "  lunvm stop /vm/web --force && lunvm snapshot revert /vm/web before-update\n",
+     tool_snapshot_revert},
+    {"snapshot delete", "DIRECTORY NAME", "removes a snapshot; no other one needs it", "",
+     "Examples:\n"
+     "  lunvm snapshot delete /vm/web before-update\n",
+     tool_snapshot_delete},
+    {"backup", "DIRECTORY SNAPSHOT", "writes a snapshot's files to standard output", "e",
+     "  --since SNAPSHOT only what has changed since that one; nothing else is read\n"
+     "Examples:\n"
+     "  lunvm backup /vm/web tuesday --since monday | ssh vault lunvm unpack /backup/web\n",
+     tool_backup},
+    {"unpack", "DIRECTORY", "makes a machine of a backup on standard input", "",
+     "One that was made with --since goes into the directory that has the earlier one.\n"
+     "Examples:\n"
+     "  lunvm unpack /vm/web < monday && lunvm unpack /vm/web < tuesday\n",
+     tool_unpack},
+    {"balance", "", "divides this node's memory among its machines, until it is ended", "O",
+     "  --pool SIZE      what they have together: nine tenths of the host's\n"
+     "Examples:\n"
+     "  systemctl enable --now lunvm-balance\n",
+     tool_balance},
     {"console", "DIRECTORY", "connects this terminal with a machine's serial port; Ctrl-] leaves",
      "",
      "Examples:\n"
@@ -128,9 +179,9 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm show /vm/web\n",
      tool_show},
-    {"set", "DIRECTORY", "changes a machine that is off", "kiFamxPcsl",
-     MACHINE_SETTINGS MACHINE_LOSS "Examples:\n"
-                                   "  lunvm set /vm/web --memory 4G --vcpus 4\n",
+    {"set", "DIRECTORY", "changes a machine that is off", "kiFamxPcslRLS",
+     MACHINE_SETTINGS MACHINE_POLICY "Examples:\n"
+                                     "  lunvm set /vm/web --memory 4G --vcpus 4\n",
      tool_set},
     {"attach", "DIRECTORY", "gives disks and network cards to a machine, also while it runs", "dN",
      MACHINE_PARTS "Examples:\n"
@@ -209,7 +260,7 @@ static void show_verbs(FILE *out)
 {
     fputs("usage: lunvm VERB [ARGUMENT...]\n\n", out);
     for (size_t i = 0; i < VERBS; i++)
-        fprintf(out, "  %-9s %-19s %s\n", verbs[i].name, verbs[i].arguments, verbs[i].summary);
+        fprintf(out, "  %-15s %-19s %s\n", verbs[i].name, verbs[i].arguments, verbs[i].summary);
     fputs("\n`lunvm VERB --help` says more.\n"
           "Exit status: 0 done, 1 it could not be done, 2 a mistake in the command.\n",
           out);
@@ -217,7 +268,12 @@ static void show_verbs(FILE *out)
 
 int main(int argc, char **argv)
 {
+    TEXT(two_words, 40);
+    if (argc > 2)
+        text_add(&two_words, "%s %s", argv[1], argv[2]);
     for (size_t i = 0; i < VERBS && argc > 1; i++) {
+        if (strcmp(two_words.bytes, verbs[i].name) == 0)
+            return verbs[i].run(&verbs[i], argc - 2, argv + 2);
         if (strcmp(argv[1], verbs[i].name) == 0)
             return verbs[i].run(&verbs[i], argc - 1, argv + 1);
     }

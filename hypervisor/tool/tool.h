@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "hypervisor/machine/machine.h"
+#include "hypervisor/vm/vm.h"
 
 enum {
     TOOL_EXIT_OK = 0,
@@ -29,7 +29,9 @@ struct tool_options {
     unsigned disk_count;
     int on_disk_loss;                  // enum vm_loss
     uint64_t downtime_ms, bytes_per_s; // 0: not said
-    const char *if_busy;
+    struct vm_memory memory;
+    uint64_t pool_bytes;
+    const char *if_busy, *since, *format;
     bool resets, is_forced, json, has_rates;
     const char *target, *second, *third; // the arguments that are no options; NULL: there is none
     char given[32];                      // letters of the options that were given
@@ -48,14 +50,12 @@ bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
 
 // For verbs whose first argument is a machine's directory: `work` gets it loaded, and returns the
 // exit status.
-struct vm;
 int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
                int (*work)(struct vm *vm, const struct tool_options *options));
 
 // What its keeper answers, on whichever node; the caller's, or NULL.
 struct json_object *tool_ask(const struct vm *vm, const char *command);
 // Who runs it, and "off", "saved", "unknown", or what its keeper says.
-struct vm_runner;
 void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text *state);
 // machine_directory_make, and the addresses of its network cards become its own: the exit status.
 int tool_make_machine(const char *target,
@@ -66,11 +66,14 @@ int tool_make_machine(const char *target,
 // until the guest runs: the exit status. `arrival`, or NULL, is ended here.
 struct arrival;
 int tool_launch(struct vm *vm, struct arrival *arrival);
-// Moves it to `node`, or saves it if that is NULL, and says how it went: the exit status. It is
-// cancelled when `stop` comes.
+// The machine, which has been taken, goes on from its state, or from that of `snapshot`: the same.
+int tool_go_on(struct vm *vm, const char *snapshot);
+// Has its memory copied to the node or snapshot `name`, or "", and says how it went: the exit
+// status. It is cancelled when `stop` comes.
 struct stop_request;
-int tool_move_to(const struct vm *vm, const char *node, const struct tool_options *options,
-                 struct stop_request *stop);
+enum tool_way { TOOL_TO_NODE, TOOL_TO_STATE, TOOL_TO_SNAPSHOT };
+int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
+                 const struct tool_options *options, struct stop_request *stop);
 // Bytes of its memory that the guest writes to in a second; 0 also if nobody tells.
 uint64_t tool_measure(const struct vm *vm);
 
@@ -101,3 +104,11 @@ int tool_move(const struct tool_verb *verb, int argc, char **argv);
 int tool_cancel(const struct tool_verb *verb, int argc, char **argv);
 int tool_drain(const struct tool_verb *verb, int argc, char **argv);
 int tool_listen(const struct tool_verb *verb, int argc, char **argv);
+int tool_snapshot_create(const struct tool_verb *verb, int argc, char **argv);
+int tool_snapshot_list(const struct tool_verb *verb, int argc, char **argv);
+int tool_snapshot_revert(const struct tool_verb *verb, int argc, char **argv);
+int tool_snapshot_delete(const struct tool_verb *verb, int argc, char **argv);
+int tool_backup(const struct tool_verb *verb, int argc, char **argv);
+int tool_unpack(const struct tool_verb *verb, int argc, char **argv);
+int tool_balance(const struct tool_verb *verb, int argc, char **argv);
+int tool_move_storage(const struct tool_verb *verb, int argc, char **argv);

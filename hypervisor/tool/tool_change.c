@@ -16,6 +16,12 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
         machine->memory_bytes = wanted->memory_bytes;
     if (tool_is_given(options, 'x'))
         machine->memory_max_bytes = wanted->memory_max_bytes;
+    if (tool_is_given(options, 'R'))
+        vm->memory.reserved_bytes = options->memory.reserved_bytes;
+    if (tool_is_given(options, 'L'))
+        vm->memory.limit_bytes = options->memory.limit_bytes;
+    if (tool_is_given(options, 'S'))
+        vm->memory.shares = options->memory.shares;
     if (tool_is_given(options, 'P'))
         machine->pages = wanted->pages;
     if (tool_is_given(options, 'c'))

@@ -20,13 +20,6 @@ static bool share(const char *from, const char *to, struct text *why)
     return is_done;
 }
 
-// What follows the directory in a path; NULL: it does not stand there.
-static const char *inside(const char *path, const char *directory)
-{
-    size_t length = strlen(directory);
-    return strncmp(path, directory, length) == 0 && path[length] == '/' ? path + length + 1 : NULL;
-}
-
 // Of a disk that stands elsewhere the clone has one in its own directory.
 static bool take_in_disk(struct vm *clone, unsigned index, char name[NAME_MAX + 1],
                          struct text *why)
@@ -43,10 +36,10 @@ static bool take_in_disks(const struct vm *vm, struct vm *clone, struct text *wh
 {
     static char names[MACHINE_DISKS_MAX][NAME_MAX + 1];
     for (unsigned i = 0; i < clone->disk_count; i++) {
-        const char *name = inside(clone->disks[i], vm->directory);
+        const char *name = vm_inside(vm, clone->disks[i]);
         if (name != NULL)
             clone->disks[i] = name;
-        else if (inside(clone->disks[i], clone->directory) == NULL &&
+        else if (vm_inside(clone, clone->disks[i]) == NULL &&
                  !take_in_disk(clone, i, names[i], why))
             return false;
     }
@@ -59,7 +52,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     const struct vm *vm = context;
     if (!share(vm->directory, partial, why) || !vm_load(&clone, partial, why))
         return false;
-    vm_remove_file(&clone, "running");
+    vm_remove_file(&clone, VM_LOCK);
     vm_remove_file(&clone, VM_STATE); // it knows the other's disks
     bool is_done = take_in_disks(vm, &clone, why);
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++)
@@ -70,20 +63,12 @@ static bool fill(void *context, const char *partial, struct text *why)
 }
 
 // Disks that stand elsewhere are cloned one after another, so nothing may write to them.
-static bool must_be_off(const struct vm *vm)
-{
-    for (unsigned i = 0; i < vm->disk_count; i++) {
-        if (inside(vm->disks[i], vm->directory) == NULL)
-            return true;
-    }
-    return false;
-}
-
 static int clone_it(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
-    return must_be_off(vm) && !vm_take(vm, &why) ? tool_fail("%s", why.bytes)
-                                                 : tool_make_machine(options->second, fill, vm);
+    return vm_find_outside_disk(vm) != NULL && !vm_take(vm, &why)
+               ? tool_fail("%s", why.bytes)
+               : tool_make_machine(options->second, fill, vm);
 }
 
 int tool_clone(const struct tool_verb *verb, int argc, char **argv)

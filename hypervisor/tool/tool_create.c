@@ -52,6 +52,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     struct vm *vm = &making->vm;
     struct boot_options *boot = &vm->machine.boot;
     vm->machine = making->options.machine;
+    vm->memory = making->options.memory;
     vm->on_disk_loss = (enum vm_loss)making->options.on_disk_loss;
     if (mkdir(partial, 0755) != 0) {
         text_add(why, "%s: %s", partial, strerror(errno));

@@ -101,8 +101,8 @@ static bool send_off(struct drain *drain, const struct vm *vm)
                 best = i;
         }
         is_tried[best] = true;
-        if (tool_move_to(vm, drain->nodes.each[best].name, &drain->options, &drain->stop) ==
-            TOOL_EXIT_OK) {
+        if (tool_move_to(vm, TOOL_TO_NODE, drain->nodes.each[best].name, &drain->options,
+                         &drain->stop) == TOOL_EXIT_OK) {
             drain->memory_bytes[best] += vm->machine.memory_bytes;
             return true;
         }

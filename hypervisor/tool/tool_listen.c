@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/link.h"
 #include "hypervisor/tool/tool.h"
@@ -20,7 +21,8 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
     static struct vm vm;
     char peer[NI_MAXHOST] = "somebody";
     getnameinfo(address, length, peer, sizeof(peer), NULL, 0, NI_NUMERICHOST);
-    if (!arrival_accept(&arrival, socket, peer, &vm) || !vm_settle_here(&vm, &arrival.why)) {
+    if (!arrival_accept(&arrival, socket, peer, &vm) || !vm_settle_here(&vm, &arrival.why) ||
+        !memory_pool_admit(&vm, &arrival.why)) {
         arrival_end(&arrival);
         return tool_fail("%s", arrival.why.bytes);
     }

@@ -76,7 +76,7 @@ static bool follow(struct watch *watch, const char *command, struct json_object 
     return is_done;
 }
 
-static struct json_object *arguments_of(const char *node, const struct tool_options *options)
+static struct json_object *arguments_of(const char *name, const struct tool_options *options)
 {
     struct json_object *arguments = json_object_new_object();
     json_object_object_add(arguments, "downtime_ms", json_object_new_uint64(options->downtime_ms));
@@ -85,28 +85,32 @@ static struct json_object *arguments_of(const char *node, const struct tool_opti
                            json_object_new_boolean(tool_is_given(options, 'z')));
     json_object_object_add(arguments, "through_lun",
                            json_object_new_boolean(tool_is_given(options, 'q')));
-    if (node != NULL)
-        json_object_object_add(arguments, "node", json_object_new_string(node));
+    json_object_object_add(arguments, "name", json_object_new_string(name));
     if (options->if_busy != NULL)
         json_object_object_add(arguments, "if_busy", json_object_new_string(options->if_busy));
     return arguments;
 }
 
-int tool_move_to(const struct vm *vm, const char *node, const struct tool_options *options,
-                 struct stop_request *stop)
+static const struct {
+    const char *command, *outcome;
+} ways[] = {[TOOL_TO_NODE] = {"migrate", "is on "},
+            [TOOL_TO_STATE] = {"save", "is saved"},
+            [TOOL_TO_SNAPSHOT] = {"snapshot-save", "has the snapshot "}};
+
+int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
+                 const struct tool_options *options, struct stop_request *stop)
 {
     struct watch watch = {.vm = vm, .json = options->json, .stop = stop};
-    struct json_object *arguments = arguments_of(node, options);
+    struct json_object *arguments = arguments_of(name, options);
     TEXT(why, PATH_MAX + 800);
     TEXT(copied, 32);
     if (!options->json)
         progress_init(&watch.progress);
-    bool is_done = follow(&watch, node != NULL ? "migrate" : "save", arguments, &why);
+    bool is_done = follow(&watch, ways[way].command, arguments, &why);
     text_add_size(&copied, figure(&watch, "copied_bytes"));
     if (is_done && !options->json)
-        printf("%s is %s%s: %s copied, and the guest waited %.0f ms for the last of it\n", vm->name,
-               node != NULL ? "on " : "saved", node != NULL ? node : "", copied.bytes,
-               (double)figure(&watch, "downtime_us") / 1000);
+        printf("%s %s%s: %s copied, and the guest waited %.0f ms for the last of it\n", vm->name,
+               ways[way].outcome, name, copied.bytes, (double)figure(&watch, "downtime_us") / 1000);
     json_object_put(watch.last);
     json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
@@ -126,8 +130,10 @@ static int move(struct vm *vm, const struct tool_options *options)
 {
     struct stop_request stop;
     stop_request_init(&stop);
-    int status = tool_move_to(vm, options->second, options, &stop);
-    if (status == TOOL_EXIT_OK && options->second == NULL)
+    if (options->second != NULL)
+        return tool_move_to(vm, TOOL_TO_NODE, options->second, options, &stop);
+    int status = tool_move_to(vm, TOOL_TO_STATE, "", options, &stop);
+    if (status == TOOL_EXIT_OK)
         vm_wait(vm);
     return status;
 }

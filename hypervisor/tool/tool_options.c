@@ -124,6 +124,23 @@ static int take_port(struct machine_options *machine, char *value)
     return 0;
 }
 
+static int take_of_overcommit(struct tool_options *options, int letter, const char *value)
+{
+    struct vm_memory *memory = &options->memory;
+    uint64_t *bytes = letter == 'R' ? &memory->reserved_bytes : &memory->limit_bytes;
+    if (letter == 'S')
+        return text_parse_size(value, &memory->shares) && memory->shares <= VM_SHARES_MAX
+                   ? 0
+                   : tool_refuse(value, "shares are 1 to 1048576, or 0 for one each MiB");
+    if (letter == 'O')
+        return text_parse_size(value, &options->pool_bytes)
+                   ? 0
+                   : tool_refuse(value, "a pool is a size, like 60G");
+    return text_parse_size(value, bytes) && (*bytes == 0 || machine_can_have_memory(*bytes))
+               ? 0
+               : tool_refuse(value, "that is 64M to 1T, in steps of 2M, or 0 for none");
+}
+
 static int take_of_move(struct tool_options *options, int letter, const char *value)
 {
     enum departure_busy ignored;
@@ -143,8 +160,18 @@ static int take_of_move(struct tool_options *options, int letter, const char *va
         return departure_parse_busy(value, &ignored)
                    ? 0
                    : tool_refuse(value, "--if-busy is cancel, force or lun");
+    case 'e':
+        options->since = value;
+        return 0;
+    case 'o':
+        options->format = value;
+        return strcmp(value, "raw") == 0 || strcmp(value, "vhd") == 0 || strcmp(value, "vhdx") == 0
+                   ? 0
+                   : tool_refuse(value, "a format is raw, vhd or vhdx");
     case 'z': // that they are given is all
     case 'q':
+    case 'M':
+    case 'A':
         return 0;
     default: // getopt has said what is wrong
         return TOOL_EXIT_USAGE;
@@ -202,7 +229,8 @@ static int take(struct tool_options *options, int letter, char *value)
         options->has_rates = true;
         return 0;
     default:
-        return take_of_move(options, letter, value);
+        return strchr("RLSO", letter) != NULL ? take_of_overcommit(options, letter, value)
+                                              : take_of_move(options, letter, value);
     }
 }
 
@@ -230,6 +258,16 @@ static const struct option options_known[] = {
     {"net", required_argument, NULL, 'N'},
     {"port", required_argument, NULL, 'p'},
     {"vsock", required_argument, NULL, 's'},
+    // when memory is short
+    {"reserve", required_argument, NULL, 'R'},
+    {"limit", required_argument, NULL, 'L'},
+    {"shares", required_argument, NULL, 'S'},
+    {"pool", required_argument, NULL, 'O'},
+    // what is copied
+    {"memory", no_argument, NULL, 'M'},
+    {"since", required_argument, NULL, 'e'},
+    {"format", required_argument, NULL, 'o'},
+    {"abandon", no_argument, NULL, 'A'},
     // how it moves
     {"downtime", required_argument, NULL, 'D'},
     {"bandwidth", required_argument, NULL, 'B'},

@@ -8,6 +8,7 @@
 
 #include "fs/base/text.h"
 #include "hypervisor/keeper/keeper.h"
+#include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
@@ -60,15 +61,15 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
     return tool_fail("%s: the machine has not started", vm->name);
 }
 
-static bool take(struct vm *vm, struct text *why)
+static bool settle(struct vm *vm, struct text *why)
 {
-    return vm_take(vm, why) && vm_settle_here(vm, why) && card_pool_claim(vm, why);
+    return vm_settle_here(vm, why) && memory_pool_admit(vm, why) && card_pool_claim(vm, why);
 }
 
 static int take_and_start(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
-    if (!take(vm, &why))
+    if (!vm_take(vm, &why) || !settle(vm, &why))
         return tool_fail("%s", why.bytes);
     if (vm_is_saved(vm) && !options->is_forced)
         return tool_fail("%s: the machine is saved: `lunvm restore` goes on with it; --force boots "
@@ -79,19 +80,27 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
     return tool_launch(vm, NULL);
 }
 
-static int take_and_restore(struct vm *vm, const struct tool_options *options)
+int tool_go_on(struct vm *vm, const char *snapshot)
 {
     static struct arrival arrival;
     TEXT(why, PATH_MAX + 200);
-    (void)options;
-    if (!take(vm, &why))
+    if (!settle(vm, &why))
         return tool_fail("%s", why.bytes);
-    if (!vm_is_saved(vm))
-        return tool_fail("%s: the machine is not saved: `lunvm start` boots it", vm->name);
-    if (arrival_open(&arrival, vm))
+    if (arrival_open(&arrival, vm, snapshot))
         return tool_launch(vm, &arrival);
     arrival_end(&arrival);
     return tool_fail("%s", arrival.why.bytes);
+}
+
+static int take_and_restore(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, PATH_MAX + 200);
+    (void)options;
+    if (!vm_take(vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (!vm_is_saved(vm))
+        return tool_fail("%s: the machine is not saved: `lunvm start` boots it", vm->name);
+    return tool_go_on(vm, NULL);
 }
 
 int tool_start(const struct tool_verb *verb, int argc, char **argv)

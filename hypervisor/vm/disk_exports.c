@@ -50,17 +50,45 @@ static const char *choose_socket(struct disk_exports *exports)
     return exports->sockets[exports->last];
 }
 
-bool disk_exports_add(struct disk_exports *exports, struct text *why)
+static bool ask_lunfs(const struct disk_exports *exports, const char *action, unsigned index,
+                      struct text *why)
 {
-    const char *file = exports->vm->disks[exports->count], *socket = choose_socket(exports);
-    const char *const arguments[] = {"lunfs", "export", "create", file, "--socket", socket, NULL};
+    const char *file = exports->vm->disks[index];
+    const char *const arguments[] = {
+        "lunfs", "export", action, file, "--socket", exports->used[index], NULL};
     TEXT(problem, 500);
     bool is_done = program_run_quietly(arguments, &problem);
-    if (is_done)
-        exports->used[exports->count++] = socket;
-    else
-        text_add(why, "%s: %s", file, problem.bytes);
+    if (!is_done)
+        text_add(why, "%s%s: %s", why->length > 0 ? "; " : "", file, problem.bytes);
     return is_done;
+}
+
+bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, struct text *why)
+{
+    return ask_lunfs(exports, "delete", index, why);
+}
+
+bool disk_exports_resume(const struct disk_exports *exports, unsigned index, struct text *why)
+{
+    return ask_lunfs(exports, "create", index, why);
+}
+
+bool disk_exports_add(struct disk_exports *exports, struct text *why)
+{
+    exports->used[exports->count] = choose_socket(exports);
+    bool is_done = disk_exports_resume(exports, exports->count, why);
+    exports->count += is_done;
+    return is_done;
+}
+
+bool disk_exports_can_serve(const char *path, struct text *why)
+{
+    const char *const arguments[] = {"lunfs", "export", "list", path, NULL};
+    TEXT(ignored, 100);
+    bool can = access(path, W_OK) == 0 && program_run_quietly(arguments, &ignored);
+    if (!can)
+        text_add(why, "%s is on no lunfs volume that this node has mounted for writing", path);
+    return can;
 }
 
 static void prepare(struct disk_exports *exports, const struct vm *vm)

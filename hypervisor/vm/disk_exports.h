@@ -28,6 +28,11 @@ void disk_exports_expect(struct disk_exports *exports, struct vm *vm,
 void disk_exports_end(struct disk_exports *exports);
 // The disk that has been added to vm->disks. False: `why` has what lunfs says.
 bool disk_exports_add(struct disk_exports *exports, struct text *why);
+// Nobody serves the disk in between, and vm->disks[index] may become another file. The same.
+bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, struct text *why);
+bool disk_exports_resume(const struct disk_exports *exports, unsigned index, struct text *why);
+// Whether this node could export that file, or one in that directory; else `why` says so.
+bool disk_exports_can_serve(const char *path, struct text *why);
 // Before vm->disks[index] is taken from there.
 void disk_exports_remove(struct disk_exports *exports, unsigned index);
 // For a machine's next life: the sockets of its disks in their order, and behind them the others.

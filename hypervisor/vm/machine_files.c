@@ -7,9 +7,11 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <libgen.h>
+#include <linux/fs.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -36,12 +38,22 @@ static void name_partial(const char *target, struct text *partial)
     text_add(partial, "%.*s.%.*s.partial", (int)name, target, (int)(length - name), target + name);
 }
 
+bool machine_file_remove(const char *path)
+{
+    if (remove(path) == 0 || errno == ENOENT)
+        return true;
+    if (errno != EPERM || strstr(path, "/" MACHINE_SNAPSHOTS "/") == NULL)
+        return false;
+    CLEANUP_CLOSE int file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    return file >= 0 && ioctl(file, FS_IOC_SETFLAGS, &(long){0}) == 0 && remove(path) == 0;
+}
+
 static int remove_entry(const char *path, const struct stat *found, int kind, struct FTW *place)
 {
     (void)found;
     (void)kind;
     (void)place;
-    return remove(path);
+    return machine_file_remove(path) ? 0 : -1;
 }
 
 static bool throw_away(const char *directory, struct text *why)

@@ -8,12 +8,16 @@
 
 struct text;
 
+#define MACHINE_SNAPSHOTS ".snapshots" // where `lunfs snapshot` has them
+
 // `target` appears when `fill` has made all of `partial`, which is not there yet.
 bool machine_directory_make(const char *target,
                             bool (*fill)(void *context, const char *partial, struct text *why),
                             void *context, struct text *why);
 bool machine_directory_remove(const char *directory, struct text *why);
 
+// It is not there any more, also if it was immutable as a part of a snapshot. False with errno.
+bool machine_file_remove(const char *path);
 // So that every node has it: a copy of `from`, in the place of what had that name.
 bool machine_file_take_in(const char *directory, const char *from, const char *name,
                           struct text *why);

@@ -28,6 +28,8 @@ static pid_t begin(const char *const *arguments, int end, int its_file)
     posix_spawn_file_actions_init(&files);
     if (end >= 0)
         posix_spawn_file_actions_adddup2(&files, end, its_file);
+    if (its_file == STDERR_FILENO)
+        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
     int result =
         posix_spawnp(&child, arguments[0], &files, &attributes, (char *const *)arguments, environ);
     posix_spawn_file_actions_destroy(&files);

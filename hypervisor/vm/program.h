@@ -12,7 +12,8 @@ struct text;
 // Runs the program that is named first, with these arguments, the last of which is NULL, and waits
 // for it. False: it has said on standard error what is wrong.
 bool program_run(const char *const *arguments);
-// The same, but what it says stands in `why`, of which there is room for the beginning.
+// The same, but it prints nothing, and what is wrong stands in `why`, of which there is room for
+// the beginning.
 bool program_run_quietly(const char *const *arguments, struct text *why);
 // The same, for what it prints as JSON: the caller's, or NULL.
 struct json_object *program_ask(const char *const *arguments);

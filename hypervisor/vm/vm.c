@@ -75,6 +75,36 @@ static bool read_memory_max(struct vm *vm, struct json_object *value)
     return machine_can_have_memory(vm->machine.memory_max_bytes);
 }
 
+static bool read_reserved(struct vm *vm, struct json_object *value)
+{
+    vm->memory.reserved_bytes = number_of(value);
+    return machine_can_have_memory(vm->memory.reserved_bytes);
+}
+
+static bool read_limit(struct vm *vm, struct json_object *value)
+{
+    vm->memory.limit_bytes = number_of(value);
+    return machine_can_have_memory(vm->memory.limit_bytes);
+}
+
+static bool read_shares(struct vm *vm, struct json_object *value)
+{
+    vm->memory.shares = number_of(value);
+    return vm->memory.shares >= 1 && vm->memory.shares <= VM_SHARES_MAX;
+}
+
+uint64_t vm_limit_bytes(const struct vm *vm)
+{
+    uint64_t said = vm->memory.limit_bytes, all = vm->machine.memory_bytes;
+    return said != 0 && said < all && vm->machine.pages != GUEST_PAGES_HUGETLB ? said : all;
+}
+
+uint64_t vm_reserved_bytes(const struct vm *vm)
+{
+    uint64_t said = vm->memory.reserved_bytes, limit = vm_limit_bytes(vm);
+    return said < limit && vm->machine.pages != GUEST_PAGES_HUGETLB ? said : limit;
+}
+
 static bool read_pages(struct vm *vm, struct json_object *value)
 {
     return guest_pages_parse(text_of(value), &vm->machine.pages);
@@ -180,6 +210,9 @@ static const struct member {
     {"version", read_version, "is 1", true},
     {"memory_bytes", read_memory, "is 64 MiB to 1 TiB in steps of 2 MiB", true},
     {"memory_max_bytes", read_memory_max, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
+    {"memory_reserved_bytes", read_reserved, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
+    {"memory_limit_bytes", read_limit, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
+    {"memory_shares", read_shares, "is 1 to 1048576", false},
     {"pages", read_pages, "is 4k, thp or hugetlb", false},
     {"vcpus", read_vcpus, "is 1 to 64", true},
     {"vsock", read_vsock, "is 3 to 4294967294", false},
@@ -329,6 +362,23 @@ void vm_unload(struct vm *vm)
 void vm_path(const struct vm *vm, const char *name, char path[VM_PATH_BYTES])
 {
     snprintf(path, VM_PATH_BYTES, "%s/%s", vm->directory, name);
+}
+
+const char *vm_inside(const struct vm *vm, const char *path)
+{
+    size_t length = strlen(vm->directory);
+    bool is_inside = length > 0 && strncmp(path, vm->directory, length) == 0 && path[length] == '/';
+    return is_inside ? path + length + 1 : NULL;
+}
+
+const char *vm_find_outside_disk(const struct vm *vm)
+{
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        char real[PATH_MAX]; // a link may lead out
+        if (vm_inside(vm, realpath(vm->disks[i], real) != NULL ? real : vm->disks[i]) == NULL)
+            return vm->disks[i];
+    }
+    return NULL;
 }
 
 bool vm_is_saved(const struct vm *vm)

@@ -31,6 +31,13 @@ enum vm_loss { VM_LOSS_PAUSE, VM_LOSS_RUN, VM_LOSS_STOP };
 extern const char *const vm_loss_names[];
 bool vm_loss_parse(const char *text, enum vm_loss *loss);
 
+// When a node's machines have more memory than it has (hypervisor/memory/shares.h). 0: not said.
+struct vm_memory {
+    uint64_t reserved_bytes, limit_bytes;
+    uint64_t shares; // else one for each MiB
+};
+enum { VM_SHARES_MAX = 1 << 20 };
+
 struct vm {
     char directory[PATH_MAX]; // without links
     const char *name;         // its last part
@@ -39,6 +46,7 @@ struct vm {
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;
     enum vm_loss on_disk_loss;
+    struct vm_memory memory;
     int lock; // -1: not held
     int here; // a lock of this node's, which stays when the volume goes; -1: not held
     struct json_object *json;
@@ -64,12 +72,24 @@ struct json_object *vm_describe(const struct vm *vm);
 // one is there or the new one.
 bool vm_save(const struct vm *vm, const char *directory, struct text *why);
 
-#define VM_STATE "state"
-#define VM_SPOOL ".memory" // of one that moves through the volume
-enum { VM_PATH_BYTES = PATH_MAX + 16 };
+// Neither is more than its memory, nor the reservation more than the limit. Huge pages are all
+// reserved.
+uint64_t vm_limit_bytes(const struct vm *vm);
+uint64_t vm_reserved_bytes(const struct vm *vm);
 
-// A file of its directory, with a name as short as these.
+#define VM_RUN         "/run/lunvm"
+#define VM_DESCRIPTION "vm.json"
+#define VM_STATE       "state"
+#define VM_SPOOL       ".memory" // of one that moves through the volume
+#define VM_LOCK        "running"
+enum { VM_PATH_BYTES = PATH_MAX + 2 * NAME_MAX + 16 };
+
+// A file of its directory, or of one of its snapshots.
 void vm_path(const struct vm *vm, const char *name, char path[VM_PATH_BYTES]);
+// What follows its directory in a path; NULL: that does not stand there.
+const char *vm_inside(const struct vm *vm, const char *path);
+// The first of its disks that does not; NULL: all do.
+const char *vm_find_outside_disk(const struct vm *vm);
 bool vm_is_saved(const struct vm *vm);
 // The names in its directory are durable; that one is gone, durably. False with errno.
 bool vm_sync(const struct vm *vm);
@@ -80,6 +100,7 @@ bool vm_remove_file(const struct vm *vm, const char *name);
 bool vm_lock(struct vm *vm, struct text *why);
 // The same, and loads it again: somebody may have changed it before.
 bool vm_take(struct vm *vm, struct text *why);
+bool vm_reload(struct vm *vm, struct text *why); // one that is locked, and has not settled
 
 enum { VM_GROUP_BYTES = 32 };
 

@@ -20,7 +20,7 @@ enum { SETTLE_TRIES = 300, SETTLE_REST_US = 10000 };
 static int open_lock(const struct vm *vm, int flags)
 {
     char path[VM_PATH_BYTES];
-    vm_path(vm, "running", path);
+    vm_path(vm, VM_LOCK, path);
     return open(path, flags | O_CLOEXEC, 0644);
 }
 
@@ -114,10 +114,13 @@ bool vm_lock(struct vm *vm, struct text *why)
 
 bool vm_take(struct vm *vm, struct text *why)
 {
+    return vm_lock(vm, why) && vm_reload(vm, why);
+}
+
+bool vm_reload(struct vm *vm, struct text *why)
+{
     char directory[PATH_MAX];
     uint64_t inode = vm->inode;
-    if (!vm_lock(vm, why))
-        return false;
     int file = vm->lock;
     vm->lock = -1;
     text_copy(directory, sizeof(directory), vm->directory);
@@ -168,7 +171,7 @@ bool vm_settle_here(struct vm *vm, struct text *why)
 {
     char path[VM_RUN_PATH_BYTES];
     vm_run_path(vm, "", path);
-    if ((mkdir("/run/lunvm", 0700) != 0 && errno != EEXIST) ||
+    if ((mkdir(VM_RUN, 0700) != 0 && errno != EEXIST) ||
         (mkdir(path, 0700) != 0 && errno != EEXIST) ||
         (vm->here = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
         text_add(why, "%s: %s", path, strerror(errno));
@@ -195,6 +198,6 @@ void vm_wait(const struct vm *vm)
 
 void vm_run_path(const struct vm *vm, const char *name, char path[VM_RUN_PATH_BYTES])
 {
-    snprintf(path, VM_RUN_PATH_BYTES, "/run/lunvm/%.40s-%" PRIu64 "%s%s", vm->name, vm->inode,
+    snprintf(path, VM_RUN_PATH_BYTES, VM_RUN "/%.40s-%" PRIu64 "%s%s", vm->name, vm->inode,
              *name != '\0' ? "/" : "", name);
 }

@@ -6,15 +6,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
 #include "fs/base/text.h"
 #include "hypervisor/vm/vm.h"
 
 // What stands in the machine's directory is named without it, so that this can be renamed.
 static struct json_object *name_of(const struct vm *vm, const char *path)
 {
-    size_t length = strlen(vm->directory);
-    bool is_inside = length > 0 && strncmp(path, vm->directory, length) == 0 && path[length] == '/';
-    return json_object_new_string(is_inside ? path + length + 1 : path);
+    const char *name = vm_inside(vm, path);
+    return json_object_new_string(name != NULL ? name : path);
 }
 
 static struct json_object *describe_cards(const struct machine_options *machine)
@@ -31,24 +31,30 @@ static struct json_object *describe_cards(const struct machine_options *machine)
     return cards;
 }
 
+// 0 is left out.
+static void add_number(struct json_object *json, const char *name, uint64_t number)
+{
+    if (number != 0)
+        json_object_object_add(json, name, json_object_new_int64((int64_t)number));
+}
+
 struct json_object *vm_describe(const struct vm *vm)
 {
     const struct machine_options *machine = &vm->machine;
     struct json_object *json = json_object_new_object(), *disks = json_object_new_array();
     for (unsigned i = 0; i < vm->disk_count; i++)
         json_object_array_add(disks, name_of(vm, vm->disks[i]));
-    json_object_object_add(json, "version", json_object_new_int(VM_VERSION));
-    json_object_object_add(json, "memory_bytes",
-                           json_object_new_int64((int64_t)machine->memory_bytes));
-    if (machine->memory_max_bytes != 0)
-        json_object_object_add(json, "memory_max_bytes",
-                               json_object_new_int64((int64_t)machine->memory_max_bytes));
+    add_number(json, "version", VM_VERSION);
+    add_number(json, "memory_bytes", machine->memory_bytes);
+    add_number(json, "memory_max_bytes", machine->memory_max_bytes);
+    add_number(json, "memory_reserved_bytes", vm->memory.reserved_bytes);
+    add_number(json, "memory_limit_bytes", vm->memory.limit_bytes);
+    add_number(json, "memory_shares", vm->memory.shares);
     if (machine->pages != GUEST_PAGES_SMALL)
         json_object_object_add(json, "pages",
                                json_object_new_string(guest_pages_names[machine->pages]));
-    json_object_object_add(json, "vcpus", json_object_new_int((int)machine->vcpu_count));
-    if (machine->vsock_cid != 0)
-        json_object_object_add(json, "vsock", json_object_new_int64(machine->vsock_cid));
+    add_number(json, "vcpus", machine->vcpu_count);
+    add_number(json, "vsock", machine->vsock_cid);
     if (machine->boot.kernel != NULL)
         json_object_object_add(json, "kernel", name_of(vm, machine->boot.kernel));
     if (machine->boot.firmware != NULL)
@@ -83,7 +89,9 @@ bool vm_save(const struct vm *vm, const char *directory, struct text *why)
     text_add(&path, "%s/vm.json", directory);
     text_add(&next, "%s/.vm.json", directory);
     struct json_object *json = vm_describe(vm);
-    bool is_saved = write_to(next.bytes, json) == 0 && rename(next.bytes, path.bytes) == 0;
+    CLEANUP_CLOSE int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_saved = folder >= 0 && write_to(next.bytes, json) == 0 &&
+                    rename(next.bytes, path.bytes) == 0 && fsync(folder) == 0;
     json_object_put(json);
     if (!is_saved)
         text_add(why, "%s: %s", path.bytes, strerror(errno));

@@ -124,15 +124,16 @@ in_guest() {
 
 # machine HOST VERB NUMBER [ARGUMENT...]
 machine() {
-    on "$1" lunvm "$2" "$VOLUME/guest$3" "${@:4}"
+    # shellcheck disable=SC2086 # a verb of two words
+    on "$1" lunvm $2 "$VOLUME/guest$3" "${@:4}"
 }
 
 # guest_create HOST NUMBER [OPTION...]
 guest_create() {
-    on "$1" lunfs clone "$VOLUME/root.raw" "$VOLUME/root$2.raw"
     machine "$1" create "$2" --kernel "$GUEST/vmlinuz" --initrd "$GUEST/initramfs" --memory 192M --net "tap$2" \
         --append "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests memhp_default_state=online address=10.77.1.10$2" \
-        --disk "$VOLUME/root$2.raw" "${@:3}"
+        --disk 160M "${@:3}"
+    on "$1" cp "$VOLUME/root.raw" "$VOLUME/guest$2/disk0.raw" # they share their blocks
 }
 
 # guest_start HOST NUMBER: as soon as a host that died with it is recovered.

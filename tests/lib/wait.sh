@@ -43,3 +43,12 @@ hold_true() {
         sleep 0.1
     done
 }
+
+# seconds_of 10m|2h|90s|90
+seconds_of() {
+    case $1 in
+    *h) echo $((${1%h} * 3600)) ;;
+    *m) echo $((${1%m} * 60)) ;;
+    *) echo "${1%s}" ;;
+    esac
+}

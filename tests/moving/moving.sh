@@ -43,6 +43,19 @@ works_on() {
     payload_advances "$1" records 65
 }
 
+# disk_is_whole NODE: as n3 reads it from the LUN.
+disk_is_whole() {
+    payload_ask "$1" "records 0"
+    payload_verify_disk "$(node_path n3)/vm/disk0.raw" "$(payload_figure "$1" records)"
+    payload_ask "$1" "records 1"
+}
+
+# fill_volume NODE: with files full-*.
+fill_volume() {
+    node_exec "$1" sh -c 'for size in 64M 4M 256K 16K; do
+        while fallocate -l $size "$1/full-$((i += 1))" 2> /dev/null; do :; done; done' sh "$MOUNT"
+}
+
 has_no_machine() {
     node_exec "$1" sh -c 'set -- /run/lunvm/vm-*; [ ! -e "$1" ] || flock -n "$1" true'
 }

@@ -492,6 +492,11 @@ tests/unit/test_keeper_devices_SOURCES   := tests/unit/test_keeper_devices.c \
 tests/unit/test_keeper_devices_LIBRARIES := machine base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka -levent_core -ljson-c
 
+UNIT_TESTS += tests/unit/test_moving
+tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c vm/vm.c vm/vm_save.c)
+tests/unit/test_moving_LIBRARIES := machine base
+tests/unit/test_moving_LDLIBS    := -lcmocka -ljson-c -lzstd
+
 UNIT_TESTS += tests/unit/test_control_socket
 tests/unit/test_control_socket_SOURCES   := tests/unit/test_control_socket.c hypervisor/keeper/control_socket.c hypervisor/keeper/qmp.c
 tests/unit/test_control_socket_LIBRARIES := base

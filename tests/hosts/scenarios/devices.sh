@@ -63,14 +63,49 @@ is_saved_with_all_that() {
     guest_kept_its_promises 2
 }
 
+has_at_most() { [ "$(on n1 sh -c 'awk "/^Shmem:/ { print int(\$2 / 1024) }" /proc/meminfo')" -le "$1" ]; }
+
+# Its cache goes, and comes back when the node has more again.
+is_balanced() {
+    in_guest 2 'exec 3< /dev/vda; cat <&3 > /dev/null'
+    not has_at_most 200
+    on n1 sh -c 'lunvm balance --pool 160M > /dev/console 2>&1 & echo $! > /run/balance'
+    wait_until 180 "the host to have its memory back" has_at_most 180
+    on n1 sh -c 'kill "$(cat /run/balance)"; lunvm balance > /dev/console 2>&1 & echo $! > /run/balance'
+    wait_until 120 "the guest to have all again" has_mib -gt 150
+    on n1 sh -c 'kill "$(cat /run/balance)"'
+    in_guest 2 '! dmesg | grep "Out of memory"'
+}
+
+goes_back() {
+    machine n3 "snapshot create" 2 frozen | grep "of frozen file systems"
+    on n3 dumpe2fs -h "$VOLUME/guest2/.snapshots/frozen/disk0.raw" | grep "^Filesystem features" | grep -v needs_recovery
+    in_guest 2 'echo before | tee /in-memory > /data/on-disk'
+    machine n3 "snapshot create" 2 running --memory --downtime 1000
+    in_guest 2 'echo after | tee /in-memory > /data/on-disk; sync; ! dmesg | grep "virtual machine fork"'
+    machine n3 stop 2 --force
+    machine n1 "snapshot revert" 2 running
+    expect_equal "what it has" "$(in_guest 2 'sync; echo 3 > /proc/sys/vm/drop_caches; cat /in-memory /data/on-disk | xargs')" "before before"
+    wait_until 60 "the guest to know" in_guest 2 'dmesg | grep "virtual machine fork"'
+}
+
+disk_moves() {
+    machine n2 move-storage 2 "$VOLUME/guest2" --format vhdx
+    guest_goes_on 2
+    guest_kept_its_promises 2
+}
+
 step "two guests boot" boot
 step "they reach each other" in_guest 2 'ping -c 3 -W 30 -s 8000 10.77.1.103 | grep " 0% packet loss"'
 step "one is switched off" machine n3 stop 3 --force
 for format in raw vhd vhdx; do
     step "a disk comes, fio verifies it, it goes: $format" fio_verifies "$format"
 done
+step "a node that has less takes the guest's cache" is_balanced
 step "the balloon takes memory, and virtio-mem brings more" memory_goes_and_comes
 step "QEMU's guest agent tells addresses, and freezes" agent_freezes
 step "the console, from another host" console_answers
+step "snapshots: frozen by the agent; with memory, and VMGENID tells of the revert" goes_back
 step "it is saved, and goes on elsewhere with its connection and its agent" is_saved_with_all_that
+step "the disk that it writes to becomes a VHDX" disk_moves
 step "the other one is switched off" machine n3 stop 2 --force

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// Two links in the directory say which snapshot it has, and which one it is getting. While it has
+// the second it has no description, so nobody starts it.
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/cleanup.h"
+#include "hypervisor/storage/backup.h"
+
+#define HAS              ".backup"
+#define GETS             ".backup-next"
+#define NEXT_DESCRIPTION "." VM_DESCRIPTION
+
+struct unpacking {
+    struct section_stream *from;
+    const char *directory;
+    int folder;
+};
+
+static bool fail(const struct unpacking *u)
+{
+    return section_stream_fail(u->from, "%s: %s", u->directory, strerror(errno));
+}
+
+// One that is not there says "".
+static bool says(const struct unpacking *u, const char *link, const char *text)
+{
+    char found[PATH_MAX];
+    ssize_t length = readlinkat(u->folder, link, found, sizeof(found) - 1);
+    found[length > 0 ? length : 0] = '\0';
+    return strcmp(found, text) == 0;
+}
+
+static bool begin(struct unpacking *u)
+{
+    const char *next = (const char *)u->from->bytes;
+    size_t length = strlen(next);
+    if (length == 0 || length == u->from->length)
+        return section_stream_fail(u->from, "it names no snapshot");
+    const char *since = next + length + 1;
+    bool is_new = *since == '\0' && mkdir(u->directory, 0755) == 0;
+    u->folder = open(u->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (u->folder < 0 || flock(u->folder, LOCK_EX) != 0)
+        return fail(u);
+    bool goes_on = says(u, GETS, next);
+    if (faccessat(u->folder, VM_LOCK, F_OK, 0) == 0)
+        return section_stream_fail(
+            u->from, "%s has been used as a machine: unpack into a new directory", u->directory);
+    if (*since == '\0' && !is_new && !goes_on)
+        return section_stream_fail(u->from, "%s is there already", u->directory);
+    if (!says(u, HAS, since) || !(goes_on || says(u, GETS, "")))
+        return section_stream_fail(u->from, "%s does not have what it builds on, the snapshot %s",
+                                   u->directory, since);
+    return ((goes_on || symlinkat(next, u->folder, GETS) == 0) &&
+            (unlinkat(u->folder, VM_DESCRIPTION, 0) == 0 || errno == ENOENT) &&
+            fsync(u->folder) == 0) ||
+           fail(u);
+}
+
+// 0 if the section is too short for it.
+static off_t number_at(const struct section_stream *from, size_t index)
+{
+    const le64_t *numbers = (const void *)from->bytes;
+    return from->length / sizeof(le64_t) > index ? (off_t)le64_get(numbers[index]) : 0;
+}
+
+// False with errno. Not every file system punches holes: one that is there is enough.
+static bool take_change(const struct section_stream *from, int file)
+{
+    off_t offset = number_at(from, 0);
+    if (section_is(from, "zeroes"))
+        return (lseek(file, offset, SEEK_DATA) < 0 && errno == ENXIO) ||
+               fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
+                         number_at(from, 1)) == 0;
+    size_t length = from->length > sizeof(le64_t) ? from->length - sizeof(le64_t) : 0;
+    errno = ENOSPC; // of a short write
+    return pwrite(file, from->bytes + sizeof(le64_t), length, offset) == (ssize_t)length;
+}
+
+// Up to the next section that is not of this file, which the stream has then.
+static bool take_file(const struct unpacking *u)
+{
+    struct section_stream *from = u->from;
+    const char *name = (const char *)from->bytes + sizeof(le64_t);
+    if (from->length <= sizeof(le64_t) || *name == '.' || strchr(name, '/') != NULL)
+        return section_stream_fail(from, "it names a file that is no machine's");
+    CLEANUP_CLOSE int file =
+        openat(u->folder, strcmp(name, VM_DESCRIPTION) == 0 ? NEXT_DESCRIPTION : name,
+               O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (file < 0 || ftruncate(file, number_at(from, 0)) != 0)
+        return fail(u);
+    while (section_get(from)) {
+        if (!section_is(from, "data") && !section_is(from, "zeroes"))
+            return fsync(file) == 0 || fail(u);
+        if (!take_change(from, file))
+            return fail(u);
+    }
+    return false;
+}
+
+static bool end(const struct unpacking *u)
+{
+    return (renameat(u->folder, NEXT_DESCRIPTION, u->folder, VM_DESCRIPTION) == 0 &&
+            renameat(u->folder, GETS, u->folder, HAS) == 0 && fsync(u->folder) == 0) ||
+           fail(u);
+}
+
+bool backup_unpack(struct section_stream *from, const char *directory)
+{
+    struct unpacking u = {from, directory, -1};
+    bool is_good = section_expect(from, "backup") && begin(&u) && section_get(from);
+    while (is_good && section_is(from, "file"))
+        is_good = take_file(&u);
+    is_good = is_good && section_require(from, "end") && end(&u);
+    if (u.folder >= 0)
+        close(u.folder);
+    return is_good;
+}

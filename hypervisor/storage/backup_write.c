@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/progress.h"
+#include "fs/base/text.h"
+#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/storage/backup.h"
+#include "hypervisor/storage/changes.h"
+#include "hypervisor/vm/snapshot.h"
+
+enum { DATA_BYTES_MAX = 1 << 20 };
+
+struct writing {
+    const struct vm *vm;
+    const char *snapshot, *since;
+    struct section_stream *to;
+    struct progress progress;
+    char path[VM_PATH_BYTES]; // of what is under way
+};
+
+static bool fail(const struct writing *w)
+{
+    text_add(w->to->why, "%s: %s", w->path, strerror(errno));
+    return false;
+}
+
+// A name may be given again.
+static bool identify(struct writing *w, const char *name, struct text *identity)
+{
+    struct statx found;
+    snapshot_path(w->vm, name, "", w->path);
+    if (!snapshot_find(w->vm, name, w->to->why))
+        return false;
+    if (statx(AT_FDCWD, w->path, 0, STATX_INO | STATX_BTIME, &found) != 0)
+        return fail(w);
+    text_add(identity, "%s %llu.%lld%09u", name, found.stx_ino, found.stx_btime.tv_sec,
+             found.stx_btime.tv_nsec);
+    return true;
+}
+
+static bool put_head(struct writing *w)
+{
+    TEXT(both, 4 * SNAPSHOT_NAME_BYTES);
+    if (!identify(w, w->snapshot, &both))
+        return false;
+    text_add(&both, "%c", '\0');
+    return (w->since == NULL || identify(w, w->since, &both)) &&
+           section_put(w->to, "backup", both.bytes, both.length);
+}
+
+static bool put_changes(struct writing *w, int file, const struct changes *changes, uint64_t size)
+{
+    le64_t *numbers = (void *)w->to->bytes;
+    bool is_put = true;
+    for (uint64_t offset = 0, length; offset < size && is_put; offset += length) {
+        length = size - offset;
+        enum change change = changes_find(changes, offset, &length);
+        numbers[0] = le64_make(offset);
+        numbers[1] = le64_make(length);
+        if (change == CHANGE_TO_ZEROES)
+            is_put = section_put(w->to, "zeroes", numbers, 2 * sizeof(*numbers));
+        if (change != CHANGE_TO_DATA)
+            continue;
+        length = length < DATA_BYTES_MAX ? length : DATA_BYTES_MAX;
+        is_put = (pread(file, numbers + 1, length, (off_t)offset) == (ssize_t)length || fail(w)) &&
+                 section_put(w->to, "data", numbers, sizeof(*numbers) + length);
+        progress_update(&w->progress, host_clock_ns(CLOCK_MONOTONIC), offset, size);
+    }
+    return is_put;
+}
+
+// The description comes whole: it is what makes a directory a machine again.
+static bool put_file(struct writing *w, const char *name)
+{
+    char before[VM_PATH_BYTES];
+    struct changes changes;
+    struct stat found;
+    snapshot_path(w->vm, w->snapshot, name, w->path);
+    CLEANUP_CLOSE int file = open(w->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (file < 0 || fstat(file, &found) != 0)
+        return fail(w);
+    if (!S_ISREG(found.st_mode))
+        return section_stream_fail(w->to, "%s is no plain file, and would be missing", w->path);
+    bool has_before = w->since != NULL && strcmp(name, VM_DESCRIPTION) != 0 &&
+                      snapshot_has(w->vm, w->since, name);
+    if (has_before)
+        snapshot_path(w->vm, w->since, name, before);
+    le64_t *size = (void *)w->to->bytes;
+    *size = le64_make((uint64_t)found.st_size);
+    text_copy((char *)(size + 1), NAME_MAX + 1, name);
+    const le64_t all[] = {le64_make(0), *size}; // a still earlier snapshot may have had that name
+    progress_begin(&w->progress, name, "B");
+    bool is_put = changes_init(&changes, has_before ? before : NULL, w->path, w->to->why) &&
+                  section_put(w->to, "file", size, sizeof(*size) + strlen(name)) &&
+                  (has_before || section_put(w->to, "zeroes", all, sizeof(all))) &&
+                  put_changes(w, file, &changes, (uint64_t)found.st_size);
+    changes_deinit(&changes);
+    progress_clear(&w->progress);
+    return is_put;
+}
+
+static int is_wanted(const struct dirent *entry)
+{
+    return entry->d_name[0] != '.' && strcmp(entry->d_name, VM_LOCK) != 0 &&
+           strcmp(entry->d_name, VM_STATE) != 0;
+}
+
+bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
+                  struct section_stream *to)
+{
+    struct writing w = {.vm = vm, .snapshot = snapshot, .since = since, .to = to};
+    struct dirent **entries = NULL;
+    progress_init(&w.progress);
+    if (!put_head(&w))
+        return false;
+    snapshot_path(vm, snapshot, "", w.path);
+    int count = scandir(w.path, &entries, is_wanted, alphasort);
+    bool is_put = count >= 0 || fail(&w);
+    for (int i = 0; i < count; i++) {
+        is_put = is_put && put_file(&w, entries[i]->d_name);
+        free(entries[i]);
+    }
+    free(entries);
+    return is_put && section_say(to, "end");
+}

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/changes.h"
+
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <stdlib.h>
+
+#include "fs/base/memory.h"
+#include "fs/base/text.h"
+#include "hypervisor/vm/program.h"
+
+enum { INODE_BYTES = 4096 };
+
+static uint64_t number_of(struct json_object *object, const char *name)
+{
+    return json_object_get_uint64(json_object_object_get(object, name));
+}
+
+// Returns where the last row ends.
+static uint64_t add_rows(struct file_extents *extents, struct json_object *rows)
+{
+    size_t count = json_object_array_length(rows);
+    uint64_t end = 0;
+    extents->each =
+        memory_resize(extents->each, extents->count + count + 1, sizeof(*extents->each));
+    for (size_t i = 0; i < count; i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        uint64_t offset = number_of(row, "file_offset");
+        end = offset + number_of(row, "length");
+        if (number_of(row, "unwritten") == 0)
+            extents->each[extents->count++] = (struct file_extent){
+                offset, end, number_of(row, "volume_offset"), number_of(row, "shared") != 0};
+    }
+    return end;
+}
+
+static bool read_extents(struct file_extents *extents, const char *path, struct text *why)
+{
+    uint64_t from = 0;
+    for (bool goes_on = path != NULL; goes_on;) {
+        TEXT(offset, 24);
+        text_add(&offset, "%" PRIu64, from);
+        struct json_object *answer =
+            program_ask((const char *const[]){"lunfs", "stat", path, offset.bytes, "--json", NULL});
+        uint64_t end =
+            answer != NULL ? add_rows(extents, json_object_object_get(answer, "extents")) : 0;
+        goes_on = answer == NULL || number_of(answer, "truncated") != 0;
+        json_object_put(answer);
+        if (goes_on && end <= from) {
+            text_add(why, "%s: lunfs does not say where its data is", path);
+            return false;
+        }
+        from = end;
+    }
+    if (path != NULL && extents->count == 0) // a small file's bytes stand in its inode
+        extents->each[extents->count++] = (struct file_extent){.end = INODE_BYTES};
+    return true;
+}
+
+bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why)
+{
+    *changes = (struct changes){{NULL, 0}, {NULL, 0}};
+    return read_extents(&changes->before, before, why) && read_extents(&changes->after, after, why);
+}
+
+void changes_deinit(struct changes *changes)
+{
+    free(changes->before.each);
+    free(changes->after.each);
+}
+
+// NULL: a hole. `*length` is cut at the end of either.
+static const struct file_extent *find(const struct file_extents *extents, uint64_t offset,
+                                      uint64_t *length)
+{
+    size_t low = 0, high = extents->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (extents->each[middle].end <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (low == extents->count)
+        return NULL;
+    const struct file_extent *next = &extents->each[low];
+    uint64_t end = next->offset <= offset ? next->end : next->offset;
+    if (*length > end - offset)
+        *length = end - offset;
+    return next->offset <= offset ? next : NULL;
+}
+
+// What is not shared may have been moved, and its place used again, between our looks at both.
+enum change changes_find(const struct changes *changes, uint64_t offset, uint64_t *length)
+{
+    const struct file_extent *before = find(&changes->before, offset, length);
+    const struct file_extent *after = find(&changes->after, offset, length);
+    if (after == NULL)
+        return before == NULL ? CHANGE_NONE : CHANGE_TO_ZEROES;
+    bool is_same = before != NULL && before->is_shared && after->is_shared &&
+                   before->place - before->offset == after->place - after->offset;
+    return is_same ? CHANGE_NONE : CHANGE_TO_DATA;
+}

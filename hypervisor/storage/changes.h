@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// Where two files of a volume differ, without reading either: what they share is the same, and so
+// is where neither has anything. Nobody writes to them meanwhile.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct text;
+
+struct file_extent {
+    uint64_t offset, end; // in the file, bytes
+    uint64_t place;       // on the volume
+    bool is_shared;
+};
+
+struct file_extents {
+    struct file_extent *each; // the written ones, in their order
+    size_t count;
+};
+
+struct changes {
+    struct file_extents before, after;
+};
+
+enum change { CHANGE_NONE, CHANGE_TO_DATA, CHANGE_TO_ZEROES };
+
+// `before` NULL: as from an empty file. False with one sentence in `why`; deinit in any case.
+bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why);
+void changes_deinit(struct changes *changes); // of zeroes: nothing
+// At `offset`; `*length`, 1 or more, is cut to how far that holds.
+enum change changes_find(const struct changes *changes, uint64_t offset, uint64_t *length);

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/disk_switch.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "hypervisor/storage/mirror.h"
+
+static bool serve(const struct disk_exports *exports, unsigned index, struct text *why)
+{
+    return exports == NULL || disk_exports_resume(exports, index, why);
+}
+
+static bool is_described(const struct vm *vm, unsigned index)
+{
+    struct vm found;
+    TEXT(ignored, 100);
+    if (!vm_load(&found, vm->directory, &ignored))
+        return false;
+    bool is_so = index < found.disk_count && strcmp(found.disks[index], vm->disks[index]) == 0;
+    vm_unload(&found);
+    return is_so;
+}
+
+// If it is not certain which of both vm.json names, neither is served: they stay the same.
+bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, const char *target,
+                 struct text *why)
+{
+    struct mirror mirror = {.source = vm->disks[index], .target = target, .why = why};
+    if (exports != NULL && !disk_exports_suspend(exports, index, why))
+        return false;
+    if (!mirror_complete(&mirror)) {
+        serve(exports, index, why);
+        return false;
+    }
+    vm->disks[index] = vm_keep(vm, target);
+    if (vm_save(vm, vm->directory, why)) {
+        vm_forget(vm, mirror.source);
+        return serve(exports, index, why);
+    }
+    vm_forget(vm, vm->disks[index]);
+    vm->disks[index] = mirror.source;
+    if (is_described(vm, index) && serve(exports, index, why))
+        unlink(target);
+    return false;
+}

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+// The last step of a disk's move. vm.json decides: before it is replaced the source is the disk,
+// and no guest writes to the target.
+#pragma once
+
+#include "hypervisor/vm/disk_exports.h"
+
+// For whoever holds the machine's lock. The disk, which has been mirrored (mirror.h), becomes
+// `target`. `exports`: of a machine that runs, whose requests wait meanwhile; else NULL. False with
+// one sentence in `why`, and vm->disks says which of both it is.
+bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, const char *target,
+                 struct text *why);

@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/mirror.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/endian.h"
+#include "fs/base/error.h"
+#include "fs/base/memory.h"
+#include "hypervisor/storage/image_changes.h"
+#include "hypervisor/vm/program.h"
+#include "vhd/create.h"
+#include "vhd/file_posix.h"
+#include "vhd/name.h"
+
+#define MARK "user.lunvm.mirror"
+
+enum { MARK_EVERY_BYTES = 64 << 20, PATH_BYTES = PATH_MAX + 16 };
+
+// A clone is known by when it was made: a move to another target may have used its name since.
+struct mark_disk {
+    le64_t round;      // from 1 on; its clone is the one of round % 2
+    le64_t offset;     // UINT64_MAX: the round is over
+    le64_t born_ns[2]; // of both clones
+};
+
+struct round {
+    struct mirror *mirror;
+    char partial[PATH_BYTES], clones[2][PATH_BYTES];
+    int file; // the partial one
+    struct mark_disk mark;
+    struct image_changes changes;
+};
+
+// --- files ---------------------------------------------------------------------------------------
+
+static void name_beside(const char *path, const char *ending, char hidden[PATH_BYTES])
+{
+    const char *name = strrchr(path, '/') + 1;
+    snprintf(hidden, PATH_BYTES, "%.*s.%s.%s", (int)(name - path), path, name, ending);
+}
+
+static void name_files(struct round *r, const struct mirror *mirror)
+{
+    name_beside(mirror->target, "partial", r->partial);
+    name_beside(mirror->source, "clone-2", r->clones[0]);
+    name_beside(mirror->source, "clone-1", r->clones[1]);
+}
+
+static bool check(const struct round *r, const char *path, int result)
+{
+    if (result != 0)
+        text_add(r->mirror->why, "%s: %s", path, error_text(result));
+    return result == 0;
+}
+
+// 0: it is not there.
+static uint64_t born_ns(const char *path)
+{
+    struct statx found;
+    if (statx(AT_FDCWD, path, 0, STATX_BTIME, &found) != 0)
+        return 0;
+    return (uint64_t)found.stx_btime.tv_sec * 1000000000 + found.stx_btime.tv_nsec;
+}
+
+static enum vhd_format format_of(const char *path)
+{
+    return vhd_format_of_name(path) != VHD_FORMAT_AUTO ? vhd_format_of_name(path) : VHD_FORMAT_RAW;
+}
+
+static bool open_image(const struct round *r, const char *path, struct vhd_image **image)
+{
+    struct vhd_posix_opener opener;
+    bool is_target = path == r->partial;
+    vhd_posix_opener_init(&opener, 0);
+    return check(r, path,
+                 vhd_chain_open(&opener.opener, path,
+                                format_of(is_target ? r->mirror->target : r->mirror->source),
+                                is_target ? VHD_CHAIN_WRITABLE : 0, image, NULL));
+}
+
+// Whatever a try has left that came to no mark is thrown away.
+static bool make_target(const struct round *r, const struct vhd_information *source)
+{
+    struct vhd_posix_opener opener;
+    struct vhd_file *file;
+    enum vhd_format format = format_of(r->mirror->target);
+    const struct vhd_create_request request = {
+        .format = format,
+        .kind = format == VHD_FORMAT_RAW ? VHD_FIXED : VHD_DYNAMIC,
+        .size_bytes = source->size_bytes,
+        .sector_bytes = format == VHD_FORMAT_VHDX ? source->sector_bytes : 0,
+    };
+    vhd_posix_opener_init(&opener, 0);
+    int result = ftruncate(r->file, 0) == 0
+                     ? opener.opener.open(&opener.opener, NULL, r->partial, true, &file)
+                     : -errno;
+    if (result == 0) {
+        result = vhd_create(file, &request, NULL);
+        vhd_file_close(file);
+    }
+    return check(r, r->mirror->target, result);
+}
+
+// --- a round -------------------------------------------------------------------------------------
+
+static bool set_mark(struct round *r, uint64_t offset)
+{
+    r->mark.offset = le64_make(offset);
+    int result = vhd_image_flush(r->changes.target);
+    if (result == 0 &&
+        (fsetxattr(r->file, MARK, &r->mark, sizeof(r->mark), 0) != 0 || fsync(r->file) != 0))
+        result = -errno;
+    return check(r, r->partial, result);
+}
+
+static bool copy(struct round *r, uint64_t size)
+{
+    struct vhd_progress *progress = r->mirror->progress;
+    uint64_t offset = le64_get(r->mark.offset), mark_at = 0;
+    for (uint64_t length; offset < size; offset += length) {
+        if (r->changes.copied_bytes >= mark_at) {
+            if (!set_mark(r, offset))
+                return false;
+            mark_at += MARK_EVERY_BYTES;
+        }
+        length = size - offset;
+        bool goes_on = progress == NULL || progress->report(progress, offset, size);
+        if (!check(r, r->mirror->target,
+                   goes_on ? image_changes_copy(&r->changes, offset, &length) : -ECANCELED))
+            return false;
+    }
+    return set_mark(r, UINT64_MAX);
+}
+
+static bool open_and_copy(struct round *r)
+{
+    struct image_changes *changes = &r->changes;
+    struct vhd_information source, target;
+    uint64_t round = le64_get(r->mark.round);
+    const char *after = r->clones[round % 2], *before = round > 1 ? r->clones[1 - round % 2] : NULL;
+    if (!open_image(r, after, &changes->after) ||
+        (before != NULL && !open_image(r, before, &changes->before)))
+        return false;
+    vhd_image_information(changes->after, &source);
+    if ((round == 1 && le64_get(r->mark.offset) == 0 && !make_target(r, &source)) ||
+        !open_image(r, r->partial, &changes->target))
+        return false;
+    vhd_image_information(changes->target, &target);
+    if (source.size_bytes == target.size_bytes && source.sector_bytes == target.sector_bytes)
+        return changes_init(&changes->files, before, after, r->mirror->why) &&
+               copy(r, source.size_bytes);
+    text_add(r->mirror->why, "%s would have another size, or other sectors, than the guest knows",
+             r->mirror->target);
+    mirror_clear(r->mirror); // it may have been resized
+    return false;
+}
+
+static bool finish_round(struct round *r)
+{
+    r->changes = (struct image_changes){.buffer = memory_new(IMAGE_CHANGES_STEP_BYTES)};
+    bool is_done = open_and_copy(r);
+    int result = vhd_image_close(r->changes.target);
+    vhd_image_close(r->changes.before);
+    vhd_image_close(r->changes.after);
+    changes_deinit(&r->changes.files);
+    free(r->changes.buffer);
+    r->mirror->copied_bytes = r->changes.copied_bytes;
+    return is_done && check(r, r->partial, result);
+}
+
+static bool begin_round(struct round *r)
+{
+    uint64_t round = le64_get(r->mark.round) + 1;
+    const char *clone = r->clones[round % 2];
+    unlink(clone);
+    if (!program_run_quietly(
+            (const char *const[]){"lunfs", "clone", r->mirror->source, clone, NULL},
+            r->mirror->why))
+        return false;
+    r->mark.round = le64_make(round);
+    r->mark.offset = le64_make(0);
+    r->mark.born_ns[round % 2] = le64_make(born_ns(clone));
+    return true;
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+static bool has_clone(const struct round *r, uint64_t round)
+{
+    return round == 0 || born_ns(r->clones[round % 2]) == le64_get(r->mark.born_ns[round % 2]);
+}
+
+// Without the clones that the mark speaks of all begins anew.
+static bool resume(struct round *r)
+{
+    bool has_mark = fgetxattr(r->file, MARK, &r->mark, sizeof(r->mark)) == sizeof(r->mark);
+    uint64_t round = le64_get(r->mark.round);
+    bool is_over = le64_get(r->mark.offset) == UINT64_MAX;
+    if (has_mark && has_clone(r, round) && (is_over || has_clone(r, round - 1)))
+        return is_over || finish_round(r);
+    r->mark.round = le64_make(0);
+    return true;
+}
+
+static bool publish(const struct round *r)
+{
+    bool is_there =
+        fremovexattr(r->file, MARK) == 0 &&
+        renameat2(AT_FDCWD, r->partial, AT_FDCWD, r->mirror->target, RENAME_NOREPLACE) == 0 &&
+        fsync(r->file) == 0;
+    return check(r, r->mirror->target, is_there ? 0 : -errno);
+}
+
+// Nobody else moves this source, or to this target, meanwhile.
+static bool run(struct mirror *mirror, bool publishes)
+{
+    struct round r = {.mirror = mirror};
+    name_files(&r, mirror);
+    CLEANUP_CLOSE int source = open(mirror->source, O_RDONLY | O_CLOEXEC);
+    if (source < 0 || flock(source, LOCK_EX | LOCK_NB) != 0)
+        return check(&r, mirror->source, errno == EAGAIN ? -EALREADY : -errno);
+    CLEANUP_CLOSE int file = r.file = open(r.partial, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (file < 0 || flock(file, LOCK_EX | LOCK_NB) != 0)
+        return check(&r, mirror->target, errno == EAGAIN ? -EALREADY : -errno);
+    return resume(&r) && begin_round(&r) && finish_round(&r) && (!publishes || publish(&r));
+}
+
+bool mirror_catch_up(struct mirror *mirror)
+{
+    return run(mirror, false);
+}
+
+bool mirror_complete(struct mirror *mirror)
+{
+    return run(mirror, true);
+}
+
+void mirror_clear(const struct mirror *mirror)
+{
+    struct round r;
+    name_files(&r, mirror);
+    unlink(r.partial);
+    unlink(r.clones[0]);
+    unlink(r.clones[1]);
+}

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// A disk is copied while its guest writes to it, to any volume and format, in rounds: each clones
+// the source, and copies what that clone does not share with the one before. The guest's path to
+// its disk stays as it is, and knows nothing of this.
+//
+//   beside the source   .NAME.clone-1   .NAME.clone-2
+//   beside the target   .NAME.partial   as clone 2 up to an offset, behind it as either of both
+//
+// Round and offset stand in an attribute of the partial file, written when the data before them is
+// durable: whoever comes after a crash goes on there.
+//
+// What returns false has put one sentence into `why`.
+#pragma once
+
+#include "vhd/copy.h"
+
+struct mirror {
+    const char *source, *target;   // absolute; their names say what format they have
+    struct vhd_progress *progress; // may be NULL
+    struct text *why;
+    uint64_t copied_bytes; // in the last round
+};
+
+// The partial file has what the source had at some moment during this call.
+bool mirror_catch_up(struct mirror *mirror);
+// The same, of a source that nobody writes to any more; then the target is there.
+bool mirror_complete(struct mirror *mirror);
+// Removes all that stands beside source and target.
+void mirror_clear(const struct mirror *mirror);

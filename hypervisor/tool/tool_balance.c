@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// A node's policy for memory: it asks its machines what they need, and sets their balloons
+// (hypervisor/memory/shares.h). It keeps nothing from one look to the next.
+#include <glob.h>
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/local_socket.h"
+#include "fs/base/memory.h"
+#include "fs/base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/memory/pool.h"
+#include "hypervisor/memory/shares.h"
+#include "hypervisor/tool/tool.h"
+
+enum { LOOK_EVERY_S = 2 };
+
+// A keeper that receives its machine does not answer.
+static bool call(const char *path, const char *command, struct json_object *arguments,
+                 struct json_object **result)
+{
+    const struct timeval patience = {.tv_sec = LOOK_EVERY_S};
+    TEXT(ignored, 100);
+    int socket = local_socket_connect(path);
+    if (socket < 0)
+        return false;
+    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+    return control_call(socket, command, arguments, result, &ignored);
+}
+
+static uint64_t number_of(struct json_object *object, const char *name)
+{
+    return json_object_get_uint64(json_object_object_get(object, name));
+}
+
+// Returns what it has. One without a balloon's driver, or that was given more by hand, keeps that.
+static uint64_t ask(const char *path, struct memory_claim *claim)
+{
+    struct json_object *answer = NULL;
+    call(path, "query-balloon", NULL, &answer);
+    struct json_object *statistics = json_object_object_get(answer, "statistics");
+    uint64_t has = number_of(answer, "actual"),
+             available = number_of(statistics, "available-memory");
+    bool is_fixed =
+        number_of(statistics, "total-memory") == 0 || has > number_of(answer, "memory_bytes");
+    *claim = (struct memory_claim){
+        .reserved_bytes = is_fixed ? has : number_of(answer, "reserved_bytes"),
+        .limit_bytes = is_fixed ? has : number_of(answer, "limit_bytes"),
+        .needed_bytes = available < has ? has - available : has,
+        .shares = is_fixed ? 1 : number_of(answer, "shares"),
+    };
+    json_object_put(answer);
+    return has;
+}
+
+// What a guest has told is as old as the last look, and it has lent more since: so it is asked for
+// a quarter of the way at a time, and gets back all at once.
+static void set_balloon(const char *path, uint64_t has, uint64_t given)
+{
+    enum { NEAR_BYTES = 16 << 20 };
+    struct json_object *arguments = json_object_new_object();
+    uint64_t value = has > given + NEAR_BYTES ? has - (has - given) / 4 : given;
+    json_object_object_add(arguments, "value", json_object_new_uint64(value));
+    call(path, "balloon", arguments, NULL);
+    json_object_put(arguments);
+}
+
+// Returns how much is missing.
+static uint64_t look(void)
+{
+    glob_t found;
+    glob(VM_RUN "/*/control", 0, NULL, &found);
+    CLEANUP_FREE struct memory_claim *claims = memory_new((found.gl_pathc + 1) * sizeof(*claims));
+    CLEANUP_FREE uint64_t *has = memory_new((found.gl_pathc + 1) * sizeof(*has));
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        has[i] = ask(found.gl_pathv[i], &claims[i]);
+    uint64_t pool = memory_pool_bytes(), all = memory_divide(claims, found.gl_pathc, pool);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        if (claims[i].given_bytes != has[i])
+            set_balloon(found.gl_pathv[i], has[i], claims[i].given_bytes);
+    }
+    globfree(&found);
+    return all > pool ? all - pool : 0;
+}
+
+int tool_balance(const struct tool_verb *verb, int argc, char **argv)
+{
+    struct tool_options options;
+    TEXT(why, 300);
+    int status = tool_parse(verb, argc, argv, &options);
+    if (status >= 0)
+        return status;
+    if (!memory_pool_set(options.pool_bytes, &why))
+        return tool_fail("%s", why.bytes);
+    fprintf(stderr, "lunvm: this node has %" PRIu64 " MiB for machines\n",
+            memory_pool_bytes() >> 20);
+    for (bool was_short = false;; sleep(LOOK_EVERY_S)) {
+        uint64_t missing = look();
+        if (missing > 0 && !was_short)
+            tool_fail("its guests need %" PRIu64
+                      " MiB more than this node has for them, so it may swap: move one away",
+                      missing >> 20);
+        was_short = missing > 0;
+    }
+}

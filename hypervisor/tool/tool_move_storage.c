@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+// Disks go to another directory, volume or format, one after the other
+// (hypervisor/storage/mirror.h). All rounds but the last are ours; that one is of whoever has the
+// machine.
+#include <errno.h>
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/base/progress.h"
+#include "fs/base/stop_request.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/storage/disk_switch.h"
+#include "hypervisor/storage/mirror.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_parts.h"
+
+enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
+
+struct moving {
+    struct vhd_progress progress; // first
+    struct progress bar;
+    struct stop_request stop;
+    struct vm *vm;
+    const struct tool_options *options;
+    char folder[PATH_MAX];
+};
+
+static bool report(struct vhd_progress *progress, uint64_t done_bytes, uint64_t total_bytes)
+{
+    struct moving *moving = (struct moving *)progress;
+    progress_update(&moving->bar, host_clock_ns(CLOCK_MONOTONIC), done_bytes, total_bytes);
+    return !stop_request_has_come(&moving->stop);
+}
+
+// While the rounds get shorter.
+static bool converge(struct moving *moving, struct mirror *mirror)
+{
+    uint64_t before;
+    mirror->copied_bytes = UINT64_MAX;
+    do {
+        before = mirror->copied_bytes;
+        progress_begin(&moving->bar, strrchr(mirror->source, '/') + 1, "B");
+        bool is_done = mirror_catch_up(mirror);
+        progress_clear(&moving->bar);
+        if (!is_done)
+            return false;
+    } while (mirror->copied_bytes > LITTLE_BYTES && mirror->copied_bytes < before / 10 * 9);
+    if (mirror->copied_bytes <= STILL_BEARABLE_BYTES || moving->options->is_forced)
+        return true;
+    text_add(mirror->why,
+             "the guest writes as fast as its disk is copied; with --force it waits for ");
+    text_add_size(mirror->why, mirror->copied_bytes);
+    return false;
+}
+
+static bool switch_over(struct vm *vm, unsigned index, const struct mirror *mirror)
+{
+    if (vm->lock >= 0)
+        return disk_switch(vm, NULL, index, mirror->target, mirror->why);
+    struct json_object *arguments = json_object_new_object();
+    json_object_object_add(arguments, "device", json_object_new_string(mirror->source));
+    json_object_object_add(arguments, "target", json_object_new_string(mirror->target));
+    int socket = vm_connect(vm, "control", mirror->why);
+    bool is_done =
+        socket >= 0 && control_call(socket, "block-switch", arguments, NULL, mirror->why);
+    json_object_put(arguments);
+    return is_done;
+}
+
+// A file outside of its directory may be another machine's, too.
+static int move_disk(struct moving *moving, unsigned index)
+{
+    TEXT(source, PATH_MAX);
+    TEXT(target, PATH_MAX);
+    TEXT(why, 2 * PATH_MAX);
+    struct mirror mirror = {source.bytes, target.bytes, &moving->progress, &why, 0};
+    text_add(&source, "%s", moving->vm->disks[index]);
+    const char *name = strrchr(source.bytes, '/') + 1, *dot = strrchr(name, '.'),
+               *format = moving->options->format;
+    if (format == NULL)
+        text_add(&target, "%s/%s", moving->folder, name);
+    else
+        text_add(&target, "%s/%.*s.%s", moving->folder, dot != NULL ? (int)(dot - name) : NAME_MAX,
+                 name, format);
+    if (strcmp(source.bytes, target.bytes) == 0)
+        return TOOL_EXIT_OK;
+    if (access(target.bytes, F_OK) == 0)
+        return tool_fail("%s is there already: remove it, or name another directory", target.bytes);
+    if (tool_is_given(moving->options, 'A')) {
+        mirror_clear(&mirror);
+        return TOOL_EXIT_OK;
+    }
+    if (!converge(moving, &mirror) || !switch_over(moving->vm, index, &mirror))
+        return tool_fail("%s; the same command goes on from there, or gives it up with --abandon",
+                         why.bytes);
+    mirror_clear(&mirror);
+    bool is_removed = vm_inside(moving->vm, source.bytes) != NULL && unlink(source.bytes) == 0;
+    printf("%s is %s now%s\n", source.bytes, target.bytes,
+           is_removed ? "" : "; the old file stays");
+    return TOOL_EXIT_OK;
+}
+
+static int move_disks(struct vm *vm, const struct tool_options *options)
+{
+    struct moving moving = {.progress = {report}, .vm = vm, .options = options};
+    struct vm_runner runner;
+    TEXT(why, PATH_MAX + 200);
+    if (realpath(options->second, moving.folder) == NULL)
+        return tool_fail("%s: %s", options->second, strerror(errno));
+    vm_find_runner(vm, &runner);
+    if (!disk_exports_can_serve(moving.folder, &why) || (!runner.is_running && !vm_take(vm, &why)))
+        return tool_fail("%s", why.bytes);
+    if (vm_is_saved(vm))
+        return tool_fail("%s: the machine is saved with these disks: restore it first", vm->name);
+    progress_init(&moving.bar);
+    stop_request_init(&moving.stop);
+    int status = TOOL_EXIT_OK;
+    unsigned count = options->disk_count > 0 ? options->disk_count : vm->disk_count;
+    for (unsigned i = 0; i < count && status == TOOL_EXIT_OK; i++) {
+        int index = options->disk_count > 0 ? vm_find_disk(vm, options->disks[i]) : (int)i;
+        status = index >= 0 ? move_disk(&moving, (unsigned)index)
+                            : tool_fail("%s: the machine has no such disk", options->disks[i]);
+    }
+    return status;
+}
+
+int tool_move_storage(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, move_disks);
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/stop_request.h"
+#include "fs/base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/program.h"
+#include "hypervisor/vm/snapshot.h"
+
+enum { WHY_BYTES = PATH_MAX + 500 };
+
+// --- create --------------------------------------------------------------------------------------
+
+static bool tell_agent(int socket, const char *command, struct json_object **answer,
+                       struct text *why)
+{
+    return socket >= 0 && agent_call(dup(socket), command, answer, why);
+}
+
+// What somebody else has frozen stays so. A freeze that has not been answered may be done yet.
+static int create_frozen(const struct vm *vm, const char *name)
+{
+    TEXT(why, WHY_BYTES);
+    TEXT(of_agent, WHY_BYTES);
+    struct json_object *status = NULL;
+    CLEANUP_CLOSE int agent = vm_connect(vm, "agent", &of_agent);
+    tell_agent(agent, "guest-fsfreeze-status", &status, &of_agent);
+    bool is_frozen = status != NULL && strcmp(json_object_get_string(status), "frozen") == 0;
+    bool freezes = status != NULL && !is_frozen;
+    json_object_put(status);
+    if (freezes)
+        is_frozen = tell_agent(agent, "guest-fsfreeze-freeze", NULL, &of_agent);
+    bool is_made = snapshot_create(vm, name, &why);
+    if (!is_made)
+        tool_fail("%s", why.bytes);
+    else if (is_frozen)
+        printf("%s has the snapshot %s, of frozen file systems\n", vm->name, name);
+    else
+        printf("%s has the snapshot %s, as after a power cut: %s\n", vm->name, name,
+               of_agent.bytes);
+    if (freezes && !tell_agent(agent, "guest-fsfreeze-thaw", NULL, &of_agent))
+        return tool_fail("%s: the guest may be frozen still: try `lunvm thaw`", vm->name);
+    return is_made ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+}
+
+static int create(struct vm *vm, const struct tool_options *options)
+{
+    struct vm_runner runner;
+    struct stop_request stop; // Ctrl-C leaves no guest frozen
+    TEXT(why, WHY_BYTES);
+    stop_request_init(&stop);
+    if (!snapshot_prepare(vm, options->second, &why))
+        return tool_fail("%s", why.bytes);
+    if (tool_is_given(options, 'M'))
+        return tool_move_to(vm, TOOL_TO_SNAPSHOT, options->second, options, &stop);
+    vm_find_runner(vm, &runner);
+    if (runner.is_running)
+        return create_frozen(vm, options->second);
+    if (!snapshot_create(vm, options->second, &why))
+        return tool_fail("%s", why.bytes);
+    printf("%s has the snapshot %s%s\n", vm->name, options->second,
+           vm_is_saved(vm) ? ", as after a power cut" : "");
+    return TOOL_EXIT_OK;
+}
+
+// --- the others ----------------------------------------------------------------------------------
+
+static int list(struct vm *vm, const struct tool_options *options)
+{
+    const char *const arguments[] = {"lunfs", "snapshot", "list", vm->directory, "--json", NULL};
+    struct json_object *rows = program_ask(arguments);
+    if (rows == NULL)
+        return TOOL_EXIT_FAILURE;
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        const char *name = json_object_get_string(json_object_object_get(row, "name"));
+        bool has_memory = snapshot_has(vm, name, SNAPSHOT_STATE);
+        json_object_object_add(row, "memory", json_object_new_boolean(has_memory));
+        if (!options->json)
+            printf("%s  %-6s  %s\n", json_object_get_string(json_object_object_get(row, "made")),
+                   has_memory ? "memory" : "disks", name);
+    }
+    if (options->json)
+        puts(json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PRETTY));
+    json_object_put(rows);
+    return TOOL_EXIT_OK;
+}
+
+static int revert(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, WHY_BYTES);
+    if (!vm_take(vm, &why) || !snapshot_revert(vm, options->second, &why))
+        return tool_fail("%s", why.bytes);
+    return snapshot_has(vm, options->second, SNAPSHOT_STATE) ? tool_go_on(vm, options->second)
+                                                             : TOOL_EXIT_OK;
+}
+
+static int remove_one(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, WHY_BYTES);
+    return snapshot_delete(vm, options->second, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+int tool_snapshot_create(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, create);
+}
+
+int tool_snapshot_list(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, list);
+}
+
+int tool_snapshot_revert(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, revert);
+}
+
+int tool_snapshot_delete(const struct tool_verb *verb, int argc, char **argv)
+{
+    return tool_on_vm(verb, argc, argv, remove_one);
+}

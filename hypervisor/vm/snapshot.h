@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// A machine's snapshots are those of `lunfs snapshot` of its directory: description, kernel and
+// disks as of one moment. One with memory gets its state afterwards, so a crash leaves one without.
+//
+// What returns false has put one sentence into `why`.
+#pragma once
+
+#include "hypervisor/vm/vm.h"
+
+#define SNAPSHOT_STATE ".state"
+
+enum { SNAPSHOT_NAME_BYTES = 201 };
+
+bool snapshot_is_name(const char *name);
+// Of `file` in it; "": of itself.
+void snapshot_path(const struct vm *vm, const char *name, const char *file,
+                   char path[VM_PATH_BYTES]);
+bool snapshot_has(const struct vm *vm, const char *name, const char *file);
+bool snapshot_find(const struct vm *vm, const char *name, struct text *why);
+
+// Before a guest is made to wait for it.
+bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why);
+bool snapshot_create(const struct vm *vm, const char *name, struct text *why);
+bool snapshot_delete(const struct vm *vm, const char *name, struct text *why);
+// The machine has been taken. It is loaded anew, and is saved no more.
+bool snapshot_revert(struct vm *vm, const char *name, struct text *why);

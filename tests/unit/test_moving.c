@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a move, and the division of memory, need no KVM for.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "fs/base/crc32c.h"
+#include "fs/base/text.h"
+#include "hypervisor/machine/machine_state.h"
+#include "hypervisor/machine/processor_model.h"
+#include "hypervisor/memory/shares.h"
+#include "hypervisor/moving/convergence.h"
+#include "hypervisor/moving/manifest.h"
+#include "hypervisor/moving/pages.h"
+
+static const uint64_t mib = 1 << 20, second_ns = 1000000000;
+
+// --- states --------------------------------------------------------------------------------------
+
+// The payload after "pages 64", as `lunvm save --compress` wrote it with sections of version 1.
+#define GOLDEN "tests/moving/state-1"
+
+struct loaded {
+    struct manifest manifest;
+    struct processor_model model;
+    struct page_receiver receiver;
+};
+
+// As far as that goes without a machine.
+static bool load(int file, struct loaded *loaded, struct text *why)
+{
+    struct section_stream from;
+    int memory = memfd_create("memory", 0);
+    assert_int_equal(ftruncate(memory, (off_t)(64 * mib)), 0);
+    assert_true(page_receiver_init(&loaded->receiver, memory, 64 * mib, GUEST_PAGES_SMALL));
+    section_stream_open(&from, file, "state", why);
+    bool is_good =
+        manifest_get(&loaded->manifest, &from) && machine_pass_model(&loaded->model, &from, true);
+    while (is_good && !section_is(&from, "end"))
+        is_good = section_get(&from) &&
+                  (!section_is(&from, "pages") || page_receiver_take(&loaded->receiver, &from));
+    section_stream_close(&from);
+    manifest_deinit(&loaded->manifest);
+    return is_good;
+}
+
+static void test_first_version_is_read(void **state)
+{
+    static struct loaded loaded;
+    TEXT(why, 300);
+    (void)state;
+    assert_true(load(open(GOLDEN, O_RDONLY), &loaded, &why));
+    assert_int_equal(loaded.manifest.generations[0], 1);
+    assert_int_equal(loaded.manifest.slots.disks[0], MACHINE_DISK_SLOT);
+    const uint8_t *counters = loaded.receiver.ram.regions[0].bytes + 16 * mib;
+    for (size_t page = 0; page <= 64; page++)
+        assert_int_equal(counters[page * DIRTY_PAGE_BYTES] != 0, page < 64);
+    page_receiver_deinit(&loaded.receiver);
+}
+
+static void expect_refusal(const uint8_t *bytes, size_t length, const char *words)
+{
+    static struct loaded loaded;
+    TEXT(why, 300);
+    int file = memfd_create("state", 0);
+    assert_int_equal(pwrite(file, bytes, length, 0), length);
+    assert_false(load(file, &loaded, &why));
+    page_receiver_deinit(&loaded.receiver);
+    if (strstr(why.bytes, words) == NULL)
+        fail_msg("not '%s' in '%s'", words, why.bytes);
+}
+
+static void test_every_section_is_refused_by_its_name(void **state)
+{
+    static uint8_t bytes[1 << 17];
+    struct section_head_wire head;
+    int file = open(GOLDEN, O_RDONLY);
+    size_t length = (size_t)read(file, bytes, sizeof(bytes));
+    (void)state;
+    close(file);
+    assert_in_range(length, 1, sizeof(bytes) - 1);
+    for (size_t at = 0, end; at < length; at = end) {
+        memcpy(&head, bytes + at, sizeof(head));
+        end = at + sizeof(head) + le32_get(head.length);
+        const char *words = le32_get(head.length) > 0 ? head.name : "behind the section";
+        expect_refusal(bytes, end - 1, words);
+        bytes[end - 1] ^= 1;
+        expect_refusal(bytes, length, words);
+        bytes[end - 1] ^= 1;
+
+        struct section_head_wire later = head;
+        later.version = le32_make(SECTION_VERSION + 1);
+        later.head_checksum =
+            le32_make(crc32c(0, &later, offsetof(struct section_head_wire, head_checksum)));
+        memcpy(bytes + at, &later, sizeof(later));
+        expect_refusal(bytes, length, head.name);
+        memcpy(bytes + at, &head, sizeof(head));
+    }
+}
+
+static void test_pages_stay_inside(void **state)
+{
+    static uint64_t section[2 + DIRTY_PAGE_BYTES / 8];
+    static const struct {
+        uint64_t count_and_flags, entry;
+        size_t length;
+        bool is_good;
+    } cases[] = {
+        {1, 2 * 511 + 1, sizeof(section), true},
+        {1, 2 * 512 + 1, sizeof(section), false},
+        {1, UINT64_MAX - 1, 16, false},
+        {1, 1, sizeof(section) - 1, false},
+        {1, 0, sizeof(section), false},
+        {UINT32_MAX, 0, sizeof(section), false},
+        {1 | UINT64_C(1) << 32, 1, sizeof(section), false}, // no zstd
+        {0, 0, 4, false},
+    };
+    struct page_receiver receiver;
+    TEXT(why, 300);
+    int memory = memfd_create("memory", 0);
+    (void)state;
+    assert_int_equal(ftruncate(memory, (off_t)(2 * mib)), 0);
+    assert_true(page_receiver_init(&receiver, memory, 2 * mib, GUEST_PAGES_SMALL));
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct section_stream from = {
+            .name = "", .why = &why, .bytes = (void *)section, .length = cases[i].length};
+        section[0] = cases[i].count_and_flags;
+        section[1] = cases[i].entry;
+        assert_int_equal(page_receiver_take(&receiver, &from), cases[i].is_good);
+    }
+    page_receiver_deinit(&receiver);
+}
+
+// --- processors ----------------------------------------------------------------------------------
+
+static void test_what_a_host_lacks_is_named(void **state)
+{
+    static const struct processor_model guest = {.leaf_count = 3,
+                                                 .msr_count = 1,
+                                                 .msrs = {0x48},
+                                                 .xsave_bytes = 8192,
+                                                 .nested_bytes = 4096,
+                                                 .leaves = {{.function = 0, .ebx = 1},
+                                                            {.function = 7, .ebx = 1 << 5},
+                                                            {.function = 0x80000008, .eax = 48}}};
+    static struct processor_model host;
+    const struct {
+        uint32_t *lacking;
+        const char *words;
+    } cases[] = {{&host.leaves[0].ebx, "vendor"}, {&host.leaves[1].ebx, "CPUID"},
+                 {&host.leaves[2].eax, "48"},     {&host.msr_count, "MSR 0x48"},
+                 {&host.xsave_bytes, "XSAVE"},    {&host.nested_bytes, "guests"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        TEXT(why, 300);
+        host = guest;
+        *cases[i].lacking = 0;
+        assert_true(i == 0 || processor_model_fits(&host, &guest, &why)); // more does no harm
+        assert_false(processor_model_fits(&guest, &host, &why));
+        assert_non_null(strstr(why.bytes, cases[i].words));
+    }
+}
+
+// --- rounds --------------------------------------------------------------------------------------
+
+// 1000 MiB, of which 100 are copied a second.
+static enum convergence_verdict run_rounds(uint64_t dirty_mib_per_s,
+                                           struct convergence *convergence)
+{
+    enum convergence_verdict verdict = CONVERGENCE_AGAIN;
+    *convergence = (struct convergence){.goal_ns = second_ns / 50};
+    for (uint64_t bytes = 1000 * mib, left; verdict == CONVERGENCE_AGAIN; bytes = left) {
+        left = bytes * dirty_mib_per_s / 100 * (100 - convergence->throttle_percent) / 100;
+        left = left < 1000 * mib ? left : 1000 * mib;
+        verdict = convergence_judge(convergence, bytes, bytes * (second_ns / 100) / mib, left);
+        assert_true(verdict != CONVERGENCE_REACHED || left <= 2 * mib);
+        assert_in_range(convergence->round_count, 1, 40);
+    }
+    return verdict;
+}
+
+static void test_a_guest_is_slowed_down_no_more_than_it_takes(void **state)
+{
+    struct convergence convergence;
+    (void)state;
+    assert_int_equal(run_rounds(50, &convergence), CONVERGENCE_REACHED);
+    assert_int_equal(convergence.throttle_percent, 0);
+    assert_int_equal(run_rounds(200, &convergence), CONVERGENCE_REACHED);
+    assert_int_equal(convergence.throttle_percent, 75);
+    assert_int_equal(run_rounds(10000, &convergence), CONVERGENCE_STUCK);
+}
+
+// --- memory --------------------------------------------------------------------------------------
+
+static void test_memory_is_divided(void **state)
+{
+    static const uint64_t pool_and_given[][5] = {{9000, 1000, 1000, 1000, 1000},
+                                                 {3400, 800, 1000, 800, 800},
+                                                 {1682, 200, 400, 600, 482},
+                                                 {100, 32, 32, 600, 482}};
+    struct memory_claim claims[] = {
+        {.limit_bytes = 1000 * mib, .shares = 1000},
+        {.limit_bytes = 1000 * mib, .shares = 2000},
+        {.limit_bytes = 1000 * mib, .shares = 1000, .reserved_bytes = 600 * mib},
+        {.limit_bytes = 1000 * mib, .shares = 1000, .needed_bytes = 400 * mib},
+    };
+    (void)state;
+    for (size_t row = 0; row < 4; row++) {
+        memory_divide(claims, 4, pool_and_given[row][0] * mib);
+        for (size_t i = 0; i < 4; i++)
+            assert_int_equal(claims[i].given_bytes, pool_and_given[row][1 + i] * mib);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_first_version_is_read),
+        cmocka_unit_test(test_every_section_is_refused_by_its_name),
+        cmocka_unit_test(test_pages_stay_inside),
+        cmocka_unit_test(test_what_a_host_lacks_is_named),
+        cmocka_unit_test(test_a_guest_is_slowed_down_no_more_than_it_takes),
+        cmocka_unit_test(test_memory_is_divided),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

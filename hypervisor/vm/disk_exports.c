@@ -13,8 +13,10 @@
 static void end_export(const char *file, const char *socket)
 {
     const char *const arguments[] = {"lunfs", "export", "delete", file, "--socket", socket, NULL};
-    if (access(socket, F_OK) == 0) // else it was handed over
-        program_run(arguments);
+    TEXT(why, 500);
+    if (!program_run_quietly(arguments, &why) &&
+        access(socket, F_OK) == 0) // else it was handed over
+        fprintf(stderr, "%s\n", why.bytes);
 }
 
 // A keeper that was killed has left its exports, and which disk was at which socket is forgotten.

@@ -329,7 +329,8 @@ static void test_passes_follow_the_file(void **state)
     operation_world_run(*state, publishing);
 }
 
-// Blocks that come with the first write to a machine's disk are zeroes, and lanes may write there.
+// Blocks that come with the first write to a machine's disk read as zeroes; lanes write only where
+// the map says that something was.
 static void writing_to_a_disk(void *argument)
 {
     enum { MIB = 1 << 20, AT = MIB + 8192 };
@@ -344,7 +345,7 @@ static void writing_to_a_disk(void *argument)
     write_bytes(w, file, AT, 1, 4096);
     assert_true(pass_enter(pass, PASS_WRITE));
     assert_true(pass_translate(pass, true, AT, &place, &run));
-    assert_int_equal(run, 2 * MIB - AT);
+    assert_int_equal(run, 4096);
     assert_false(pass_translate(pass, true, AT - 4096, &place, &run));
     assert_false(pass_translate(pass, true, 2 * MIB, &place, &run));
     pass_leave(pass);
@@ -356,7 +357,7 @@ static void writing_to_a_disk(void *argument)
     assert_int_equal(operation_release(w->volume, file), 0);
 }
 
-static void test_disks_get_zeroes_ahead(void **state)
+static void test_first_writes_to_a_disk(void **state)
 {
     operation_world_run(*state, writing_to_a_disk);
 }
@@ -585,7 +586,7 @@ int main(void)
                                         operation_world_teardown),
         OPERATION_TEST(test_unlink_while_open),
         OPERATION_TEST(test_passes_follow_the_file),
-        OPERATION_TEST(test_disks_get_zeroes_ahead),
+        OPERATION_TEST(test_first_writes_to_a_disk),
         OPERATION_TEST(test_what_was_synced_survives),
         OPERATION_TEST(test_what_was_settled_survives),
         OPERATION_TEST(test_sync_through_another_handle),

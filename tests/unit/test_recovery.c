@@ -101,7 +101,7 @@ static int setup(void **state)
     log_init_null(&w.log);
     text_copy(w.device.name, sizeof(w.device.name), "a LUN");
     w.volume.environment = &w.node.environment;
-    w.volume.device = &w.device;
+    w.volume.device = w.volume.recovery_device = &w.device;
     w.volume.log = &w.log;
     return 0;
 }

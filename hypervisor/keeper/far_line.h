@@ -8,6 +8,7 @@
 // by the group.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct event_base;
@@ -32,7 +33,8 @@ struct far_lines;
 
 // Lines end at the sockets in `folder`. NULL: there is no corosync, and no other node that asks.
 struct far_lines *far_lines_new(struct event_base *base, const char *group, const char *folder);
-void far_lines_free(struct far_lines *lines); // NULL is ignored
+bool far_lines_work(const struct far_lines *lines); // false: corosync has gone, or NULL
+void far_lines_free(struct far_lines *lines);       // NULL is ignored
 
 // --- the other side ------------------------------------------------------------------------------
 

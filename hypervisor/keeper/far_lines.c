@@ -171,7 +171,6 @@ static void on_members(cpg_handle_t handle, const struct cpg_name *name,
     }
 }
 
-// Without corosync the volume will not stay, either.
 static void on_news(int file, short what, void *context)
 {
     struct far_lines *lines = context;
@@ -195,6 +194,11 @@ struct far_lines *far_lines_new(struct event_base *base, const char *group, cons
     lines->news = event_new(base, lines->group.file, EV_READ | EV_PERSIST, on_news, lines);
     CHECK(lines->news != NULL && event_add(lines->news, NULL) == 0);
     return lines;
+}
+
+bool far_lines_work(const struct far_lines *lines)
+{
+    return lines != NULL && event_pending(lines->news, EV_READ, NULL) != 0;
 }
 
 void far_lines_free(struct far_lines *lines)

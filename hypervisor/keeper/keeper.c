@@ -29,6 +29,19 @@ static struct event *watch(struct keeper *keeper, int file, event_callback_fn ca
     return event;
 }
 
+// Other nodes reach it again when corosync, which was ended, is back.
+static void meet_other_nodes(int none, short what, void *context)
+{
+    struct keeper *keeper = context;
+    char folder[VM_RUN_PATH_BYTES];
+    (void)none, (void)what;
+    if (far_lines_work(keeper->far))
+        return;
+    far_lines_free(keeper->far);
+    vm_run_path(keeper->vm, "", folder);
+    keeper->far = far_lines_new(keeper->base, keeper->runner.group, folder);
+}
+
 // --- signals -------------------------------------------------------------------------------------
 
 static int take_signals(void)
@@ -217,14 +230,15 @@ static bool prepare(struct keeper *keeper, struct text *why)
 
 static void keep(struct keeper *keeper)
 {
-    char folder[VM_RUN_PATH_BYTES];
     TEXT(why, PATH_MAX + 500);
     if (keeper->move.arrival != NULL && keeper->move.arrival->is_live)
         CHECK(vm_choose_runner(&keeper->runner));
     else
         vm_find_runner(keeper->vm, &keeper->runner);
-    vm_run_path(keeper->vm, "", folder);
-    keeper->far = far_lines_new(keeper->base, keeper->runner.group, folder);
+    meet_other_nodes(-1, 0, keeper);
+    struct event *again = event_new(keeper->base, -1, EV_PERSIST, meet_other_nodes, keeper);
+    CHECK(again != NULL &&
+          (keeper->far == NULL || event_add(again, &(struct timeval){.tv_sec = 2}) == 0));
     if (prepare(keeper, &why)) {
         do {
             live(keeper);
@@ -232,6 +246,7 @@ static void keep(struct keeper *keeper)
     } else {
         fprintf(stderr, "lunvm: %s\n", why.bytes);
     }
+    event_free(again);
     disk_exports_end(&keeper->exports);
 }
 

@@ -84,9 +84,9 @@ bool memory_pool_admit(const struct vm *vm, struct text *why)
 {
     uint64_t bytes = vm_reserved_bytes(vm);
     int lock = lock_pool();
-    bool is_admitted = write_number(vm->here, "reserved", 0, why) &&
-                       (bytes == 0 || (fits(bytes, memory_pool_bytes(), why) &&
-                                       write_number(vm->here, "reserved", bytes, why)));
+    unlinkat(vm->here, "reserved", 0);
+    bool is_admitted = bytes == 0 || (fits(bytes, memory_pool_bytes(), why) &&
+                                      write_number(vm->here, "reserved", bytes, why));
     close(lock);
     return is_admitted;
 }

@@ -3,6 +3,7 @@
 #include "fs/base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 
@@ -64,7 +65,7 @@ static int delete (struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
     (void)options;
-    if (!vm_take(vm, &why))
+    if (!vm_take(vm, &why) || !disk_exports_prove_idle(vm, &why))
         return tool_fail("%s", why.bytes);
     card_pool_release(vm);
     return machine_directory_remove(vm->directory, &why) ? TOOL_EXIT_OK

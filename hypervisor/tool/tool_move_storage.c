@@ -115,6 +115,8 @@ static int move_disks(struct vm *vm, const struct tool_options *options)
         return tool_fail("%s", why.bytes);
     if (vm_is_saved(vm))
         return tool_fail("%s: the machine is saved with these disks: restore it first", vm->name);
+    if (!runner.is_running && !disk_exports_prove_idle(vm, &why))
+        return tool_fail("%s", why.bytes);
     progress_init(&moving.bar);
     stop_request_init(&moving.stop);
     int status = TOOL_EXIT_OK;

@@ -126,6 +126,40 @@ bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struc
     return true;
 }
 
+static bool is_claimed(const char *file)
+{
+    const char *const arguments[] = {"lunfs", "stat", file, "--json", NULL};
+    struct json_object *answer = access(file, F_OK) == 0 ? program_ask(arguments) : NULL;
+    bool is_so = json_object_get_int64(json_object_object_get(answer, "disk_of_node")) != 0;
+    json_object_put(answer);
+    return is_so;
+}
+
+static bool take_and_leave(struct vm *vm, unsigned index, struct text *why)
+{
+    struct disk_exports exports;
+    bool is_idle = vm_settle_here(vm, why);
+    if (is_idle) {
+        prepare(&exports, vm);
+        exports.used[index] = exports.sockets[index];
+        is_idle =
+            disk_exports_resume(&exports, index, why) && disk_exports_suspend(&exports, index, why);
+    }
+    close(vm->here);
+    vm->here = -1;
+    return is_idle;
+}
+
+// One that is missing or broken, and nobody's, is no hindrance: it may be why they are replaced.
+bool disk_exports_prove_idle(struct vm *vm, struct text *why)
+{
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        if (is_claimed(vm->disks[i]) && !take_and_leave(vm, i, why))
+            return false;
+    }
+    return true;
+}
+
 void disk_exports_name(const struct disk_exports *exports, struct machine_options *machine)
 {
     unsigned count = exports->count;

@@ -33,6 +33,10 @@ bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, st
 bool disk_exports_resume(const struct disk_exports *exports, unsigned index, struct text *why);
 // Whether this node could export that file, or one in that directory; else `why` says so.
 bool disk_exports_can_serve(const char *path, struct text *why);
+// Of a machine that has been taken, before its disks are replaced or removed. Its lock alone does
+// not say that no guest has them: that goes with a daemon that dies. The same as a start does; a
+// saved state is of no use after it.
+bool disk_exports_prove_idle(struct vm *vm, struct text *why);
 // Before vm->disks[index] is taken from there.
 void disk_exports_remove(struct disk_exports *exports, unsigned index);
 // For a machine's next life: the sockets of its disks in their order, and behind them the others.

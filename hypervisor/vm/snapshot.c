@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "fs/base/text.h"
+#include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
 
@@ -84,8 +85,8 @@ bool snapshot_revert(struct vm *vm, const char *name, struct text *why)
 {
     char lock[VM_PATH_BYTES];
     snapshot_path(vm, name, VM_LOCK, lock);
-    return snapshot_find(vm, name, why) && (machine_file_remove(lock) || fail(vm, why)) &&
-           ask_lunfs(vm, "revert", name, why) &&
+    return snapshot_find(vm, name, why) && disk_exports_prove_idle(vm, why) &&
+           (machine_file_remove(lock) || fail(vm, why)) && ask_lunfs(vm, "revert", name, why) &&
            ((vm_remove_file(vm, VM_STATE) && vm_remove_file(vm, SNAPSHOT_STATE)) ||
             fail(vm, why)) &&
            vm_reload(vm, why);

@@ -53,7 +53,7 @@ address add 10.78.0.1/24 dev commands
 link set commands up
 END
     [ ! -e "$RUN_DIR/$1/log/console" ] || mv --backup=numbered "$RUN_DIR/$1/log/console"{,.before}
-    MACHINE_MIB=1280 MACHINE_OPTIONS="
+    MACHINE_MIB=${HOST_MIB:-1280} MACHINE_OPTIONS="
         -netdev tap,id=commands,ifname=commands,script=no,downscript=no -device virtio-net-pci,netdev=commands,romfile=
         -netdev tap,id=cluster,ifname=cluster,script=no,downscript=no -device virtio-net-pci,netdev=cluster,romfile=,mac=02:00:00:00:01:0$number
         -drive if=none,id=lun,format=raw,file.locking=off,file=$(lun_path "$1") -device virtio-scsi-pci -device scsi-hd,drive=lun" \
@@ -91,7 +91,7 @@ hosts_stop() {
     local host
     for host in "${HOSTS[@]}"; do
         ! node_is_up "$host" ||
-            on "$host" sh -c 'for vm in "$1"/guest?; do lunvm stop --force "$vm" 2> /dev/null; done; umount "$1"' sh "$VOLUME"
+            on "$host" sh -c 'for vm in "$1"/guest*; do lunvm stop --force "$vm" 2> /dev/null; done; umount "$1"' sh "$VOLUME"
     done
     lunfs_fsck
 }
@@ -115,11 +115,11 @@ panic() {
 disk_stall() { lun_path_set "$1" hang; }
 disk_heal() { lun_path_set "$1" pass; }
 
-# --- guests: 1, 2 and 3 --------------------------------------------------------------------------------
+# --- guests: 1 to 16 -----------------------------------------------------------------------------------
 
 # in_guest NUMBER SCRIPT: over its network card, wherever it is.
 in_guest() {
-    _call "10.77.1.10$1" "${2//$'\n'/ }" _switch_exec main
+    _call "10.77.1.$((100 + $1))" "${2//$'\n'/ }" _switch_exec main
 }
 
 # machine HOST VERB NUMBER [ARGUMENT...]
@@ -131,7 +131,7 @@ machine() {
 # guest_create HOST NUMBER [OPTION...]
 guest_create() {
     machine "$1" create "$2" --kernel "$GUEST/vmlinuz" --initrd "$GUEST/initramfs" --memory 192M --net "tap$2" \
-        --append "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests memhp_default_state=online address=10.77.1.10$2" \
+        --append "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests memhp_default_state=online address=10.77.1.$((100 + $2))" \
         --disk 160M "${@:3}"
     on "$1" cp "$VOLUME/root.raw" "$VOLUME/guest$2/disk0.raw" # they share their blocks
 }
@@ -183,7 +183,7 @@ step() {
     [ "$TEST_STATUS" -ne 0 ] || return 0
     for host in "${HOSTS[@]}"; do
         ! node_is_up "$host" || on "$host" timeout 20 sh -c \
-            'tail -v -n 100 /run/lunvm/*/log; for vm in "$1"/guest?; do lunvm console "$vm"; done' sh "$VOLUME" > "$RUN_DIR/$host/log/machines" || true
+            'tail -v -n 100 /run/lunvm/*/log; for vm in "$1"/guest*; do lunvm console "$vm"; done' sh "$VOLUME" > "$RUN_DIR/$host/log/machines" || true
     done
     exit 1
 }

@@ -56,6 +56,13 @@ fill_volume() {
         while fallocate -l $size "$1/full-$((i += 1))" 2> /dev/null; do :; done; done' sh "$MOUNT"
 }
 
+# mount_again NODE: its daemon has died, and keepers have files open.
+mount_again() {
+    node_exec "$1" umount --lazy "$MOUNT"
+    wait_until 20 "lunfsd of $1 to end" lunfs_is_gone "$1"
+    lunfs_mount "$1"
+}
+
 has_no_machine() {
     node_exec "$1" sh -c 'set -- /run/lunvm/vm-*; [ ! -e "$1" ] || flock -n "$1" true'
 }

@@ -100,6 +100,8 @@ static int setup(void **state)
     world_node_init(&w.node, &w.world);
     log_init_null(&w.log);
     text_copy(w.device.name, sizeof(w.device.name), "a LUN");
+    static const struct block_device_operations none;
+    w.device.operations = &none;
     w.volume.environment = &w.node.environment;
     w.volume.device = w.volume.recovery_device = &w.device;
     w.volume.log = &w.log;

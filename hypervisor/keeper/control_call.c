@@ -94,7 +94,7 @@ static bool call(int socket, const struct control_listener *listener, const char
     bool is_done = greet_and_execute(&talk, command, arguments, result, why);
     fclose(talk.answers);
     if (!is_done && why->length == 0)
-        text_add(why, "the machine has ended on the node that was asked");
+        text_add(why, "no answer has come from the machine: `lunvm show` says how it is");
     return is_done;
 }
 

@@ -67,7 +67,7 @@ static int write_all(struct vhd_file *file, uint64_t offset, const void *buffer,
 
 static int zero(struct vhd_file *file, uint64_t offset, uint64_t length)
 {
-    static const uint8_t zeroes[64 << 10];
+    static uint8_t zeroes[64 << 10]; // as a constant they would stand in the program's file
     if (fallocate(fd_of(file), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset,
                   (off_t)length) == 0)
         return 0;

@@ -69,6 +69,7 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
             on_stop(device);
             return false;
         }
+        virtio_served_postpone(device, i); // Linux's balloon kicks before it says that it is ready
     }
     return true;
 }

@@ -26,10 +26,12 @@ fio_verifies() { # format
 available_mib() { in_guest 2 "free -m | awk '/Mem/ { print \$7 }'"; }
 has_mib() { test "$(available_mib)" "$@"; }
 
-balloon_to() {
+ask_keeper() {
     on n1 sh -c 'echo "$1" | socat -t 5 - UNIX-CONNECT:"$(echo /run/lunvm/guest2-*/control)"' sh \
-        "{\"execute\": \"qmp_capabilities\"} {\"execute\": \"balloon\", \"arguments\": {\"value\": $(($1 << 20))}}" > /dev/null
+        "{\"execute\": \"qmp_capabilities\"} $1"
 }
+balloon_to() { ask_keeper "{\"execute\": \"balloon\", \"arguments\": {\"value\": $(($1 << 20))}}" > /dev/null; }
+lends_nothing() { ask_keeper '{"execute": "query-balloon"}' | grep "\"actual\":$((256 << 20))"; }
 
 memory_goes_and_comes() {
     local before
@@ -63,30 +65,41 @@ is_saved_with_all_that() {
     guest_kept_its_promises 2
 }
 
-has_at_most() { [ "$(on n1 sh -c 'awk "/^Shmem:/ { print int(\$2 / 1024) }" /proc/meminfo')" -le "$1" ]; }
+shared_mib() { on n1 awk '/^Shmem:/ { print int($2 / 1024) }' /proc/meminfo; }
+has_at_most() { [ "$(shared_mib)" -le "$1" ]; }
 
 # Its cache goes, and comes back when the node has more again.
 is_balanced() {
+    local before
     in_guest 2 'exec 3< /dev/vda; cat <&3 > /dev/null'
-    not has_at_most 200
+    before=$(shared_mib)
     on n1 sh -c 'lunvm balance --pool 160M > /dev/console 2>&1 & echo $! > /run/balance'
-    wait_until 180 "the host to have its memory back" has_at_most 180
+    wait_until 180 "the host to have its memory back" has_at_most $((before - 50))
     on n1 sh -c 'kill "$(cat /run/balance)"; lunvm balance > /dev/console 2>&1 & echo $! > /run/balance'
-    wait_until 120 "the guest to have all again" has_mib -gt 150
+    wait_until 120 "the guest to have all again" lends_nothing
     on n1 sh -c 'kill "$(cat /run/balance)"'
     in_guest 2 '! dmesg | grep "Out of memory"'
 }
 
+# Debian's cloud kernel has no driver that would tell: we look at the number, which stands among its ACPI tables.
+acpi_sum() {
+    on n1 sh -c 'dd if="$(find "/proc/$(pgrep --newest lunvm)/fd" -lname "/memfd:guest memory*" -print -quit)" bs=64k skip=14 count=1 status=none | cksum' | grep " 65536$"
+}
+is_not_of() { acpi_sum | grep -v "$1"; }
+
 goes_back() {
+    local generation
     machine n3 "snapshot create" 2 frozen | grep "of frozen file systems"
     on n3 dumpe2fs -h "$VOLUME/guest2/.snapshots/frozen/disk0.raw" | grep "^Filesystem features" | grep -v needs_recovery
     in_guest 2 'echo before | tee /in-memory > /data/on-disk'
     machine n3 "snapshot create" 2 running --memory --downtime 1000
-    in_guest 2 'echo after | tee /in-memory > /data/on-disk; sync; ! dmesg | grep "virtual machine fork"'
+    in_guest 2 'echo after | tee /in-memory > /data/on-disk; sync'
+    generation=$(acpi_sum)
     machine n3 stop 2 --force
     machine n1 "snapshot revert" 2 running
     expect_equal "what it has" "$(in_guest 2 'sync; echo 3 > /proc/sys/vm/drop_caches; cat /in-memory /data/on-disk | xargs')" "before before"
-    wait_until 60 "the guest to know" in_guest 2 'dmesg | grep "virtual machine fork"'
+    wait_until 60 "the guest to know" is_not_of "$generation"
+    in_guest 2 '! dmesg | grep "ACPI.*Error"'
 }
 
 disk_moves() {

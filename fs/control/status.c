@@ -379,6 +379,7 @@ static int handle_stat(struct status_source *source, struct json_object *argumen
     status_add_number(result, "size", (uint64_t)attributes.stat.st_size);
     status_add_number(result, "allocated_bytes", (uint64_t)attributes.stat.st_blocks * 512);
     status_add_number(result, "disk_of_node", attributes.claim_node_id);
+    status_add_number(result, "disk_generation", attributes.claim_generation);
     json_object_object_add(result, "extents", list.rows);
     status_add_number(result, "extent_count", list.extent_count);
     status_add_number(result, "mean_extent_bytes",

@@ -17,6 +17,7 @@ struct attributes {
     uint32_t project;
     bool hands_project_down; // a directory: what is made in it is of its project
     uint32_t claim_node_id;  // who runs it as a machine's disk; 0: nobody
+    uint64_t claim_generation;
 };
 
 struct credentials {

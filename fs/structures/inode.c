@@ -285,6 +285,7 @@ void inode_get_attributes(const struct inode *inode, struct attributes *attribut
         .project = inode_project(inode),
         .hands_project_down = inode_hands_project_down(inode),
         .claim_node_id = le32_get(inode_disk(inode)->claim_node_id),
+        .claim_generation = le64_get(inode_disk(inode)->claim_generation),
     };
 }
 

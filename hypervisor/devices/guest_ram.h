@@ -5,13 +5,14 @@
 //
 // It is one memfd: a vhost-user back end maps the same pages. It is never a mapping of a file on
 // lunfs, whose daemon would have to serve faults of its own lanes (docs/protocols.md, rule 22).
+// Memory that is private, or not all there yet, no other process may map: bounce.h.
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-enum { GUEST_RAM_REGIONS_MAX = 3 };
+enum { GUEST_RAM_REGIONS_MAX = 3, GUEST_RAM_PAGE_BYTES = 4096 };
 
 #define GUEST_RAM_LOW_END    UINT64_C(0xc0000000)
 #define GUEST_RAM_HIGH_BEGIN UINT64_C(0x100000000)
@@ -25,8 +26,9 @@ struct guest_ram_region {
 
 // Of the host. Transparent huge ones need "advise" in
 // /sys/kernel/mm/transparent_hugepage/shmem_enabled, and are small ones without; hugetlb's 2 MiB
-// come from the pool vm.nr_hugepages, all at the start.
-enum guest_pages { GUEST_PAGES_SMALL, GUEST_PAGES_THP, GUEST_PAGES_HUGETLB };
+// come from the pool vm.nr_hugepages, all at the start. Those of KSM are small and private, and the
+// host may merge equal ones.
+enum guest_pages { GUEST_PAGES_SMALL, GUEST_PAGES_KSM, GUEST_PAGES_THP, GUEST_PAGES_HUGETLB };
 extern const char *const guest_pages_names[];
 bool guest_pages_parse(const char *text, enum guest_pages *pages); // NULL is none
 
@@ -40,23 +42,41 @@ struct guest_ram_log {
 
 struct guest_ram {
     struct guest_ram_log log;
-    int file; // the memfd
+    int file;       // the memfd
+    uint8_t *bytes; // all regions, one behind the other as in the memfd
+    uint64_t length;
+    bool is_private; // the memfd has only what it began with
+    int faults;      // a userfaultfd while pages are missing; else -1
     enum guest_pages pages;
     struct guest_ram_region regions[GUEST_RAM_REGIONS_MAX];
     unsigned region_count;
 };
 
-// `bytes`: a multiple of the pages' size. 0 or a negative errno, with nothing left behind.
-int guest_ram_init(struct guest_ram *ram, uint64_t bytes, enum guest_pages pages);
-// Another process's memfd, which is ours in any case, as one region from 0 on. The same.
-int guest_ram_borrow(struct guest_ram *ram, int file, uint64_t bytes, enum guest_pages pages);
-// One more region behind the others, if `bytes` are more than none. 0 or a negative errno.
-int guest_ram_add(struct guest_ram *ram, uint64_t bytes);
+// Both sizes are multiples of the pages'. 0 or a negative errno, with nothing left behind.
+int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
+                   enum guest_pages pages);
+// The spare bytes, if there are any, become one more region behind the others.
+void guest_ram_add_spare(struct guest_ram *ram);
 void guest_ram_deinit(struct guest_ram *ram);
+
+// It is private from now on, and begins as the memfd `base` is, which is ours in any case and never
+// changes. 0 or a negative errno.
+int guest_ram_link(struct guest_ram *ram, int base);
+// All pages are missing, and who touches one waits for whoever serves `faults`. Nothing changes for
+// huge pages, or if the host refuses (it takes CAP_SYS_PTRACE).
+void guest_ram_await_pages(struct guest_ram *ram);
+// All have come. Until then `faults` stays open here, too: without it missing pages would be
+// zeroes.
+void guest_ram_complete(struct guest_ram *ram);
+
+static inline bool guest_ram_can_be_shared(const struct guest_ram *ram)
+{
+    return !ram->is_private && ram->faults < 0;
+}
 // [address, address + length) if all of it is memory, in one region; else NULL. Valid as long as
 // `ram`. The guest may change what stands there at any time: what is decided about is copied first.
 void *guest_ram_at(const struct guest_ram *ram, uint64_t address, uint64_t length);
 // Gives the whole pages of a part of the memory, by our address, back to the host: they are zeros
-// from then on, and take no room until somebody writes to them. Those of hugetlb stay as they are:
-// they would not be reserved any more.
+// from then on, or as in the base, and take no room until somebody writes to them. Those of hugetlb
+// stay as they are: they would not be reserved any more.
 void guest_ram_release(const struct guest_ram *ram, void *bytes, uint64_t length);

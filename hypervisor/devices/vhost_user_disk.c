@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include "fs/base/local_socket.h"
 #include "fs/base/text.h"
 #include "fs/export/vhost_user.h"
+#include "hypervisor/devices/bounce.h"
 #include "hypervisor/devices/device_state.h"
 #include "hypervisor/devices/guest_ram.h"
 #include "hypervisor/devices/vhost_ring.h"
@@ -80,15 +82,25 @@ static bool ask_number(struct vhost_user_disk *disk, uint32_t request, uint64_t 
 
 // --- work ----------------------------------------------------------------------------------------
 
+static const struct guest_ram *its_ram(const struct vhost_user_disk *disk)
+{
+    return disk->bounce != NULL ? &disk->bounce->region : disk->ram;
+}
+
+static const struct virtio_queue *its_queues(const struct vhost_user_disk *disk)
+{
+    return disk->bounce != NULL ? disk->bounce->shadows : disk->pci.queues;
+}
+
 static bool give_memory(struct vhost_user_disk *disk)
 {
-    struct vhost_user_memory memory = {.count = disk->ram->region_count};
+    struct vhost_user_memory memory = {.count = its_ram(disk)->region_count};
     int files[GUEST_RAM_REGIONS_MAX];
-    for (unsigned i = 0; i < disk->ram->region_count; i++) {
-        const struct guest_ram_region *region = &disk->ram->regions[i];
+    for (unsigned i = 0; i < its_ram(disk)->region_count; i++) {
+        const struct guest_ram_region *region = &its_ram(disk)->regions[i];
         memory.regions[i] = (struct vhost_user_region){
             region->address, region->length, (uint64_t)(uintptr_t)region->bytes, region->offset};
-        files[i] = disk->ram->file;
+        files[i] = its_ram(disk)->file;
     }
     struct vhost_user_call message = {
         .request = VHOST_USER_SET_MEM_TABLE,
@@ -136,7 +148,7 @@ static bool start_ring(struct vhost_user_disk *disk, unsigned index,
                        const struct virtio_queue *queue)
 {
     struct vhost_vring_addr address = {.index = index};
-    if (!vhost_ring_find(disk->ram, queue, &address))
+    if (!vhost_ring_find(its_ram(disk), queue, &address))
         return false;
     struct vhost_vring_state number = {index, queue->size}, base = {index, used_index(&address)},
                              enable = {index, 1};
@@ -152,7 +164,7 @@ static bool start_ring(struct vhost_user_disk *disk, unsigned index,
 static bool is_answered(const struct vhost_user_disk *disk, unsigned index, uint16_t next)
 {
     struct vhost_vring_addr address;
-    return vhost_ring_find(disk->ram, &disk->pci.queues[index], &address) &&
+    return vhost_ring_find(its_ram(disk), &its_queues(disk)[index], &address) &&
            used_index(&address) == next;
 }
 
@@ -166,7 +178,7 @@ static void stop_rings(struct vhost_user_disk *disk)
                                              .size = sizeof(state),
                                              .answer = &state,
                                              .answer_size = sizeof(state)};
-        if (disk->pci.queues[i].is_enabled &&
+        if (its_queues(disk)[i].is_enabled &&
             !(ask(disk, &call) && is_answered(disk, i, (uint16_t)state.num)))
             disk->has_unanswered = true;
     }
@@ -174,12 +186,12 @@ static void stop_rings(struct vhost_user_disk *disk)
 
 static bool give_log(struct vhost_user_disk *disk)
 {
-    const struct vhost_user_log log = {.mmap_size = disk->ram->log.bytes};
+    const struct vhost_user_log log = {.mmap_size = its_ram(disk)->log.bytes};
     uint64_t answer;
     return ask(disk, &(struct vhost_user_call){.request = VHOST_USER_SET_LOG_BASE,
                                                .payload = &log,
                                                .size = sizeof(log),
-                                               .files = &disk->ram->log.file,
+                                               .files = &its_ram(disk)->log.file,
                                                .file_count = 1,
                                                .answer = &answer,
                                                .answer_size = sizeof(answer)});
@@ -187,15 +199,41 @@ static bool give_log(struct vhost_user_disk *disk)
 
 static bool give_rings(struct vhost_user_disk *disk)
 {
-    bool logs = disk->ram->log.bits != NULL;
+    bool logs = its_ram(disk)->log.bits != NULL;
     uint64_t wanted = (logs ? BIT(VHOST_F_LOG_ALL) : 0) |
                       (disk->features & disk->backend_features) |
                       BIT(VHOST_USER_F_PROTOCOL_FEATURES);
     bool is_good = tell(disk, VHOST_USER_SET_FEATURES, &wanted, sizeof(wanted)) &&
                    give_memory(disk) && (!logs || give_log(disk)) && exchange_inflight(disk);
     for (unsigned i = 0; i < disk->pci.queue_count && is_good; i++)
-        is_good = !disk->pci.queues[i].is_enabled || start_ring(disk, i, &disk->pci.queues[i]);
+        is_good = !its_queues(disk)[i].is_enabled || start_ring(disk, i, &its_queues(disk)[i]);
     return is_good;
+}
+
+// One that was kept over a rest has requests under way.
+static bool prepare_bounce(struct vhost_user_disk *disk)
+{
+    if (disk->bounce != NULL)
+        vhost_ring_view_memory(disk->ram, &disk->bounce->memory);
+    else if (!guest_ram_can_be_shared(disk->ram))
+        disk->bounce = bounce_new(&disk->pci, disk->ram, disk->bounce_news);
+    return disk->bounce != NULL || guest_ram_can_be_shared(disk->ram);
+}
+
+void vhost_user_disk_bounce(struct vhost_user_disk *disk)
+{
+    if (disk->bounce != NULL && disk->is_started)
+        bounce_work(disk->bounce);
+}
+
+static void forget_requests(struct vhost_user_disk *disk)
+{
+    disk->has_unanswered = false;
+    if (disk->inflight >= 0)
+        close(disk->inflight);
+    disk->inflight = -1;
+    bounce_free(disk->bounce);
+    disk->bounce = NULL;
 }
 
 // If the other process is gone just now, the next one gets the rings.
@@ -208,7 +246,9 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
         if (queues[i].is_enabled && !vhost_ring_find(disk->ram, &queues[i], &ignored))
             return false;
     }
-    disk->features = features;
+    if (!prepare_bounce(disk))
+        return false;
+    disk->features = disk->bounce != NULL ? bounce_features(features) : features;
     disk->is_started = true;
     if (!give_rings(disk))
         hang_up(disk);
@@ -220,12 +260,11 @@ static void on_stop(void *context)
     struct vhost_user_disk *disk = context;
     stop_rings(disk);
     disk->is_started = false;
-    if (disk->pci.is_resting && disk->has_unanswered)
-        return;
-    disk->has_unanswered = false;
-    if (disk->inflight >= 0) // nothing is in flight, or the driver wants none of it
-        close(disk->inflight);
-    disk->inflight = -1;
+    if (disk->bounce != NULL && disk->pci.is_resting)
+        bounce_collect(disk->bounce);
+    // Nothing is in flight, or the driver wants none of it.
+    if (!disk->has_unanswered || !disk->pci.is_resting)
+        forget_requests(disk);
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -312,6 +351,7 @@ static void close_all(struct vhost_user_disk *disk)
     hang_up(disk);
     close(disk->news);
     close(disk->its_news);
+    close(disk->bounce_news);
 }
 
 static bool fail(struct vhost_user_disk *disk, const char *what, struct text *why)
@@ -334,6 +374,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
                                      .news = pair[0],
                                      .its_news = pair[1],
                                      .ram = place->ram,
+                                     .bounce_news = epoll_create1(EPOLL_CLOEXEC),
                                      .inflight = -1};
     disk->work = (struct virtio_work){disk, on_start, on_stop, NULL};
     if (!is_absent && disk->socket < 0)
@@ -405,7 +446,6 @@ void vhost_user_disk_state(struct vhost_user_disk *disk, struct device_state *st
 void vhost_user_disk_deinit(struct vhost_user_disk *disk)
 {
     virtio_pci_deinit(&disk->pci);
+    forget_requests(disk);
     close_all(disk);
-    if (disk->inflight >= 0)
-        close(disk->inflight);
 }

@@ -18,6 +18,8 @@ struct vhost_user_disk {
     int news;         // of the other process: readable, vhost_user_disk_hear has something to do
     int its_news;     // its end
     const struct guest_ram *ram;
+    struct bounce *bounce; // NULL: the other process has the guest's own memory and queues
+    int bounce_news;       // readable: vhost_user_disk_bounce has something to do
     struct virtio_work work;
     struct virtio_pci pci;
     uint64_t backend_features, protocol_features;
@@ -39,6 +41,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
 void vhost_user_disk_resume(struct vhost_user_disk *disk);
 // `news` is readable: the disk may have grown, or found no space, or some again.
 void vhost_user_disk_hear(struct vhost_user_disk *disk);
+void vhost_user_disk_bounce(struct vhost_user_disk *disk);
 // Of a disk that rests: hangs up. False: not all that the guest has asked for is answered or still
 // in its rings, so the machine cannot go on elsewhere.
 bool vhost_user_disk_leave(struct vhost_user_disk *disk);

@@ -20,20 +20,9 @@
 static bool open_ring(struct virtio_served *device, unsigned index,
                       const struct virtio_queue *queue)
 {
-    struct vhost_vring_addr address;
-    if (!vhost_ring_find(device->ram, queue, &address))
+    struct virtio_ring_place place;
+    if (!vhost_ring_find_place(device->ram, queue, device->features, &place))
         return false;
-    const struct virtio_ring_place place = {
-        .size = queue->size,
-        .descriptors = address.desc_user_addr,
-        .available = address.avail_user_addr,
-        .used = address.used_user_addr,
-        .is_logged = device->memory.log != NULL,
-        .log_address = queue->used,
-        .next_available = queue->next,
-        .has_event_index = (device->features & BIT(VIRTIO_RING_F_EVENT_IDX)) != 0,
-        .has_indirect = (device->features & BIT(VIRTIO_RING_F_INDIRECT_DESC)) != 0,
-    };
     device->rings[index] = memory_new(sizeof(*device->rings[index]));
     return virtio_ring_open(device->rings[index], &device->memory, &place);
 }
@@ -62,8 +51,7 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
 {
     struct virtio_served *device = context;
     device->features = features;
-    device->memory.log = device->ram->log.bits;
-    device->memory.log_bytes = device->ram->log.bytes;
+    vhost_ring_view_memory(device->ram, &device->memory);
     for (unsigned i = 0; i < count; i++) {
         if (queues[i].is_enabled && !open_ring(device, i, &queues[i])) {
             on_stop(device);
@@ -100,12 +88,11 @@ size_t virtio_served_write(const struct virtio_chain *chain, const void *bytes, 
     return done;
 }
 
-// Ahead of the writing: the log is read under the lock that is held over both.
-static void mark_writable(const struct virtio_served *device, const struct virtio_chain *chain)
+void virtio_served_mark(const struct guest_memory *memory, const struct virtio_chain *chain)
 {
     for (unsigned i = 0; i < chain->writable_count; i++) {
         const struct iovec *part = &chain->vectors[chain->readable_count + i];
-        guest_memory_mark(&device->memory, part->iov_base, part->iov_len);
+        guest_memory_mark(memory, part->iov_base, part->iov_len);
     }
 }
 
@@ -116,7 +103,8 @@ bool virtio_served_take(struct virtio_served *device, unsigned index, struct vir
         return false;
     do {
         if (virtio_ring_take(ring, chain)) {
-            mark_writable(device, chain);
+            // Ahead of the writing: the log is read under the lock that is held over both.
+            virtio_served_mark(&device->memory, chain);
             return true;
         }
     } while (ring->problem == NULL && !virtio_ring_sleep(ring));
@@ -169,12 +157,6 @@ bool virtio_served_init(struct virtio_served *device, const struct virtio_place 
     CHECK(kind->queue_count <= VIRTIO_SERVED_QUEUES_MAX);
     device->work = (struct virtio_work){device, on_start, on_stop, on_configured};
     device->ram = place->ram;
-    for (unsigned i = 0; i < place->ram->region_count; i++) {
-        const struct guest_ram_region *region = &place->ram->regions[i];
-        const struct guest_region one = {region->address, (uint64_t)(uintptr_t)region->bytes,
-                                         region->length, region->bytes};
-        CHECK(guest_memory_add(&device->memory, &one));
-    }
     struct virtio_kind whole = *kind;
     whole.features |= BIT(VIRTIO_RING_F_EVENT_IDX) | BIT(VIRTIO_RING_F_INDIRECT_DESC);
     if (virtio_pci_init(&device->pci, place, &whole, &device->work))

@@ -49,6 +49,8 @@ void virtio_served_deinit(struct virtio_served *device);
 size_t virtio_served_read(const struct virtio_chain *chain, void *bytes, size_t capacity);
 // Copies to where the guest wants its answer; what it has no room for is left.
 size_t virtio_served_write(const struct virtio_chain *chain, const void *bytes, size_t length);
+// Puts that place into the log of a machine that moves.
+void virtio_served_mark(const struct guest_memory *memory, const struct virtio_chain *chain);
 // Its eventfd `pci.queues[index].kick` has something to say.
 void virtio_served_kicked(struct virtio_served *device, unsigned index);
 // The next request of a pulled queue. False: there is none; `refilled` will say when there is.

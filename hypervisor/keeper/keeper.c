@@ -224,6 +224,7 @@ static bool prepare(struct keeper *keeper, struct text *why)
     if (arrival == NULL)
         return disk_exports_begin(&keeper->exports, vm, why);
     vm->machine.arrives = &arrival->manifest.slots;
+    vm->machine.is_lazy = arrival->may_be_lazy;
     disk_exports_expect(&keeper->exports, vm, vm->machine.arrives);
     return true;
 }
@@ -257,7 +258,7 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     keeper = (struct keeper){.vm = vm,
                              .base = event_base_new(),
                              .started = started,
-                             .move = {.arrival = arrival},
+                             .move = {.arrival = arrival, .base = -1},
                              .status = EXIT_FAILURE,
                              .guest_patience_s = KEEPER_GUEST_PATIENCE_S};
     CHECK(keeper.base != NULL);

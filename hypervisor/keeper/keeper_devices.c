@@ -70,6 +70,17 @@ void keeper_devices_begin(struct keeper *keeper)
     keeper->unwanted = 0;
 }
 
+void keeper_devices_tell_lost(struct keeper *keeper, uint32_t slots)
+{
+    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
+        if ((slots >> (MACHINE_CARD_SLOT + i) & 1) == 0)
+            continue;
+        message_send(keeper->channel,
+                     &(struct message){ORDER_PULL, (uint8_t)(MACHINE_CARD_SLOT + i), 0});
+        keeper->last_card = i;
+    }
+}
+
 void keeper_devices_get_slots(const struct keeper *keeper, struct machine_slots *slots)
 {
     for (unsigned i = 0; i < keeper->vm->disk_count; i++)

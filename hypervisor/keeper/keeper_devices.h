@@ -35,3 +35,5 @@ const char *keeper_devices_find_hindrance(const struct keeper *keeper);
 // REPORT_PLUGGED, REPORT_REFUSED or REPORT_LEFT of a slot.
 void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot);
 void keeper_devices_end(struct keeper *keeper); // after a life
+// The guest has had cards in these slots, a bit each, and the machine has none.
+void keeper_devices_tell_lost(struct keeper *keeper, uint32_t slots);

@@ -20,7 +20,9 @@
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/hand_over.h"
+#include "hypervisor/moving/shared_base.h"
 #include "hypervisor/moving/step.h"
+#include "hypervisor/moving/streams.h"
 
 enum { TICK_US = 250000, DOWNTIME_MS_MAX = 3600000, BYTES_PER_S_MIN = 1 << 20 };
 
@@ -36,6 +38,7 @@ static void announce(const struct keeper *keeper, const char *status)
         {"bytes_per_s", departure->bytes_per_s},
         {"dirty_bytes_per_s", departure->dirty_bytes_per_s},
         {"rounds", departure->round_count},
+        {"streams", 1 + departure->further_streams},
         {"throttle_percent", departure->throttle_percent},
         {"downtime_us", departure->downtime_us},
         {"hand_over_us", departure->hand_over_us},
@@ -125,8 +128,6 @@ static void take_disks(struct keeper *keeper, struct hand_over *hand_over)
                                            : move->departure->wish.kind == DEPARTURE_SAVES;
     enum hand_over_outcome outcome = hand_over_take(hand_over);
     bool is_of_snapshot = move->arrival != NULL && move->arrival->is_of_snapshot;
-    if (is_of_snapshot)
-        keeper_order(keeper, ORDER_GENERATION, 0);
     if (outcome != HAND_OVER_OURS && is_of_snapshot) // it can be tried again, and nothing is lost
         keeper_cut(keeper);
     else if (outcome == HAND_OVER_LOST)
@@ -202,22 +203,47 @@ void keeper_move_end(struct keeper *keeper)
         end_departure(keeper, "the machine has ended, or was reset");
     if (move->arrival != NULL)
         end_arrival(move, "the machine has ended as it arrived");
+    lazy_load_free(move->load);
+    move->load = NULL;
+    shared_base_put(keeper->vm, move->base);
+    move->base = -1;
 }
 
-// The mover's socket to the machine's process; -1 and errno. `dirty_pages` may be -1.
-static int call_machine(const struct keeper *keeper, int dirty_pages)
+// The mover's socket to the machine's process; -1 and errno. `file` goes with ORDER_MOVE, unless
+// -1.
+static int call_machine(const struct keeper *keeper, int file)
 {
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
         return -1;
-    const int files[] = {pair[1], dirty_pages};
+    const int files[] = {pair[1], file};
     message_send_files(keeper->channel, &(struct message){ORDER_MOVE, 0, 0}, files,
-                       dirty_pages >= 0 ? 2 : 1);
+                       file >= 0 ? 2 : 1);
     close(pair[1]);
     return pair[0];
 }
 
 // --- arriving ------------------------------------------------------------------------------------
+
+static bool receive(struct keeper *keeper, struct arrival *arrival)
+{
+    struct keeper_move *move = &keeper->move;
+    if (arrival->manifest.is_linked) {
+        move->base =
+            shared_base_get(keeper->vm, arrival->manifest.id, arrival->name, &arrival->why);
+        if (move->base < 0)
+            return false;
+    }
+    struct arrival_target target = {keeper->life, call_machine(keeper, move->base), keeper->channel,
+                                    NULL};
+    bool is_there = arrival_receive(arrival, keeper->vm, &target);
+    move->load = target.load;
+    if (is_there && (arrival->is_of_snapshot || arrival->manifest.is_linked)) {
+        keeper_order(keeper, ORDER_GENERATION, 0);
+        keeper_devices_tell_lost(keeper, arrival->manifest.lost_slots);
+    }
+    return is_there;
+}
 
 void keeper_move_receive(struct keeper *keeper)
 {
@@ -228,7 +254,7 @@ void keeper_move_receive(struct keeper *keeper)
     begin(keeper);
     hand_over_init(&hand_over, &keeper->exports, arrival->manifest.generations,
                    keeper->move.ticket);
-    if (arrival_receive(arrival, keeper->vm, call_machine(keeper, -1)))
+    if (receive(keeper, arrival))
         take_disks(keeper, &hand_over);
     else
         keeper_cut(keeper);
@@ -265,8 +291,10 @@ static pid_t start_mover(const struct keeper *keeper, struct departure *departur
     pid_t parent = getpid(), child = machine >= 0 ? fork() : -1;
     if (child != 0)
         return child;
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent)
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent) {
+        lazy_load_wait(keeper->move.load);
         departure_run(departure, &keeper->exports, machine, dirty_pages);
+    }
     _exit(0);
 }
 
@@ -282,6 +310,7 @@ static int depart(struct keeper *keeper, const struct departure_wish *wish, cons
     if (departure == MAP_FAILED)
         return -ENOMEM;
     departure->wish = *wish;
+    departure->process = keeper->life;
     describe(keeper, &departure->manifest);
     pid_t mover = start_mover(keeper, departure);
     if (mover < 0) {
@@ -319,6 +348,8 @@ int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const c
     if (node == NULL || !departure_parse_busy(if_busy != NULL ? if_busy : "cancel", &wish.if_busy))
         return -EINVAL;
     text_copy(wish.name, sizeof(wish.name), node);
+    uint64_t streams = json_object_get_uint64(json_object_object_get(arguments, "streams"));
+    wish.stream_count = streams < STREAMS_MAX ? (unsigned)streams : STREAMS_MAX;
     wish.is_through_lun = json_object_get_boolean(json_object_object_get(arguments, "through_lun"));
     return depart(keeper, &wish, why);
 }

@@ -21,6 +21,8 @@ struct keeper_move {
     struct departure *departure; // shared with the mover; NULL: the machine does not leave
     pid_t mover;                 // 0: it has ended
     struct arrival *arrival;     // NULL: it does not arrive
+    struct lazy_load *load;      // of this life; NULL: its memory was there at once
+    int base;                    // of this life, a linked clone's; else -1
     struct event *timer;
     uint64_t ticket;
     const char *cancelled; // why; NULL: it was not

@@ -40,6 +40,10 @@ static const struct row rows[] = {
     {SCMP_SYS(epoll_create1), 0, 0, 0},
     {SCMP_SYS(eventfd2), 0, 0, 0},
     {SCMP_SYS(socketpair), 0, UINT32_MAX, AF_UNIX},
+    // bounce regions, a linked clone's base
+    {SCMP_SYS(memfd_create), 0, 0, 0},
+    {SCMP_SYS(ftruncate), 0, 0, 0},
+    {SCMP_SYS(lseek), 0, 0, 0},
     // a disk whose process has died and is back
     {SCMP_SYS(socket), 0, UINT32_MAX, AF_UNIX},
     {SCMP_SYS(connect), 0, 0, 0},

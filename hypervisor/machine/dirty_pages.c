@@ -10,13 +10,13 @@
 #include "fs/base/cleanup.h"
 #include "fs/base/memory.h"
 
-enum { WORD_BITS = 64, WORD_COVERS = WORD_BITS * DIRTY_PAGE_BYTES };
+enum { WORD_BITS = 64, WORD_COVERS = WORD_BITS * GUEST_RAM_PAGE_BYTES };
 
 // Gaps between regions are less than the first 4 GiB. Others map the log alone: so whole pages.
 static uint64_t log_bytes_of(uint64_t memory_bytes)
 {
     uint64_t bytes = (memory_bytes + GUEST_RAM_HIGH_BEGIN) / WORD_COVERS * sizeof(uint64_t);
-    return (bytes / DIRTY_PAGE_BYTES + 1) * DIRTY_PAGE_BYTES;
+    return (bytes / GUEST_RAM_PAGE_BYTES + 1) * GUEST_RAM_PAGE_BYTES;
 }
 
 int dirty_pages_make(uint64_t memory_bytes)
@@ -66,17 +66,9 @@ bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct gu
     return true;
 }
 
-bool dirty_pages_add_used(struct dirty_pages *pages, int memory)
+void dirty_pages_add(struct dirty_pages *pages, uint64_t page)
 {
-    off_t first, end = 0;
-    while ((first = lseek(memory, end, SEEK_DATA)) >= 0 &&
-           (end = lseek(memory, first, SEEK_HOLE)) >= 0) {
-        uint64_t page = (uint64_t)first / DIRTY_PAGE_BYTES;
-        for (; page < (uint64_t)end / DIRTY_PAGE_BYTES && page / WORD_BITS < pages->word_count;
-             page++)
-            pages->words[page / WORD_BITS] |= UINT64_C(1) << page % WORD_BITS;
-    }
-    return errno == ENXIO;
+    pages->words[page / WORD_BITS] |= UINT64_C(1) << page % WORD_BITS;
 }
 
 uint64_t dirty_pages_bytes(const struct dirty_pages *pages)
@@ -84,7 +76,7 @@ uint64_t dirty_pages_bytes(const struct dirty_pages *pages)
     uint64_t count = 0;
     for (uint64_t i = 0; i < pages->word_count; i++)
         count += (uint64_t)__builtin_popcountll(pages->words[i]);
-    return count * DIRTY_PAGE_BYTES;
+    return count * GUEST_RAM_PAGE_BYTES;
 }
 
 bool dirty_pages_take(struct dirty_pages *pages, uint64_t *page)

@@ -2,8 +2,7 @@
 // Which pages of a guest's memory are still to be copied. Whoever moves the machine shares two maps
 // with its process, in one memfd, a bit a page:
 //
-//   devices, lunfsd, vhost ─► │ log, by the guest's addresses │ dirty, by places in the memfd │ ─►
-//   copied
+//   devices, lunfsd, vhost ─► │ log, by the guest's addresses │ dirty, by places in the memfd │
 //                                            └───────── harvest ──────► ▲ ◄── KVM: the processors
 //
 // The mover clears what it copies, and does not look while a harvest is under way.
@@ -13,8 +12,6 @@
 #include <stdint.h>
 
 #include "hypervisor/devices/guest_ram.h"
-
-enum { DIRTY_PAGE_BYTES = 4096 };
 
 struct dirty_pages {
     struct guest_ram_log log;
@@ -30,8 +27,7 @@ void dirty_pages_unmap(struct dirty_pages *pages); // of zeroes: nothing
 
 // Adds what was written since the last one; `ram` has the log. False with errno.
 bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct guest_ram *ram);
-// Adds all that is no hole of `memory`, the guest's memfd. False with errno.
-bool dirty_pages_add_used(struct dirty_pages *pages, int memory);
+void dirty_pages_add(struct dirty_pages *pages, uint64_t page);
 uint64_t dirty_pages_bytes(const struct dirty_pages *pages);
 // Moves `*page` on to the next dirty one, which is clean from now on. False: there is none.
 bool dirty_pages_take(struct dirty_pages *pages, uint64_t *page);

@@ -195,21 +195,14 @@ static bool load(struct machine *machine, struct boot_entry *entry)
     return is_loaded;
 }
 
-// Behind what the kernel was told of.
-static bool add_spare_memory(struct machine *machine)
-{
-    errno = -guest_ram_add(&machine->ram, machine_spare_memory(machine->options));
-    return errno == 0 || fail(machine, "there is no room for the machine's --memory-max");
-}
-
 static bool build(struct machine *machine)
 {
     struct boot_entry entry;
     machine->system = kvm_machine_open(machine->why);
     if (machine->system < 0)
         return false;
-    int result =
-        guest_ram_init(&machine->ram, machine->options->memory_bytes, machine->options->pages);
+    int result = guest_ram_init(&machine->ram, machine->options->memory_bytes,
+                                machine_spare_memory(machine->options), machine->options->pages);
     if (result != 0) {
         errno = -result;
         return fail(
@@ -218,8 +211,12 @@ static bool build(struct machine *machine)
                 ? "this host has too few huge pages for the machine (sysctl vm.nr_hugepages)"
                 : "there is no memory for the machine");
     }
-    return load(machine, &entry) && add_spare_memory(machine) && make_machine(machine) &&
-           add_devices(machine) && make_vcpus(machine, &entry);
+    if (!load(machine, &entry))
+        return false;
+    guest_ram_add_spare(&machine->ram); // behind what the kernel was told of
+    if (machine->options->arrives != NULL && machine->options->is_lazy)
+        guest_ram_await_pages(&machine->ram);
+    return make_machine(machine) && add_devices(machine) && make_vcpus(machine, &entry);
 }
 
 static bool start(struct machine *machine)

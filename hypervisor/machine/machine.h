@@ -55,6 +55,7 @@ struct machine_options {
     // Not NULL: it does not boot, it arrives (hypervisor/machine/machine_move.h), and its disks are
     // at the sockets of their slots.
     const struct machine_slots *arrives;
+    bool is_lazy;       // ... and goes on before its memory is there, where that can be
     bool is_unconfined; // the process keeps its rights (hypervisor/machine/confinement.h)
 };
 

@@ -22,8 +22,11 @@ static bool give_memory(struct machine *machine)
 {
     const struct iovec byte = {(void *)"", 1};
     struct section_stream *mover = &machine->move.mover;
-    return section_say(mover, "memory") &&
-           (socket_files_send(mover->file, &byte, 1, &machine->ram.file, 1, 0) ||
+    const struct guest_ram *ram = &machine->ram;
+    const struct machine_memory memory = {(uintptr_t)ram->bytes, ram->is_private};
+    const int files[] = {ram->file, ram->faults};
+    return section_put(mover, "memory", &memory, sizeof(memory)) &&
+           (socket_files_send(mover->file, &byte, 1, files, ram->faults >= 0 ? 2 : 1, 0) ||
             fail(machine, "the memory cannot be shared"));
 }
 
@@ -138,6 +141,24 @@ void machine_move_end(struct machine *machine)
 
 // --- arriving ------------------------------------------------------------------------------------
 
+// Disks start anew, without their bounce regions.
+void machine_move_complete(struct machine *machine)
+{
+    port_bus_lock(&machine->ports);
+    guest_ram_complete(&machine->ram);
+    if (!machine->move.is_frozen) {
+        virtio_devices_rest(&machine->devices);
+        virtio_devices_wake(&machine->devices);
+    }
+    port_bus_unlock(&machine->ports);
+}
+
+static bool take_base(struct machine *machine, int base)
+{
+    errno = base >= 0 ? -guest_ram_link(&machine->ram, base) : 0;
+    return errno == 0 || fail(machine, "the memory that it shares cannot be mapped");
+}
+
 // The mover gets rid of all of the state before it listens for what is wrong with it.
 static bool load(struct machine *machine, struct section_stream *mover)
 {
@@ -160,7 +181,7 @@ bool machine_move_arrive(struct machine *machine, bool is_built)
         !message_receive_files(machine->channel, &order, files))
         return false;
     section_stream_open(&move->mover, files[0], "", machine->why);
-    move->has_arrived = is_built && give_memory(machine) &&
+    move->has_arrived = is_built && take_base(machine, files[1]) && give_memory(machine) &&
                         machine_pass_model(&model, &move->mover, true) &&
                         vcpus_remodel(&machine->vcpus, &model, machine->why) &&
                         section_say(&move->mover, "fits") && load(machine, &move->mover);

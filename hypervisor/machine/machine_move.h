@@ -7,7 +7,7 @@
 //             "throttle", percent of the time that the guest is kept from running
 //             "freeze" ─► "frozen"                           nothing of it runs any more
 //             "state" ─► its state, "end"
-//   arrives   ◄─ "memory", a byte with the memfd
+//   arrives   ◄─ "memory", a byte with the memfd, and the userfaultfd if it is lazy
 //             "model" ─► "fits"
 //             its state, "end" ─► "loaded"                   nothing of it runs yet
 //
@@ -22,6 +22,12 @@
 #include "hypervisor/machine/section.h"
 
 struct machine;
+
+// The section "memory"; it does not leave the host.
+struct machine_memory {
+    uint64_t address; // in the machine's process
+    uint64_t is_private;
+};
 
 struct machine_move {
     struct section_stream mover;
@@ -42,6 +48,8 @@ void machine_move_hear(struct machine *machine);
 int machine_move_throttle(struct machine *machine);
 // ORDER_STAY: the move is over, and the machine goes on here.
 void machine_move_end(struct machine *machine);
+// ORDER_COMPLETE.
+void machine_move_complete(struct machine *machine);
 
 // Before its processors start; `is_built`, or the machine's `why` says why not. True: it is frozen,
 // as it was where it came from. Else `why` has a sentence, and the mover has been told.

@@ -140,6 +140,9 @@ void machine_follow_order(struct machine *machine)
     case ORDER_STAY:
         machine_move_end(machine);
         break;
+    case ORDER_COMPLETE:
+        machine_move_complete(machine);
+        break;
     case ORDER_PLUG:
         plug(machine, &order, &(struct card_files){files[0], files[1]});
         break;

@@ -23,9 +23,10 @@ enum order {
     ORDER_KEEP = 'k',  // it may keep it after all
     ORDER_PULL = 'o',  // take the device away, whatever the guest does with it
     // hypervisor/machine/machine_move.h. The mover's socket comes along, and dirty pages if it
-    // leaves.
+    // leaves, or its base if a linked clone arrives.
     ORDER_MOVE = 'm',
     ORDER_STAY = 's',
+    ORDER_COMPLETE = 'c', // the last of its memory has come
 };
 
 enum report {

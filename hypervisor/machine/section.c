@@ -200,10 +200,14 @@ bool section_pass(const struct section_stream *from, struct section_stream *to)
     return put(to, &from->head, from->bytes);
 }
 
-bool section_pass_all(struct section_stream *from, struct section_stream *to)
+bool section_pass_all(struct section_stream *from, struct section_stream *to, const char *left_out)
 {
     do {
-        if (!section_get(from) || !section_pass(from, to))
+        if (!section_get(from))
+            return false;
+        bool is_left_out =
+            left_out != NULL && strncmp(from->head.name, left_out, strlen(left_out)) == 0;
+        if (!is_left_out && !section_pass(from, to))
             return false;
     } while (!section_is(from, "end"));
     return true;

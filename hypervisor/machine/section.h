@@ -65,5 +65,6 @@ bool section_expect(struct section_stream *stream, const char *name);  // get an
 uint64_t section_number(const struct section_stream *stream);          // 0: it has none
 // Puts the one that `from` got last, with its version.
 bool section_pass(const struct section_stream *from, struct section_stream *to);
-// Gets and passes all up to "end", that one included.
-bool section_pass_all(struct section_stream *from, struct section_stream *to);
+// Gets and passes all up to "end", that one included, but those whose names begin with `left_out`,
+// unless NULL.
+bool section_pass_all(struct section_stream *from, struct section_stream *to, const char *left_out);

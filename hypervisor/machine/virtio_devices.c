@@ -5,7 +5,13 @@
 
 _Static_assert((int)MACHINE_SLOTS_END == (int)PCI_DEVICES_MAX, "each slot is a disk's or a card's");
 
-enum { SERVED, DISKS, NEWS = DISKS + MACHINE_DISKS_MAX, CARDS = NEWS + MACHINE_DISKS_MAX };
+enum {
+    SERVED,
+    DISKS,
+    NEWS = DISKS + MACHINE_DISKS_MAX,
+    BOUNCES = NEWS + MACHINE_DISKS_MAX,
+    CARDS = BOUNCES + MACHINE_DISKS_MAX
+};
 enum { RETRY_MS = 100 };
 
 // --- disks and cards -----------------------------------------------------------------------------
@@ -121,6 +127,8 @@ int virtio_devices_list(const struct virtio_devices *devices,
         int news = has_disk(devices, i) ? devices->disks[i].news : -1;
         files[DISKS + i] = (struct pollfd){file, POLLRDHUP, 0};
         files[NEWS + i] = (struct pollfd){news, POLLIN, 0};
+        files[BOUNCES + i] =
+            (struct pollfd){has_disk(devices, i) ? devices->disks[i].bounce_news : -1, POLLIN, 0};
         if (has_disk(devices, i) && file < 0)
             patience_ms = RETRY_MS;
     }
@@ -148,6 +156,8 @@ void virtio_devices_work(struct virtio_devices *devices,
             vhost_user_disk_resume(&devices->disks[i]);
         if (files[NEWS + i].revents != 0)
             vhost_user_disk_hear(&devices->disks[i]);
+        if (files[BOUNCES + i].revents != 0)
+            vhost_user_disk_bounce(&devices->disks[i]);
     }
 }
 

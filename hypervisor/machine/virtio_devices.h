@@ -12,7 +12,7 @@
 #include "hypervisor/devices/virtio_net.h"
 #include "hypervisor/machine/machine.h"
 
-enum { VIRTIO_DEVICES_FILES_MAX = 1 + 2 * MACHINE_DISKS_MAX + MACHINE_CARDS_MAX };
+enum { VIRTIO_DEVICES_FILES_MAX = 1 + 3 * MACHINE_DISKS_MAX + MACHINE_CARDS_MAX };
 
 struct virtio_card {
     bool is_served; // by the machine's own thread

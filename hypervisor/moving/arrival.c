@@ -2,7 +2,6 @@
 #include "hypervisor/moving/arrival.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +9,9 @@
 
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/link.h"
+#include "hypervisor/moving/shared_base.h"
 #include "hypervisor/moving/step.h"
+#include "hypervisor/moving/streams.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/snapshot.h"
 
@@ -30,7 +31,8 @@ static bool has_memory(struct arrival *arrival, const struct vm *vm)
             bytes += kib << 10;
     }
     fclose(file);
-    if (bytes >= arrival->manifest.resident_bytes || vm->machine.pages == GUEST_PAGES_HUGETLB)
+    if (bytes >= arrival->manifest.resident_bytes || vm->machine.pages == GUEST_PAGES_HUGETLB ||
+        (arrival->manifest.is_linked && shared_base_is_here(arrival->manifest.id)))
         return true;
     text_add(&arrival->why,
              "this host has %" PRIu64 " MiB of memory to spare, and the machine uses %" PRIu64,
@@ -59,14 +61,19 @@ static void begin(struct arrival *arrival)
     text_init(&arrival->why, arrival->why_bytes, sizeof(arrival->why_bytes));
 }
 
-bool arrival_accept(struct arrival *arrival, int socket, const char *peer, struct vm *vm)
+bool arrival_accept(struct arrival *arrival, int socket, const char *peer)
 {
     begin(arrival);
     text_copy(arrival->name, sizeof(arrival->name), peer);
     alarm(LINK_PATIENCE_S); // a stranger may be slow, byte by byte
     arrival->is_live = link_accept(&arrival->from, socket, arrival->name, &arrival->why);
     alarm(0);
-    if (!arrival->is_live || !manifest_get(&arrival->manifest, &arrival->from))
+    return arrival->is_live && section_get(&arrival->from);
+}
+
+bool arrival_find_machine(struct arrival *arrival, struct vm *vm)
+{
+    if (!manifest_take(&arrival->manifest, &arrival->from))
         return false;
     move_step_reach(MOVE_asked);
     if (!vm_load(vm, arrival->manifest.directory, &arrival->why)) {
@@ -76,25 +83,23 @@ bool arrival_accept(struct arrival *arrival, int socket, const char *peer, struc
     return vm_lock_beside(vm, arrival->manifest.group, &arrival->why) && can_run(arrival, vm);
 }
 
-// For writing too: so it is read past the host's cache, where it would stand beside the machine's
-// memory.
-static bool open_file(struct section_stream *stream, const char *path, struct text *why)
+bool arrival_open(struct arrival *arrival, const struct vm *vm, const struct arrival_wish *wish)
 {
-    section_stream_open(stream, open(path, O_RDWR | O_CLOEXEC), path, why);
-    return stream->file >= 0 || section_stream_fail(stream, "%s", strerror(errno));
-}
-
-bool arrival_open(struct arrival *arrival, const struct vm *vm, const char *snapshot)
-{
+    const char *snapshot = wish->snapshot;
     begin(arrival);
     arrival->is_of_snapshot = snapshot != NULL;
     if (snapshot != NULL)
         snapshot_path(vm, snapshot, SNAPSHOT_STATE, arrival->name);
     else
         vm_path(vm, VM_STATE, arrival->name);
-    if (!open_file(&arrival->from, arrival->name, &arrival->why) ||
-        !manifest_get(&arrival->manifest, &arrival->from) || !can_run(arrival, vm))
+    if (!state_file_open(&arrival->from, arrival->name, &arrival->why) ||
+        !state_file_get_head(&arrival->from, &arrival->manifest, &arrival->lazy.places) ||
+        !can_run(arrival, vm))
         return false;
+    arrival->lazy.path = arrival->name;
+    arrival->lazy.bytes_per_s = wish->bytes_per_s;
+    arrival->may_be_lazy = !wish->is_eager && !arrival->manifest.is_linked &&
+                           le64_get(arrival->lazy.places.index) != 0;
     if (snapshot != NULL)
         memset(arrival->manifest.generations, 0, sizeof(arrival->manifest.generations));
     return true;
@@ -105,6 +110,7 @@ bool arrival_open(struct arrival *arrival, const struct vm *vm, const char *snap
 struct receiving {
     struct arrival *arrival;
     const struct vm *vm;
+    struct arrival_target *target;
     struct section_stream machine, spool;
     char spool_path[VM_PATH_BYTES];
 };
@@ -114,61 +120,77 @@ bool arrival_say(struct arrival *arrival, const char *name)
     return !arrival->is_live || section_say(&arrival->from, name);
 }
 
+static bool greet(struct arrival *arrival)
+{
+    uint64_t its = arrival->manifest.protocol,
+             protocol = its < link_protocol() ? its : link_protocol();
+    return (protocol <= LINK_PROTOCOL_FIRST ||
+            section_put_number(&arrival->from, "protocol", protocol)) &&
+           section_put_number(&arrival->from, "welcome", host_clock_ns(CLOCK_REALTIME));
+}
+
 static bool welcome(struct receiving *r)
 {
     struct arrival *arrival = r->arrival;
-    const struct machine_options *options = &r->vm->machine;
-    int memory = pages_get_memory(&r->machine);
-    if (memory < 0 || !page_receiver_init(&arrival->receiver, memory, machine_all_memory(options),
-                                          options->pages))
-        return section_stream_fail(&r->machine, "the guest's memory: %s", strerror(errno));
-    if (arrival->is_live &&
-        !section_put_number(&arrival->from, "welcome", host_clock_ns(CLOCK_REALTIME)))
+    if (!remote_ram_get(&arrival->ram, &r->machine, r->target->process,
+                        machine_all_memory(&r->vm->machine)) ||
+        (arrival->is_live && !greet(arrival)))
         return false;
     return section_expect(&arrival->from, "model") && section_pass(&arrival->from, &r->machine) &&
            section_expect(&r->machine, "fits") && arrival_say(arrival, "fits");
 }
 
-// Up to a section that is none, which the stream has then.
-static bool take_pages(struct arrival *arrival, struct section_stream *from)
-{
-    while (section_get(from)) {
-        if (!section_is(from, "pages"))
-            return true;
-        if (!page_receiver_take(&arrival->receiver, from))
-            return false;
-    }
-    return false;
-}
-
 // Once both have it open it needs no name, and goes with the last of them.
 static bool take_spooled(struct receiving *r)
 {
-    if (r->spool.bytes == NULL && open_file(&r->spool, r->spool_path, &r->arrival->why))
+    if (r->spool.bytes == NULL && state_file_open(&r->spool, r->spool_path, &r->arrival->why))
         unlink(r->spool_path);
-    return take_pages(r->arrival, &r->spool) && section_require(&r->spool, "end");
+    return pages_receive(&r->spool, &r->arrival->ram) && section_require(&r->spool, "end");
 }
 
-static bool take_memory(struct receiving *r)
+static bool take_pages(struct receiving *r)
 {
     struct section_stream *from = &r->arrival->from;
-    bool goes_on = true;
+    bool goes_on = remote_ram_map(&r->arrival->ram, r->vm->machine.pages) ||
+                   section_stream_fail(&r->machine, "the guest's memory: %s", strerror(errno));
     move_step_reach(MOVE_fits);
-    while (goes_on && take_pages(r->arrival, from)) {
+    while (goes_on && pages_receive(from, &r->arrival->ram)) {
         if (section_is(from, "spooled"))
             goes_on = take_spooled(r);
         else if (section_is(from, "round"))
             goes_on = arrival_say(r->arrival, "round");
+        else if (section_is(from, "streams") && r->arrival->is_live)
+            goes_on = streams_admit(from, r->arrival->manifest.id, &r->arrival->ram,
+                                    r->vm->machine.pages);
         else
             return section_require(from, "state");
     }
     return false;
 }
 
+// A linked clone has it already. KVM touches pages when it is given a state, so these can come by
+// then.
+static bool take_memory(struct receiving *r)
+{
+    struct arrival *arrival = r->arrival;
+    if (arrival->ram.faults >= 0) {
+        arrival->lazy.channel = r->target->channel;
+        r->target->load = lazy_load_start(&arrival->lazy, &arrival->ram, &arrival->why);
+        if (r->target->load == NULL)
+            return false;
+    } else if (!arrival->manifest.is_linked) {
+        return take_pages(r);
+    }
+    return state_file_seek(&arrival->from, arrival->lazy.places.state) &&
+           section_expect(&arrival->from, "state");
+}
+
 static bool take_state(struct receiving *r)
 {
     struct arrival *arrival = r->arrival;
-    if (!section_pass_all(&arrival->from, &r->machine) || !section_expect(&r->machine, "loaded"))
+    if (!section_pass_all(&arrival->from, &r->machine,
+                          arrival->manifest.is_linked ? "card " : NULL) ||
+        !section_expect(&r->machine, "loaded"))
         return false;
     move_step_reach(MOVE_loaded);
     if (!arrival_say(arrival, "loaded") ||
@@ -178,11 +200,11 @@ static bool take_state(struct receiving *r)
     return true;
 }
 
-bool arrival_receive(struct arrival *arrival, const struct vm *vm, int machine)
+bool arrival_receive(struct arrival *arrival, const struct vm *vm, struct arrival_target *target)
 {
-    struct receiving r = {.arrival = arrival, .vm = vm};
+    struct receiving r = {.arrival = arrival, .vm = vm, .target = target};
     vm_path(vm, VM_SPOOL, r.spool_path);
-    section_stream_open(&r.machine, machine, "", &arrival->why);
+    section_stream_open(&r.machine, target->socket, "", &arrival->why);
     bool is_there = welcome(&r) && take_memory(&r) && take_state(&r);
     section_stream_close(&r.spool);
     section_stream_close(&r.machine);
@@ -195,6 +217,6 @@ void arrival_end(struct arrival *arrival)
     if (arrival->is_live && arrival->why.length > 0)
         section_put_error(&arrival->from);
     link_close(&arrival->from);
-    page_receiver_deinit(&arrival->receiver);
+    remote_ram_close(&arrival->ram);
     manifest_deinit(&arrival->manifest);
 }

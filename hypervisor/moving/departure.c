@@ -2,12 +2,11 @@
 #include "hypervisor/moving/departure.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <sys/random.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
+#include "fs/base/check.h"
 #include "fs/base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/hand_over.h"
@@ -44,29 +43,34 @@ bool departure_parse_busy(const char *text, enum departure_busy *busy)
 // --- what all ways share -------------------------------------------------------------------------
 
 // The section "model" is left in the machine's stream.
-static bool meet_machine(struct mover *mover, int memory, int dirty_pages)
+static bool meet_machine(struct mover *mover, int dirty_pages)
 {
-    struct stat found;
-    page_sender_init(&mover->copy.sender, memory, mover->departure->wish.compresses);
-    if (!dirty_pages_map(&mover->copy.dirty, dirty_pages,
-                         machine_all_memory(&mover->copy.vm->machine)) ||
-        fstat(memory, &found) != 0)
+    struct precopy *copy = &mover->copy;
+    struct departure *departure = mover->departure;
+    uint64_t length = machine_all_memory(&copy->vm->machine);
+    page_sender_init(&copy->sender, &copy->ram, departure->wish.compresses);
+    if (!dirty_pages_map(&copy->dirty, dirty_pages, length) ||
+        !remote_ram_get(&copy->ram, &mover->machine, departure->process, length) ||
+        (departure->wish.kind != DEPARTURE_MEASURES &&
+         !remote_ram_find_used(&copy->ram, &copy->dirty)))
         return section_stream_fail(&mover->machine, "the guest's memory: %s", strerror(errno));
-    mover->departure->manifest.resident_bytes = (uint64_t)found.st_blocks * 512;
+    departure->manifest.resident_bytes = dirty_pages_bytes(&copy->dirty);
     return section_expect(&mover->machine, "model");
 }
 
 static bool put_manifest(struct mover *mover)
 {
     struct manifest *manifest = &mover->departure->manifest;
+    manifest->protocol = link_protocol();
+    CHECK(getrandom(&manifest->id, sizeof(manifest->id), 0) == sizeof(manifest->id));
     if (!hand_over_prepare(mover->exports, manifest->generations, &mover->why))
         return false;
     hand_over_init(&mover->hand_over, mover->exports, manifest->generations, 0);
     return manifest_put(manifest, mover->copy.vm, &mover->to);
 }
 
-// The state comes behind the last pages: KVM writes to the guest's memory when it is given one.
-static bool put_machine(struct mover *mover)
+// The guest is frozen afterwards.
+static bool put_memory(struct mover *mover)
 {
     if (!precopy_converge(&mover->copy))
         return false;
@@ -75,8 +79,14 @@ static bool put_machine(struct mover *mover)
     if (!section_say(&mover->machine, "freeze") || !section_expect(&mover->machine, "frozen"))
         return false;
     move_step_reach(MOVE_frozen);
-    return precopy_finish(&mover->copy) && section_say(&mover->machine, "state") &&
-           section_say(&mover->to, "state") && section_pass_all(&mover->machine, &mover->to);
+    return precopy_finish(&mover->copy);
+}
+
+// It comes behind the last pages: KVM writes to the guest's memory when it is given one.
+static bool put_state(struct mover *mover)
+{
+    return section_say(&mover->machine, "state") && section_say(&mover->to, "state") &&
+           section_pass_all(&mover->machine, &mover->to, NULL);
 }
 
 static bool offer(struct mover *mover)
@@ -92,12 +102,24 @@ static bool offer(struct mover *mover)
 
 // --- to another node -----------------------------------------------------------------------------
 
+// One that speaks only the first version does not say so.
+static bool hear_welcome(struct section_stream *to, uint64_t *protocol)
+{
+    *protocol = LINK_PROTOCOL_FIRST;
+    if (!section_get(to))
+        return false;
+    if (!section_is(to, "protocol"))
+        return section_require(to, "welcome");
+    *protocol = section_number(to);
+    return section_expect(to, "welcome");
+}
+
 // Its clock was read between two looks at ours, however long it took to answer.
 static bool knock(struct mover *mover)
 {
-    uint64_t asked_ns = host_clock_ns(CLOCK_REALTIME);
+    uint64_t protocol, asked_ns = host_clock_ns(CLOCK_REALTIME);
     move_step_reach(MOVE_connected);
-    if (!put_manifest(mover) || !section_expect(&mover->to, "welcome"))
+    if (!put_manifest(mover) || !hear_welcome(&mover->to, &protocol))
         return false;
     uint64_t its_ns = section_number(&mover->to), now_ns = host_clock_ns(CLOCK_REALTIME);
     if (its_ns + skew_ns_max < asked_ns || its_ns > now_ns + skew_ns_max)
@@ -105,14 +127,15 @@ static bool knock(struct mover *mover)
                                    "its clock is %+.1f s off this node's: have NTP set both",
                                    ((double)its_ns - (double)now_ns) / 1e9);
     move_step_reach(MOVE_welcomed);
-    return section_pass(&mover->machine, &mover->to) && section_expect(&mover->to, "fits");
+    return section_pass(&mover->machine, &mover->to) && section_expect(&mover->to, "fits") &&
+           (protocol < LINK_PROTOCOL_STREAMS || precopy_add_streams(&mover->copy));
 }
 
 static bool migrate(struct mover *mover)
 {
     if (!link_connect(&mover->to, mover->departure->wish.name, &mover->why) ||
-        !vm_lock_share(mover->copy.vm, &mover->why) || !knock(mover) || !put_machine(mover) ||
-        !section_expect(&mover->to, "loaded") || !offer(mover))
+        !vm_lock_share(mover->copy.vm, &mover->why) || !knock(mover) || !put_memory(mover) ||
+        !put_state(mover) || !section_expect(&mover->to, "loaded") || !offer(mover))
         return false;
     mover->departure->may_have_gone = true;
     if (!section_say(&mover->to, "go"))
@@ -126,27 +149,19 @@ static bool migrate(struct mover *mover)
 // It has no name until it is whole, and its disks are as it knows them.
 static bool write_state(struct mover *mover)
 {
-    int file = open(mover->copy.vm->directory, O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
-    section_stream_open(&mover->to, file, "its state", &mover->why);
-    return (file >= 0 && put_manifest(mover) && section_pass(&mover->machine, &mover->to) &&
-            put_machine(mover) && fsync(file) == 0) ||
-           section_stream_fail(&mover->to, "%s", strerror(errno));
-}
-
-static bool name_state(struct mover *mover, const char *directory, const char *name)
-{
-    TEXT(unnamed, 32);
-    text_add(&unnamed, "/proc/self/fd/%d", mover->to.file);
-    CLEANUP_CLOSE int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return (folder >= 0 && linkat(AT_FDCWD, unnamed.bytes, folder, name, AT_SYMLINK_FOLLOW) == 0 &&
-            fsync(folder) == 0) ||
-           section_stream_fail(&mover->to, "%s", strerror(errno));
+    struct section_stream *to = &mover->to;
+    if (!state_file_create(to, mover->copy.vm, &mover->why) || !put_manifest(mover) ||
+        !section_pass(&mover->machine, to) || !put_memory(mover))
+        return false;
+    le64_t state = state_file_tell(to);
+    return put_state(mover) && state_index_put(&mover->copy.index, state, to) &&
+           state_file_sync(to);
 }
 
 static bool save(struct mover *mover)
 {
     return write_state(mover) && offer(mover) &&
-           name_state(mover, mover->copy.vm->directory, VM_STATE);
+           state_file_name(&mover->to, mover->copy.vm->directory, VM_STATE);
 }
 
 static bool snapshot(struct mover *mover)
@@ -156,7 +171,8 @@ static bool snapshot(struct mover *mover)
     char directory[VM_PATH_BYTES];
     snapshot_path(vm, name, "", directory);
     return snapshot_prepare(vm, name, &mover->why) && write_state(mover) &&
-           snapshot_create(vm, name, &mover->why) && name_state(mover, directory, SNAPSHOT_STATE);
+           snapshot_create(vm, name, &mover->why) &&
+           state_file_name(&mover->to, directory, SNAPSHOT_STATE);
 }
 
 // --- nowhere -------------------------------------------------------------------------------------
@@ -177,13 +193,14 @@ void departure_run(struct departure *departure, const struct disk_exports *expor
                                                          [DEPARTURE_SNAPSHOTS] = snapshot,
                                                          [DEPARTURE_MEASURES] = measure};
     struct mover mover = {.departure = departure, .exports = exports};
-    mover.copy = (struct precopy){
-        .departure = departure, .vm = exports->vm, .machine = &mover.machine, .to = &mover.to};
+    mover.copy = (struct precopy){.departure = departure,
+                                  .vm = exports->vm,
+                                  .machine = &mover.machine,
+                                  .to = &mover.to,
+                                  .lock = PTHREAD_MUTEX_INITIALIZER};
     text_init(&mover.why, departure->why, sizeof(departure->why));
     section_stream_open(&mover.machine, machine, "", &mover.why);
-    int memory = pages_get_memory(&mover.machine);
-    departure->is_done =
-        meet_machine(&mover, memory, dirty_pages) && ways[departure->wish.kind](&mover);
+    departure->is_done = meet_machine(&mover, dirty_pages) && ways[departure->wish.kind](&mover);
     if (departure->is_done && mover.frozen_ns != 0)
         departure->downtime_us = (host_clock_ns(CLOCK_MONOTONIC) - mover.frozen_ns) / 1000;
     if (departure->is_done && mover.offered_ns != 0)
@@ -191,10 +208,7 @@ void departure_run(struct departure *departure, const struct disk_exports *expor
     if (departure->is_done && departure->may_have_gone) // who is told finds it over there
         section_expect(&mover.to, "settled");
     hand_over_deinit(&mover.hand_over);
-    page_sender_deinit(&mover.copy.sender);
-    dirty_pages_unmap(&mover.copy.dirty);
-    section_stream_close(&mover.copy.spool);
+    precopy_deinit(&mover.copy);
     section_stream_close(&mover.machine);
     link_close(&mover.to);
-    close(memory);
 }

@@ -28,6 +28,7 @@ struct departure_wish {
     char name[NODE_TEXT_BYTES]; // of the node, or of the snapshot
     uint64_t downtime_ms;       // for the last of the memory
     uint64_t bytes_per_s;       // while the guest runs; 0: no limit
+    unsigned stream_count;      // up to STREAMS_MAX; 0: one
     enum departure_busy if_busy;
     bool compresses;
     bool is_through_lun; // the memory, from the beginning
@@ -35,10 +36,11 @@ struct departure_wish {
 
 struct departure {
     struct departure_wish wish;
+    pid_t process;            // the machine's
     struct manifest manifest; // the mover adds the generations, and how much memory is resident
     // For people.
     _Atomic uint64_t copied_bytes, left_bytes, bytes_per_s, dirty_bytes_per_s;
-    _Atomic uint64_t round_count, throttle_percent;
+    _Atomic uint64_t round_count, further_streams, throttle_percent;
     _Atomic uint64_t downtime_us, hand_over_us; // until the other side has said that it runs
     // For when the mover has ended.
     atomic_bool may_be_offered, may_have_gone, is_done;

@@ -135,6 +135,11 @@ static bool shake_hands(struct section_stream *stream, const struct nodes *nodes
 
 // --- both ends -----------------------------------------------------------------------------------
 
+uint64_t link_protocol(void)
+{
+    return LINK_PROTOCOL_STREAMS;
+}
+
 int link_listen(struct text *why)
 {
     struct nodes nodes;

@@ -9,6 +9,10 @@
 
 enum { LINK_PATIENCE_S = 20 };
 
+// Both ends speak the lower of their versions. 2 has further streams (streams.h).
+enum { LINK_PROTOCOL_FIRST = 1, LINK_PROTOCOL_STREAMS = 2 };
+uint64_t link_protocol(void);
+
 // A socket that listens at this node's address. -1 with one sentence in `why`.
 int link_listen(struct text *why);
 // Both open the stream, also when they return false, and have this process ignore SIGPIPE. `node`,

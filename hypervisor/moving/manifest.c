@@ -41,6 +41,10 @@ static void pass(const struct passing *p, struct manifest *manifest)
     struct machine_slots *slots = &manifest->slots;
     pass_text(p, "directory", manifest->directory, sizeof(manifest->directory));
     pass_text(p, "group", manifest->group, sizeof(manifest->group));
+    manifest->protocol = pass_number(p, "protocol", manifest->protocol);
+    manifest->id = pass_number(p, "id", manifest->id);
+    manifest->is_linked = pass_number(p, "linked", manifest->is_linked) != 0;
+    manifest->lost_slots = (uint32_t)pass_number(p, "lost_slots", manifest->lost_slots);
     manifest->resident_bytes = pass_number(p, "resident_bytes", manifest->resident_bytes);
     manifest->lent_bytes = pass_number(p, "lent_bytes", manifest->lent_bytes);
     manifest->plugged_bytes = pass_number(p, "plugged_bytes", manifest->plugged_bytes);
@@ -64,10 +68,10 @@ bool manifest_put(const struct manifest *manifest, const struct vm *vm, struct s
     return is_put;
 }
 
-bool manifest_get(struct manifest *manifest, struct section_stream *from)
+bool manifest_take(struct manifest *manifest, struct section_stream *from)
 {
     *manifest = (struct manifest){.description = NULL};
-    if (!section_expect(from, "machine"))
+    if (!section_require(from, "machine"))
         return false;
     const struct passing p = {json_tokener_parse((const char *)from->bytes), true};
     pass(&p, manifest);

@@ -1,41 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 // A guest's memory in sections "pages": up to 256 each, from anywhere. A later one counts.
 //
-//   │ count │ flags │ for each: its number in the memfd * 2, + 1 if it has data │ the data, or zstd
-//   of it
+//   │ count │ flags │ for each: its number in the memfd * 2, + 1 if it has data │ data, or zstd │
 //
 // A page without data is zeroes, and so is one that is never named.
 #pragma once
 
-#include "hypervisor/machine/dirty_pages.h"
-#include "hypervisor/machine/section.h"
+#include "hypervisor/moving/remote_ram.h"
+
+enum { PAGES_MAX = 256 };
+
+// Those of one section, in rising order.
+struct page_list {
+    size_t count;
+    bool is_first_round; // the other side has zeroes there, and in between
+    uint64_t pages[PAGES_MAX];
+};
 
 struct page_sender {
-    int memory;          // the guest's memfd; not owned
-    bool is_first_round; // the other side has zeroes everywhere
+    const struct remote_ram *ram;
     uint8_t *plain;
     struct ZSTD_CCtx_s *compressor; // NULL: nothing is compressed
-    uint64_t next_page;
-    uint64_t copied_bytes, sent_bytes; // of the memory, and of sections for it
+    uint64_t sent_bytes;
 };
 
-void page_sender_init(struct page_sender *sender, int memory, bool compresses);
+void page_sender_init(struct page_sender *sender, const struct remote_ram *ram, bool compresses);
 void page_sender_deinit(struct page_sender *sender); // of zeroes: nothing
-// The next dirty pages. `*is_over`: they were the last, and the next call begins another round.
-bool page_sender_send(struct page_sender *sender, struct dirty_pages *dirty,
-                      struct section_stream *to, bool *is_over);
+bool page_sender_send(struct page_sender *sender, const struct page_list *list,
+                      struct section_stream *to);
 
-struct page_receiver {
-    struct guest_ram ram; // all of the memfd, as one region
-    uint8_t *plain;
+struct page_store {
+    uint64_t page_count;
+    bool (*put)(void *context, uint64_t page, const void *bytes); // NULL: zeroes. False with errno
+    void *context;
 };
 
-// `memory` is the receiver's in any case. False with errno.
-bool page_receiver_init(struct page_receiver *receiver, int memory, uint64_t bytes,
-                        enum guest_pages pages);
-void page_receiver_deinit(struct page_receiver *receiver); // of zeroes: nothing
-// The section that `from` got last.
-bool page_receiver_take(struct page_receiver *receiver, struct section_stream *from);
-
-// The guest's memfd, as its process hands it out (hypervisor/machine/machine_move.h); or -1.
-int pages_get_memory(struct section_stream *machine);
+// Of the section that `from` got last.
+bool pages_unpack(struct section_stream *from, const struct page_store *store);
+// Into `ram`, which is mapped, up to a section that has none, which the stream has then.
+bool pages_receive(struct section_stream *from, struct remote_ram *ram);

@@ -14,7 +14,7 @@
     "  --append TEXT    the kernel's command line: console=ttyS0\n"                                \
     "  --memory SIZE    64M to 1T: 512M\n"                                                         \
     "  --memory-max SIZE  what it may get while it runs: no more than it has\n"                    \
-    "  --pages 4k|thp|hugetlb  of the host, for its memory: 4k\n"                                  \
+    "  --pages 4k|ksm|thp|hugetlb  of the host, for its memory: 4k\n"                              \
     "  --vcpus N        processors, 1 to 64: 1\n"                                                  \
     "  --vsock CID      sockets between the guest, which has that number, and the host\n"
 
@@ -39,8 +39,13 @@
     "  --compress       by zstd\n"                                                                 \
     "  --json           how far it is as events, a line each\n"
 
+#define READING                                                                                    \
+    "  --eager          all of its memory is read before it goes on, and not meanwhile\n"          \
+    "  --bandwidth SIZE bytes a second of what the guest does not wait for: no limit\n"
+
 #define MOVING                                                                                     \
     COPYING                                                                                        \
+    "  --streams N      connections, with a processor each at both ends: 1\n"                      \
     "  --quick          its memory goes through the volume, and not over the network\n"            \
     "  --if-busy cancel|force|lun\n"                                                               \
     "                   if it writes faster than that is copied, although it is slowed down: it\n" \
@@ -85,17 +90,17 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm reset /vm/web\n",
      tool_reset},
-    {"migrate", "DIRECTORY NODE", "moves a machine to another node while it runs", "DBzjqI",
+    {"migrate", "DIRECTORY NODE", "moves a machine to another node while it runs", "DBzjqIT",
      MOVING "`lunvm listen` runs there. Ctrl-C cancels it: the machine goes on where it was.\n"
             "Examples:\n"
             "  lunvm migrate /vm/web n2\n",
      tool_move},
-    {"move", "DIRECTORY NODE", "is another name for `lunvm migrate`", "DBzjqI",
+    {"move", "DIRECTORY NODE", "is another name for `lunvm migrate`", "DBzjqIT",
      MOVING "Examples:\n"
             "  lunvm move /vm/web n2 --quick\n",
      tool_move},
     {"drain", "DIRECTORY NODE", "moves all machines whose directories stand there off a node",
-     "DBzjqI",
+     "DBzjqIT",
      MOVING "Examples:\n"
             "  lunvm drain /vm n1 --if-busy force\n",
      tool_drain},
@@ -109,9 +114,9 @@ static const struct tool_verb verbs[] = {
              "Examples:\n"
              "  lunvm save /vm/web\n",
      tool_move},
-    {"restore", "DIRECTORY", "lets a saved machine go on, on this node", "",
-     "Examples:\n"
-     "  lunvm restore /vm/web\n",
+    {"restore", "DIRECTORY", "lets a saved machine go on, on this node", "EB",
+     READING "Examples:\n"
+             "  lunvm restore /vm/web\n",
      tool_restore},
     {"cancel", "DIRECTORY", "keeps a machine that moves, or is being saved, where it is", "",
      "Examples:\n"
@@ -139,7 +144,8 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm snapshot list /vm/web\n",
      tool_snapshot_list},
-    {"snapshot revert", "DIRECTORY NAME", "takes a machine that is off back to a snapshot", "",
+    {"snapshot revert", "DIRECTORY NAME", "takes a machine that is off back to a snapshot", "EB",
+     READING
      "What it has written since is lost. If the snapshot has memory the machine goes on, here.\n"
      "Examples:\n"
      "  lunvm stop /vm/web --force && lunvm snapshot revert /vm/web before-update\n",
@@ -214,10 +220,14 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm define /vm/web web.json\n",
      tool_define},
-    {"clone", "DIRECTORY NEW", "makes a machine whose disks share their blocks with another's", "",
-     "It may run meanwhile: the clone begins as if the power had failed at that moment.\n"
+    {"clone", "DIRECTORY NEW", "makes a machine whose disks share their blocks with another's", "K",
+     "  --linked         of a saved machine: the clone is saved, too, and when it is restored "
+     "shares\n"
+     "                   what it does not change of its memory with the others. It has no cards\n"
+     "Else it may run meanwhile: the clone begins as if the power had failed at that moment.\n"
      "Examples:\n"
-     "  lunvm clone /vm/template /vm/web\n",
+     "  lunvm clone /vm/template /vm/web\n"
+     "  lunvm clone /vm/template /vm/test1 --linked && lunvm restore /vm/test1\n",
      tool_clone},
     {"freeze", "DIRECTORY", "has the guest's file systems written out, and held as they are", "",
      "QEMU's agent does it, which runs in the guest (package qemu-guest-agent). What is cloned\n"

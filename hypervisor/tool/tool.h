@@ -27,8 +27,8 @@ struct tool_options {
     struct machine_options machine; // but for its disks
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;
-    int on_disk_loss;                  // enum vm_loss
-    uint64_t downtime_ms, bytes_per_s; // 0: not said
+    int on_disk_loss;                                // enum vm_loss
+    uint64_t downtime_ms, bytes_per_s, stream_count; // 0: not said
     struct vm_memory memory;
     uint64_t pool_bytes;
     const char *if_busy, *since, *format;
@@ -67,7 +67,7 @@ int tool_make_machine(const char *target,
 struct arrival;
 int tool_launch(struct vm *vm, struct arrival *arrival);
 // The machine, which has been taken, goes on from its state, or from that of `snapshot`: the same.
-int tool_go_on(struct vm *vm, const char *snapshot);
+int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options);
 // Has its memory copied to the node or snapshot `name`, or "", and says how it went: the exit
 // status. It is cancelled when `stop` comes.
 struct stop_request;

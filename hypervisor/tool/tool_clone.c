@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // A clone of a machine: its directory's files share their blocks with the other's, as of one
-// moment, also while that runs; then it is as if that one's power had failed.
+// moment, also while that runs; then it is as if that one's power had failed. A linked one gets the
+// other's state, too.
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "fs/base/text.h"
+#include "hypervisor/moving/linked_clone.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
@@ -46,14 +48,30 @@ static bool take_in_disks(const struct vm *vm, struct vm *clone, struct text *wh
     return true;
 }
 
+struct wish {
+    const struct vm *vm;
+    bool is_linked;
+};
+
+// Its guest would go on with the original's addresses.
+static void fit_for_link(struct vm *clone)
+{
+    clone->machine.card_count = 0;
+    if (clone->machine.pages != GUEST_PAGES_KSM)
+        clone->machine.pages = GUEST_PAGES_SMALL;
+}
+
 static bool fill(void *context, const char *partial, struct text *why)
 {
     static struct vm clone;
-    const struct vm *vm = context;
+    const struct wish *wish = context;
+    const struct vm *vm = wish->vm;
     if (!share(vm->directory, partial, why) || !vm_load(&clone, partial, why))
         return false;
     vm_remove_file(&clone, VM_LOCK);
     vm_remove_file(&clone, VM_STATE); // it knows the other's disks
+    if (wish->is_linked)
+        fit_for_link(&clone);
     bool is_done = take_in_disks(vm, &clone, why);
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++)
         is_done = tool_choose_mac(clone.machine.cards[i].mac);
@@ -62,13 +80,42 @@ static bool fill(void *context, const char *partial, struct text *why)
     return is_done;
 }
 
+static int link_to(struct linked_original *original, const char *target, struct text *why)
+{
+    static struct vm clone;
+    if (!vm_load(&clone, target, why))
+        return tool_fail("%s", why->bytes);
+    bool is_made = vm_take(&clone, why) && linked_clone_make(original, &clone);
+    vm_unload(&clone);
+    return is_made ? TOOL_EXIT_OK
+                   : tool_fail("%s; %s is a clone of the disks alone", why->bytes, target);
+}
+
+static int clone_linked(struct vm *vm, const char *target)
+{
+    static struct linked_original original;
+    TEXT(why, PATH_MAX + 300);
+    if (!vm_is_saved(vm))
+        return tool_fail("%s: a linked clone is of a saved machine: `lunvm save` it first",
+                         vm->name);
+    int status = vm_take(vm, &why) && linked_original_open(&original, vm, &why)
+                     ? tool_make_machine(target, fill, &(struct wish){vm, true})
+                     : tool_fail("%s", why.bytes);
+    if (status == TOOL_EXIT_OK)
+        status = link_to(&original, target, &why);
+    linked_original_close(&original);
+    return status;
+}
+
 // Disks that stand elsewhere are cloned one after another, so nothing may write to them.
 static int clone_it(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
+    if (tool_is_given(options, 'K'))
+        return clone_linked(vm, options->second);
     return vm_find_outside_disk(vm) != NULL && !vm_take(vm, &why)
                ? tool_fail("%s", why.bytes)
-               : tool_make_machine(options->second, fill, vm);
+               : tool_make_machine(options->second, fill, &(struct wish){vm, false});
 }
 
 int tool_clone(const struct tool_verb *verb, int argc, char **argv)

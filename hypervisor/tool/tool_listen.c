@@ -11,9 +11,10 @@
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/link.h"
+#include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"
 
-enum { AT_ONCE_MAX = 32 }; // strangers among them
+enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // strangers among them
 
 static int receive(int socket, const struct sockaddr *address, socklen_t length)
 {
@@ -21,7 +22,13 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
     static struct vm vm;
     char peer[NI_MAXHOST] = "somebody";
     getnameinfo(address, length, peer, sizeof(peer), NULL, 0, NI_NUMERICHOST);
-    if (!arrival_accept(&arrival, socket, peer, &vm) || !vm_settle_here(&vm, &arrival.why) ||
+    bool is_known = arrival_accept(&arrival, socket, peer);
+    if (is_known && section_is(&arrival.from, "stream")) {
+        streams_serve(&arrival.from);
+        arrival_end(&arrival);
+        return TOOL_EXIT_OK;
+    }
+    if (!is_known || !arrival_find_machine(&arrival, &vm) || !vm_settle_here(&vm, &arrival.why) ||
         !memory_pool_admit(&vm, &arrival.why)) {
         arrival_end(&arrival);
         return tool_fail("%s", arrival.why.bytes);

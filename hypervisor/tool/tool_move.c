@@ -81,6 +81,7 @@ static struct json_object *arguments_of(const char *name, const struct tool_opti
     struct json_object *arguments = json_object_new_object();
     json_object_object_add(arguments, "downtime_ms", json_object_new_uint64(options->downtime_ms));
     json_object_object_add(arguments, "bytes_per_s", json_object_new_uint64(options->bytes_per_s));
+    json_object_object_add(arguments, "streams", json_object_new_uint64(options->stream_count));
     json_object_object_add(arguments, "compress",
                            json_object_new_boolean(tool_is_given(options, 'z')));
     json_object_object_add(arguments, "through_lun",

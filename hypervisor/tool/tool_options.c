@@ -9,6 +9,7 @@
 #include "fs/base/text.h"
 #include "hypervisor/devices/vhost_vsock.h"
 #include "hypervisor/moving/departure.h"
+#include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 
@@ -155,6 +156,11 @@ static int take_of_move(struct tool_options *options, int letter, const char *va
         return text_parse_size(value, &options->bytes_per_s) && options->bytes_per_s >= 1 << 20
                    ? 0
                    : tool_refuse(value, "a bandwidth is bytes a second, 1M or more");
+    case 'T':
+        options->stream_count = strtoull(value, &end, 10);
+        return *end == '\0' && options->stream_count >= 1 && options->stream_count <= STREAMS_MAX
+                   ? 0
+                   : tool_refuse(value, "a move has 1 to 8 streams");
     case 'I':
         options->if_busy = value;
         return departure_parse_busy(value, &ignored)
@@ -170,6 +176,8 @@ static int take_of_move(struct tool_options *options, int letter, const char *va
                    : tool_refuse(value, "a format is raw, vhd or vhdx");
     case 'z': // that they are given is all
     case 'q':
+    case 'E':
+    case 'K':
     case 'M':
     case 'A':
         return 0;
@@ -200,7 +208,7 @@ static int take(struct tool_options *options, int letter, char *value)
     case 'P':
         return guest_pages_parse(value, &options->machine.pages)
                    ? 0
-                   : tool_refuse(value, "pages are 4k, thp or hugetlb");
+                   : tool_refuse(value, "pages are 4k, ksm, thp or hugetlb");
     case 'c':
         return take_vcpus(&options->machine, value);
     case 'd':
@@ -268,7 +276,10 @@ static const struct option options_known[] = {
     {"since", required_argument, NULL, 'e'},
     {"format", required_argument, NULL, 'o'},
     {"abandon", no_argument, NULL, 'A'},
+    {"linked", no_argument, NULL, 'K'},
     // how it moves
+    {"streams", required_argument, NULL, 'T'},
+    {"eager", no_argument, NULL, 'E'},
     {"downtime", required_argument, NULL, 'D'},
     {"bandwidth", required_argument, NULL, 'B'},
     {"if-busy", required_argument, NULL, 'I'},

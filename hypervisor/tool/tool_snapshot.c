@@ -96,8 +96,9 @@ static int revert(struct vm *vm, const struct tool_options *options)
     TEXT(why, WHY_BYTES);
     if (!vm_take(vm, &why) || !snapshot_revert(vm, options->second, &why))
         return tool_fail("%s", why.bytes);
-    return snapshot_has(vm, options->second, SNAPSHOT_STATE) ? tool_go_on(vm, options->second)
-                                                             : TOOL_EXIT_OK;
+    return snapshot_has(vm, options->second, SNAPSHOT_STATE)
+               ? tool_go_on(vm, options->second, options)
+               : TOOL_EXIT_OK;
 }
 
 static int remove_one(struct vm *vm, const struct tool_options *options)

@@ -80,13 +80,14 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
     return tool_launch(vm, NULL);
 }
 
-int tool_go_on(struct vm *vm, const char *snapshot)
+int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options)
 {
+    const struct arrival_wish wish = {snapshot, tool_is_given(options, 'E'), options->bytes_per_s};
     static struct arrival arrival;
     TEXT(why, PATH_MAX + 200);
     if (!settle(vm, &why))
         return tool_fail("%s", why.bytes);
-    if (arrival_open(&arrival, vm, snapshot))
+    if (arrival_open(&arrival, vm, &wish))
         return tool_launch(vm, &arrival);
     arrival_end(&arrival);
     return tool_fail("%s", arrival.why.bytes);
@@ -95,12 +96,11 @@ int tool_go_on(struct vm *vm, const char *snapshot)
 static int take_and_restore(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
-    (void)options;
     if (!vm_take(vm, &why))
         return tool_fail("%s", why.bytes);
     if (!vm_is_saved(vm))
         return tool_fail("%s: the machine is not saved: `lunvm start` boots it", vm->name);
-    return tool_go_on(vm, NULL);
+    return tool_go_on(vm, NULL, options);
 }
 
 int tool_start(const struct tool_verb *verb, int argc, char **argv)

@@ -126,13 +126,14 @@ bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struc
     return true;
 }
 
-static bool is_claimed(const char *file)
+uint64_t disk_exports_find_claim(const char *file)
 {
     const char *const arguments[] = {"lunfs", "stat", file, "--json", NULL};
     struct json_object *answer = access(file, F_OK) == 0 ? program_ask(arguments) : NULL;
-    bool is_so = json_object_get_int64(json_object_object_get(answer, "disk_of_node")) != 0;
+    bool is_claimed = json_object_get_int64(json_object_object_get(answer, "disk_of_node")) != 0;
+    uint64_t generation = json_object_get_uint64(json_object_object_get(answer, "disk_generation"));
     json_object_put(answer);
-    return is_so;
+    return !is_claimed ? 0 : generation != 0 ? generation : UINT64_MAX;
 }
 
 static bool take_and_leave(struct vm *vm, unsigned index, struct text *why)
@@ -154,7 +155,7 @@ static bool take_and_leave(struct vm *vm, unsigned index, struct text *why)
 bool disk_exports_prove_idle(struct vm *vm, struct text *why)
 {
     for (unsigned i = 0; i < vm->disk_count; i++) {
-        if (is_claimed(vm->disks[i]) && !take_and_leave(vm, i, why))
+        if (disk_exports_find_claim(vm->disks[i]) != 0 && !take_and_leave(vm, i, why))
             return false;
     }
     return true;

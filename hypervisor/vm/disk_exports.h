@@ -33,6 +33,9 @@ bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, st
 bool disk_exports_resume(const struct disk_exports *exports, unsigned index, struct text *why);
 // Whether this node could export that file, or one in that directory; else `why` says so.
 bool disk_exports_can_serve(const char *path, struct text *why);
+// The generation under which a file is served or offered; 0: it is not. UINT64_MAX: the daemon is
+// too old to say which.
+uint64_t disk_exports_find_claim(const char *file);
 // Of a machine that has been taken, before its disks are replaced or removed. Its lock alone does
 // not say that no guest has them: that goes with a daemon that dies. The same as a start does; a
 // saved state is of no use after it.

@@ -213,7 +213,7 @@ static const struct member {
     {"memory_reserved_bytes", read_reserved, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
     {"memory_limit_bytes", read_limit, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
     {"memory_shares", read_shares, "is 1 to 1048576", false},
-    {"pages", read_pages, "is 4k, thp or hugetlb", false},
+    {"pages", read_pages, "is 4k, ksm, thp or hugetlb", false},
     {"vcpus", read_vcpus, "is 1 to 64", true},
     {"vsock", read_vsock, "is 3 to 4294967294", false},
     {"kernel", read_kernel, "is a file's name", false},

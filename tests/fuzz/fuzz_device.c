@@ -168,8 +168,9 @@ static void make(struct world *world)
     const struct virtio_balloon_wires wires = {on_told, world};
     struct virtio_served *const all[] = {&world->rng.served, &world->balloon.served,
                                          &world->console.served, &world->memory.served};
-    CHECK(guest_ram_init(&world->ram, 2 * MEMORY_BYTES, GUEST_PAGES_SMALL) == 0);
-    CHECK(guest_ram_add(&world->ram, 2 * VIRTIO_MEM_BLOCK_BYTES) == 0);
+    CHECK(guest_ram_init(&world->ram, 2 * MEMORY_BYTES, 2 * VIRTIO_MEM_BLOCK_BYTES,
+                         GUEST_PAGES_SMALL) == 0);
+    guest_ram_add_spare(&world->ram);
     pci_init(&world->pci);
     interrupts_init(&world->interrupts, -1, false);
     world->balloon.kept = -1;

@@ -46,7 +46,7 @@ works_on() {
 # disk_is_whole NODE: as n3 reads it from the LUN.
 disk_is_whole() {
     payload_ask "$1" "records 0"
-    payload_verify_disk "$(node_path n3)/vm/disk0.raw" "$(payload_figure "$1" records)"
+    payload_verify_disk "$(node_path n3)/${vm##*/}/disk0.raw" "$(payload_figure "$1" records)"
     payload_ask "$1" "records 1"
 }
 

@@ -28,7 +28,9 @@ static void *at(const struct guest_driver *driver, uint64_t address, uint64_t le
 void guest_driver_init(struct guest_driver *driver)
 {
     *driver = (struct guest_driver){.registers = 0};
-    assert_int_equal(guest_ram_init(&driver->ram, GUEST_DRIVER_MEMORY_BYTES, GUEST_PAGES_SMALL), 0);
+    assert_int_equal(guest_ram_init(&driver->ram, GUEST_DRIVER_MEMORY_BYTES,
+                                    GUEST_DRIVER_SPARE_BYTES, GUEST_PAGES_SMALL),
+                     0);
     pci_init(&driver->pci);
     interrupts_init(&driver->interrupts, -1, false); // which says that there is no KVM
     driver->place = (struct virtio_place){-1, &driver->pci, &driver->interrupts, &driver->ram, 0};

@@ -11,7 +11,12 @@
 #include "hypervisor/devices/pci.h"
 #include "hypervisor/devices/virtio_served.h"
 
-enum { GUEST_DRIVER_RING_SIZE = 8, GUEST_DRIVER_QUEUES = 4, GUEST_DRIVER_MEMORY_BYTES = 4 << 20 };
+enum {
+    GUEST_DRIVER_RING_SIZE = 8,
+    GUEST_DRIVER_QUEUES = 4,
+    GUEST_DRIVER_MEMORY_BYTES = 4 << 20,
+    GUEST_DRIVER_SPARE_BYTES = 16 << 20
+};
 
 struct guest_driver {
     struct guest_ram ram;

@@ -492,8 +492,13 @@ tests/unit/test_keeper_devices_SOURCES   := tests/unit/test_keeper_devices.c \
 tests/unit/test_keeper_devices_LIBRARIES := machine base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka -levent_core -ljson-c
 
+UNIT_TESTS += tests/unit/test_machine_bounce
+tests/unit/test_machine_bounce_SOURCES   := tests/unit/test_machine_bounce.c tests/unit/guest_driver.c
+tests/unit/test_machine_bounce_LIBRARIES := machine base
+tests/unit/test_machine_bounce_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_moving
-tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c vm/vm.c vm/vm_save.c)
+tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_save.c)
 tests/unit/test_moving_LIBRARIES := machine base
 tests/unit/test_moving_LDLIBS    := -lcmocka -ljson-c -lzstd
 

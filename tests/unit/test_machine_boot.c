@@ -75,7 +75,7 @@ static bool load(const struct kernel *kernel, struct place *place, struct boot_e
     write_file(place->initrd, initrd, sizeof(initrd));
     const struct boot_options boot = {
         .kernel = place->kernel, .initrd = place->initrd, .command_line = "quiet"};
-    assert_int_equal(guest_ram_init(&place->ram, MEMORY_BYTES, GUEST_PAGES_SMALL), 0);
+    assert_int_equal(guest_ram_init(&place->ram, MEMORY_BYTES, 0, GUEST_PAGES_SMALL), 0);
     bool is_loaded = boot_load(&boot, 2, &place->ram, entry, why);
     unlink(place->kernel);
     unlink(place->initrd);

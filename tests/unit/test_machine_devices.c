@@ -226,7 +226,7 @@ static void memory_has_ends(void **state)
     struct guest_ram ram;
     const uint64_t bytes = UINT64_C(5) << 30;
     (void)state;
-    assert_int_equal(guest_ram_init(&ram, bytes, GUEST_PAGES_SMALL), 0);
+    assert_int_equal(guest_ram_init(&ram, bytes, 0, GUEST_PAGES_SMALL), 0);
     assert_int_equal(ram.region_count, 2);
     assert_non_null(guest_ram_at(&ram, 0, GUEST_RAM_LOW_END));
     assert_null(guest_ram_at(&ram, 0, GUEST_RAM_LOW_END + 1));

@@ -160,7 +160,11 @@ static int64_t ask_blocks(struct guest_driver *driver, struct virtio_mem *memory
 
 static void memory_comes_and_goes_in_blocks(void **state)
 {
-    enum { BLOCKS = 8, PLUG = VIRTIO_MEM_REQ_PLUG, UNPLUG = VIRTIO_MEM_REQ_UNPLUG };
+    enum {
+        BLOCKS = GUEST_DRIVER_SPARE_BYTES / VIRTIO_MEM_BLOCK_BYTES,
+        PLUG = VIRTIO_MEM_REQ_PLUG,
+        UNPLUG = VIRTIO_MEM_REQ_UNPLUG
+    };
     enum { STATE = VIRTIO_MEM_REQ_STATE, WRONG = -VIRTIO_MEM_RESP_ERROR };
     struct guest_driver driver;
     struct virtio_mem memory;
@@ -168,7 +172,7 @@ static void memory_comes_and_goes_in_blocks(void **state)
     const struct virtio_balloon_wires wires = {on_told, told};
     (void)state;
     guest_driver_init(&driver);
-    assert_int_equal(guest_ram_add(&driver.ram, BLOCKS * VIRTIO_MEM_BLOCK_BYTES), 0);
+    guest_ram_add_spare(&driver.ram);
     assert_int_equal(driver.ram.regions[1].address, GUEST_RAM_HIGH_BEGIN);
     assert_true(virtio_mem_init(&memory, &driver.place, &driver.ram.regions[1], &wires));
     assert_true(guest_driver_start(&driver, 0, 1));

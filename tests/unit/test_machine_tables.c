@@ -100,7 +100,7 @@ static void board_init(struct board *board)
     *board = (struct board){.power = {on_wish, &board->wish}, .wish = -1};
     port_bus_init(&board->ports);
     rtc_init(&board->rtc, no_time);
-    assert_int_equal(guest_ram_init(&board->ram, MEMORY_BYTES, GUEST_PAGES_SMALL), 0);
+    assert_int_equal(guest_ram_init(&board->ram, MEMORY_BYTES, 0, GUEST_PAGES_SMALL), 0);
     pci_init(&board->pci);
     firmware_init(&board->firmware, &board->ports, &board->power, &board->pci);
     firmware_tell(&board->firmware, &board->ram, 64, &board->rtc);

@@ -18,7 +18,7 @@
 #include "hypervisor/memory/shares.h"
 #include "hypervisor/moving/convergence.h"
 #include "hypervisor/moving/manifest.h"
-#include "hypervisor/moving/pages.h"
+#include "hypervisor/moving/state_file.h"
 
 static const uint64_t mib = 1 << 20, second_ns = 1000000000;
 
@@ -30,22 +30,28 @@ static const uint64_t mib = 1 << 20, second_ns = 1000000000;
 struct loaded {
     struct manifest manifest;
     struct processor_model model;
-    struct page_receiver receiver;
+    struct remote_ram ram;
 };
+
+static struct remote_ram new_ram(uint64_t length)
+{
+    struct remote_ram ram = remote_ram_of_file(memfd_create("memory", 0), length);
+    assert_int_equal(ftruncate(ram.file, (off_t)length), 0);
+    assert_true(remote_ram_map(&ram, GUEST_PAGES_SMALL));
+    return ram;
+}
 
 // As far as that goes without a machine.
 static bool load(int file, struct loaded *loaded, struct text *why)
 {
     struct section_stream from;
-    int memory = memfd_create("memory", 0);
-    assert_int_equal(ftruncate(memory, (off_t)(64 * mib)), 0);
-    assert_true(page_receiver_init(&loaded->receiver, memory, 64 * mib, GUEST_PAGES_SMALL));
+    struct state_places places;
+    loaded->ram = new_ram(64 * mib);
     section_stream_open(&from, file, "state", why);
-    bool is_good =
-        manifest_get(&loaded->manifest, &from) && machine_pass_model(&loaded->model, &from, true);
+    bool is_good = state_file_get_head(&from, &loaded->manifest, &places) &&
+                   machine_pass_model(&loaded->model, &from, true);
     while (is_good && !section_is(&from, "end"))
-        is_good = section_get(&from) &&
-                  (!section_is(&from, "pages") || page_receiver_take(&loaded->receiver, &from));
+        is_good = pages_receive(&from, &loaded->ram);
     section_stream_close(&from);
     manifest_deinit(&loaded->manifest);
     return is_good;
@@ -59,10 +65,10 @@ static void test_first_version_is_read(void **state)
     assert_true(load(open(GOLDEN, O_RDONLY), &loaded, &why));
     assert_int_equal(loaded.manifest.generations[0], 1);
     assert_int_equal(loaded.manifest.slots.disks[0], MACHINE_DISK_SLOT);
-    const uint8_t *counters = loaded.receiver.ram.regions[0].bytes + 16 * mib;
+    const uint8_t *counters = loaded.ram.bytes + 16 * mib;
     for (size_t page = 0; page <= 64; page++)
-        assert_int_equal(counters[page * DIRTY_PAGE_BYTES] != 0, page < 64);
-    page_receiver_deinit(&loaded.receiver);
+        assert_int_equal(counters[page * GUEST_RAM_PAGE_BYTES] != 0, page < 64);
+    remote_ram_close(&loaded.ram);
 }
 
 static void expect_refusal(const uint8_t *bytes, size_t length, const char *words)
@@ -72,7 +78,7 @@ static void expect_refusal(const uint8_t *bytes, size_t length, const char *word
     int file = memfd_create("state", 0);
     assert_int_equal(pwrite(file, bytes, length, 0), length);
     assert_false(load(file, &loaded, &why));
-    page_receiver_deinit(&loaded.receiver);
+    remote_ram_close(&loaded.ram);
     if (strstr(why.bytes, words) == NULL)
         fail_msg("not '%s' in '%s'", words, why.bytes);
 }
@@ -105,9 +111,16 @@ static void test_every_section_is_refused_by_its_name(void **state)
     }
 }
 
+static bool take_page(void *context, uint64_t page, const void *bytes)
+{
+    (void)context, (void)bytes;
+    assert_in_range(page, 0, 511);
+    return true;
+}
+
 static void test_pages_stay_inside(void **state)
 {
-    static uint64_t section[2 + DIRTY_PAGE_BYTES / 8];
+    static uint64_t section[2 + GUEST_RAM_PAGE_BYTES / 8];
     static const struct {
         uint64_t count_and_flags, entry;
         size_t length;
@@ -122,20 +135,16 @@ static void test_pages_stay_inside(void **state)
         {1 | UINT64_C(1) << 32, 1, sizeof(section), false}, // no zstd
         {0, 0, 4, false},
     };
-    struct page_receiver receiver;
+    const struct page_store store = {512, take_page, NULL};
     TEXT(why, 300);
-    int memory = memfd_create("memory", 0);
     (void)state;
-    assert_int_equal(ftruncate(memory, (off_t)(2 * mib)), 0);
-    assert_true(page_receiver_init(&receiver, memory, 2 * mib, GUEST_PAGES_SMALL));
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct section_stream from = {
             .name = "", .why = &why, .bytes = (void *)section, .length = cases[i].length};
         section[0] = cases[i].count_and_flags;
         section[1] = cases[i].entry;
-        assert_int_equal(page_receiver_take(&receiver, &from), cases[i].is_good);
+        assert_int_equal(pages_unpack(&from, &store), cases[i].is_good);
     }
-    page_receiver_deinit(&receiver);
 }
 
 // --- processors ----------------------------------------------------------------------------------

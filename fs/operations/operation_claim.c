@@ -172,21 +172,36 @@ static int acquire_owner(struct open_inode *open)
     return result == -EAGAIN ? -EBUSY : result;
 }
 
+// Whose claim it is waits: the lock is with somebody who came too late, and is slow to find that
+// out.
+//
+//   n2  has the claim ── worker dies ───────────── new worker: the lock is taken ······ goes on
+//   n1  asks for the offer that was ── gets the lock ── stands still ───────── ESTALE ──┘
+static int acquire_or_refuse(struct open_inode *open, struct claim_wish *wish)
+{
+    struct disk_claim found;
+    for (;;) {
+        int result = acquire_owner(open);
+        if (result != -EBUSY)
+            return result;
+        result = operation_get_claim(open->volume, open->number, &found);
+        if (result != 0 || !is_granted(wish, &found))
+            return result != 0 ? result : refuse(wish, &found);
+    }
+}
+
 int operation_claim(struct volume *volume, struct open_file *file, struct claim_wish *wish)
 {
     struct open_inode *open = file->inode;
-    struct disk_claim found;
     int result = transaction_check_writable(volume);
     if (result == 0 && (open->owner_lock != NULL || open->writing_handles > 0))
         result = -ETXTBSY;
     if (result == 0)
-        result = acquire_owner(open);
-    if (result == -EBUSY && operation_get_claim(volume, open->number, &found) == 0)
-        result = refuse(wish, &found);
+        result = acquire_or_refuse(open, wish);
     if (result != 0)
         return result;
     result = take_locked(open, wish);
-    if (result == 0 && !wish->resumes)
+    if (result == 0 && !wish->resumes && !SABOTAGE(hand_over_before_record))
         result = operation_sync_file(volume, file, false);
     if (result != 0)
         release_owner(open);

@@ -68,16 +68,20 @@ void hand_over_deinit(struct hand_over *hand_over)
 }
 
 // For the disks [first, end) at once: they share commits.
-static enum hand_over_outcome ask(struct hand_over *hand_over, unsigned first, unsigned end)
+static enum hand_over_outcome ask(void *context, unsigned first, unsigned end)
 {
+    struct hand_over *hand_over = context;
     enum hand_over_outcome outcome = HAND_OVER_OURS;
+    if (first > 0)
+        move_step_reach(MOVE_has_first_disk);
     for (unsigned i = first; i < end; i++)
         send(hand_over->cues[i], "", 1, MSG_NOSIGNAL);
     for (unsigned i = first; i < end; i++) {
         int status = program_wait(hand_over->children[i]);
         hand_over->children[i] = -1;
-        if (status != 0 && outcome != HAND_OVER_LOST)
-            outcome = status == STATUS_GONE ? HAND_OVER_LOST : HAND_OVER_OPEN;
+        if (status != 0)
+            outcome =
+                hand_over_combine(outcome, status == STATUS_GONE ? HAND_OVER_LOST : HAND_OVER_OPEN);
     }
     return outcome;
 }
@@ -92,9 +96,5 @@ bool hand_over_offer(struct hand_over *hand_over, struct text *why)
 
 enum hand_over_outcome hand_over_take(struct hand_over *hand_over)
 {
-    enum hand_over_outcome outcome = ask(hand_over, 0, hand_over->count > 0 ? 1 : 0);
-    if (outcome != HAND_OVER_OURS)
-        return outcome;
-    move_step_reach(MOVE_has_first_disk);
-    return ask(hand_over, 1, hand_over->count);
+    return hand_over_decide(hand_over->count, ask, hand_over);
 }

@@ -13,6 +13,7 @@
 
 #include <sys/types.h>
 
+#include "hypervisor/moving/hand_over_rule.h"
 #include "hypervisor/vm/disk_exports.h"
 
 // The generations of the disks, in their order. False with one sentence in `why`: not all are
@@ -34,11 +35,5 @@ void hand_over_deinit(struct hand_over *hand_over); // again, or of zeroes: noth
 
 // The machine is frozen. False with one sentence in `why`: some may be offered.
 bool hand_over_offer(struct hand_over *hand_over, struct text *why);
-
-enum hand_over_outcome {
-    HAND_OVER_OURS, // all are exported here
-    HAND_OVER_LOST, // for good
-    HAND_OVER_OPEN, // no answer, standard error says why: ask again, with the same ticket
-};
-
+// Standard error says why it is open.
 enum hand_over_outcome hand_over_take(struct hand_over *hand_over);

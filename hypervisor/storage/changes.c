@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/changes.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <json-c/json.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "fs/base/memory.h"
 #include "fs/base/text.h"
@@ -61,6 +63,21 @@ bool changes_init(struct changes *changes, const char *before, const char *after
 {
     *changes = (struct changes){{NULL, 0}, {NULL, 0}};
     return read_extents(&changes->before, before, why) && read_extents(&changes->after, after, why);
+}
+
+void changes_init_foreign(struct changes *changes, int file)
+{
+    struct file_extents *extents = &changes->after;
+    *changes = (struct changes){{NULL, 0}, {NULL, 0}};
+    for (off_t first, end = 0;
+         end < INT64_MAX && ((first = lseek(file, end, SEEK_DATA)) >= 0 || errno != ENXIO);) {
+        first = first >= 0 ? first : end;
+        end = lseek(file, first, SEEK_HOLE);
+        end = end > first ? end : INT64_MAX; // it does not say: all the rest
+        extents->each = memory_resize(extents->each, extents->count + 1, sizeof(*extents->each));
+        extents->each[extents->count++] =
+            (struct file_extent){.offset = (uint64_t)first, .end = (uint64_t)end};
+    }
 }
 
 void changes_deinit(struct changes *changes)

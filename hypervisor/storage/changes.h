@@ -28,6 +28,8 @@ enum change { CHANGE_NONE, CHANGE_TO_DATA, CHANGE_TO_ZEROES };
 
 // `before` NULL: as from an empty file. False with one sentence in `why`; deinit in any case.
 bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why);
+// From nothing to an open file of any file system.
+void changes_init_foreign(struct changes *changes, int file);
 void changes_deinit(struct changes *changes); // of zeroes: nothing
 // At `offset`; `*length`, 1 or more, is cut to how far that holds.
 enum change changes_find(const struct changes *changes, uint64_t offset, uint64_t *length);

@@ -27,6 +27,7 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, co
                  struct text *why)
 {
     struct mirror mirror = {.source = vm->disks[index], .target = target, .why = why};
+    mirror.is_foreign = exports == NULL && disk_exports_is_foreign(mirror.source);
     if (exports != NULL && !disk_exports_suspend(exports, index, why))
         return false;
     if (!mirror_complete(&mirror)) {

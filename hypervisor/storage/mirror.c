@@ -30,12 +30,13 @@ enum { MARK_EVERY_BYTES = 64 << 20, PATH_BYTES = PATH_MAX + 16 };
 struct mark_disk {
     le64_t round;      // from 1 on; its clone is the one of round % 2
     le64_t offset;     // UINT64_MAX: the round is over
-    le64_t born_ns[2]; // of both clones
+    le64_t born_ns[2]; // of both clones; of a foreign source its inode, and its last change
 };
 
 struct round {
     struct mirror *mirror;
     char partial[PATH_BYTES], clones[2][PATH_BYTES];
+    int source;
     int file; // the partial one
     struct mark_disk mark;
     struct image_changes changes;
@@ -147,7 +148,8 @@ static bool open_and_copy(struct round *r)
     struct image_changes *changes = &r->changes;
     struct vhd_information source, target;
     uint64_t round = le64_get(r->mark.round);
-    const char *after = r->clones[round % 2], *before = round > 1 ? r->clones[1 - round % 2] : NULL;
+    const char *after = r->mirror->is_foreign ? r->mirror->source : r->clones[round % 2],
+               *before = round > 1 ? r->clones[1 - round % 2] : NULL;
     if (!open_image(r, after, &changes->after) ||
         (before != NULL && !open_image(r, before, &changes->before)))
         return false;
@@ -156,8 +158,11 @@ static bool open_and_copy(struct round *r)
         !open_image(r, r->partial, &changes->target))
         return false;
     vhd_image_information(changes->target, &target);
+    if (r->mirror->is_foreign)
+        changes_init_foreign(&changes->files, r->source);
     if (source.size_bytes == target.size_bytes && source.sector_bytes == target.sector_bytes)
-        return changes_init(&changes->files, before, after, r->mirror->why) &&
+        return (r->mirror->is_foreign ||
+                changes_init(&changes->files, before, after, r->mirror->why)) &&
                copy(r, source.size_bytes);
     text_add(r->mirror->why, "%s would have another size, or other sectors, than the guest knows",
              r->mirror->target);
@@ -212,6 +217,22 @@ static bool resume(struct round *r)
     return true;
 }
 
+static bool copy_foreign(struct round *r)
+{
+    struct stat found;
+    if (fstat(r->source, &found) != 0 || !S_ISREG(found.st_mode))
+        return check(r, r->mirror->source, -EINVAL);
+    const struct mark_disk first = {
+        .round = le64_make(1),
+        .born_ns = {
+            le64_make(found.st_ino),
+            le64_make((uint64_t)(found.st_ctim.tv_sec * 1000000000 + found.st_ctim.tv_nsec))}};
+    if (fgetxattr(r->file, MARK, &r->mark, sizeof(r->mark)) != sizeof(r->mark) ||
+        memcmp(r->mark.born_ns, first.born_ns, sizeof(first.born_ns)) != 0)
+        r->mark = first;
+    return finish_round(r);
+}
+
 static bool publish(const struct round *r)
 {
     bool is_there =
@@ -226,13 +247,15 @@ static bool run(struct mirror *mirror, bool publishes)
 {
     struct round r = {.mirror = mirror};
     name_files(&r, mirror);
-    CLEANUP_CLOSE int source = open(mirror->source, O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int source = r.source = open(mirror->source, O_RDONLY | O_CLOEXEC);
     if (source < 0 || flock(source, LOCK_EX | LOCK_NB) != 0)
         return check(&r, mirror->source, errno == EAGAIN ? -EALREADY : -errno);
     CLEANUP_CLOSE int file = r.file = open(r.partial, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (file < 0 || flock(file, LOCK_EX | LOCK_NB) != 0)
         return check(&r, mirror->target, errno == EAGAIN ? -EALREADY : -errno);
-    return resume(&r) && begin_round(&r) && finish_round(&r) && (!publishes || publish(&r));
+    bool is_copied =
+        mirror->is_foreign ? copy_foreign(&r) : resume(&r) && begin_round(&r) && finish_round(&r);
+    return is_copied && (!publishes || publish(&r));
 }
 
 bool mirror_catch_up(struct mirror *mirror)

@@ -7,7 +7,8 @@
 //   beside the target   .NAME.partial   as clone 2 up to an offset, behind it as either of both
 //
 // Round and offset stand in an attribute of the partial file, written when the data before them is
-// durable: whoever comes after a crash goes on there.
+// durable: whoever comes after a crash goes on there. A source that is on no lunfs volume has no
+// guest and no clones: it takes one round, which begins anew if it has changed.
 //
 // What returns false has put one sentence into `why`.
 #pragma once
@@ -19,6 +20,7 @@ struct mirror {
     struct vhd_progress *progress; // may be NULL
     struct text *why;
     uint64_t copied_bytes; // in the last round
+    bool is_foreign;       // the source
 };
 
 // The partial file has what the source had at some moment during this call.

@@ -76,7 +76,13 @@ static int move_disk(struct moving *moving, unsigned index)
     TEXT(source, PATH_MAX);
     TEXT(target, PATH_MAX);
     TEXT(why, 2 * PATH_MAX);
-    struct mirror mirror = {source.bytes, target.bytes, &moving->progress, &why, 0};
+    struct mirror mirror = {source.bytes,
+                            target.bytes,
+                            &moving->progress,
+                            &why,
+                            0,
+                            moving->vm->lock >= 0 &&
+                                disk_exports_is_foreign(moving->vm->disks[index])};
     text_add(&source, "%s", moving->vm->disks[index]);
     const char *name = strrchr(source.bytes, '/') + 1, *dot = strrchr(name, '.'),
                *format = moving->options->format;

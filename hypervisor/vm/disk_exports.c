@@ -83,11 +83,16 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
     return is_done;
 }
 
-bool disk_exports_can_serve(const char *path, struct text *why)
+bool disk_exports_is_foreign(const char *path)
 {
     const char *const arguments[] = {"lunfs", "export", "list", path, NULL};
     TEXT(ignored, 100);
-    bool can = access(path, W_OK) == 0 && program_run_quietly(arguments, &ignored);
+    return !program_run_quietly(arguments, &ignored);
+}
+
+bool disk_exports_can_serve(const char *path, struct text *why)
+{
+    bool can = access(path, W_OK) == 0 && !disk_exports_is_foreign(path);
     if (!can)
         text_add(why, "%s is on no lunfs volume that this node has mounted for writing", path);
     return can;
@@ -129,7 +134,7 @@ bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struc
 uint64_t disk_exports_find_claim(const char *file)
 {
     const char *const arguments[] = {"lunfs", "stat", file, "--json", NULL};
-    struct json_object *answer = access(file, F_OK) == 0 ? program_ask(arguments) : NULL;
+    struct json_object *answer = disk_exports_is_foreign(file) ? NULL : program_ask(arguments);
     bool is_claimed = json_object_get_int64(json_object_object_get(answer, "disk_of_node")) != 0;
     uint64_t generation = json_object_get_uint64(json_object_object_get(answer, "disk_generation"));
     json_object_put(answer);

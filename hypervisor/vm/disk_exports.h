@@ -31,6 +31,8 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why);
 // Nobody serves the disk in between, and vm->disks[index] may become another file. The same.
 bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, struct text *why);
 bool disk_exports_resume(const struct disk_exports *exports, unsigned index, struct text *why);
+// No daemon of this node answers for that file or directory.
+bool disk_exports_is_foreign(const char *path);
 // Whether this node could export that file, or one in that directory; else `why` says so.
 bool disk_exports_can_serve(const char *path, struct text *why);
 // The generation under which a file is served or offered; 0: it is not. UINT64_MAX: the daemon is

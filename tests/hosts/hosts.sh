@@ -14,7 +14,7 @@ COROSYNC_TOKEN_MS=5000 # three emulated machines share the processors
 
 VOLUME=/mnt/lun
 GUEST=$BUILD/hosts-guest
-HOSTS=(n1 n2 n3)
+mapfile -t HOSTS < <(seq -f n%g "${HOST_COUNT:-3}")
 
 # _call ADDRESS LINE THROUGH...: the other end of `serve`. 255: it did not answer.
 _call() {
@@ -53,7 +53,7 @@ address add 10.78.0.1/24 dev commands
 link set commands up
 END
     [ ! -e "$RUN_DIR/$1/log/console" ] || mv --backup=numbered "$RUN_DIR/$1/log/console"{,.before}
-    MACHINE_MIB=1280 MACHINE_OPTIONS="
+    MACHINE_MIB=${HOST_MIB:-1280} MACHINE_OPTIONS="
         -netdev tap,id=commands,ifname=commands,script=no,downscript=no -device virtio-net-pci,netdev=commands,romfile=
         -netdev tap,id=cluster,ifname=cluster,script=no,downscript=no -device virtio-net-pci,netdev=cluster,romfile=,mac=02:00:00:00:01:0$number
         -drive if=none,id=lun,format=raw,file.locking=off,file=$(lun_path "$1") -device virtio-scsi-pci -device scsi-hd,drive=lun" \
@@ -96,7 +96,7 @@ hosts_stop() {
     lunfs_fsck
 }
 
-host_after() { echo "n$((${1#n} % 3 + 1))"; }
+host_after() { echo "n$((${1#n} % ${#HOSTS[@]} + 1))"; }
 
 power_off() { node_kill "$1"; }
 
@@ -115,7 +115,7 @@ panic() {
 disk_stall() { lun_path_set "$1" hang; }
 disk_heal() { lun_path_set "$1" pass; }
 
-# --- guests: 1, 2 and 3 --------------------------------------------------------------------------------
+# --- guests: 1 to 12 -----------------------------------------------------------------------------------
 
 # in_guest NUMBER SCRIPT: over its network card, wherever it is.
 in_guest() {

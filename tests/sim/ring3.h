@@ -86,6 +86,7 @@ struct ring3_options {
     unsigned fault_count;     // UINT_MAX: the seed decides
     uint64_t faults;          // mask of 1 << enum ring3_fault
     bool has_reservations;    // the LUN, whatever the seed says
+    bool has_guest;           // ring3_guest.c
     bool is_short;            // a few seconds, some operations, one fault
     bool is_lean;             // short, and as cheap as can be: for very many (ring3_has_extras)
     FILE *trace;              // NULL: none
@@ -101,6 +102,7 @@ struct ring3_result {
     bool is_failed;
     char failure[RING3_FAILURE_BYTES];
     uint64_t operations, unknown, transfers; // answered, lost with their node, past the core
+    uint64_t hand_overs;                     // after which the guest ran
     uint64_t looks;                          // of the last one at everything, answered
     uint64_t lives, recoveries, virtual_ns, writes, late_writes, refused_writes, steps,
         replays_checked;
@@ -481,6 +483,9 @@ void ring3_grow_start(struct ring3 *ring3);
 // finds it there. From a coroutine.
 void ring3_grow_use(struct ring3 *ring3, struct ring3_life *life);
 void ring3_grow_look(struct ring3 *ring3, struct ring3_life *life);
+
+// ring3_guest.c: a virtual machine that moves. From a coroutine, before the faults.
+void ring3_guest_start(struct ring3 *ring3, struct volume *volume);
 
 // ring3_check.c: what must hold at all times
 void ring3_check_start(struct ring3 *ring3);

@@ -313,6 +313,8 @@ static void set_up(void *argument)
         make_shared(job->ring3, volume, RING3_FILE, name);
     }
     ring3_quota_set_up(job->ring3, job->life);
+    if (job->ring3->options.has_guest)
+        ring3_guest_start(job->ring3, volume);
     CHECK(operation_sync_volume(volume) == 0);
     job->is_done = true;
 }
@@ -374,7 +376,7 @@ static void run_parts(struct ring3 *ring3)
     if (!do_in_coroutine(ring3, ring3->machines[0].life, "making the shared files", set_up))
         return;
     uint64_t began_ns = ring3->world->now_ns;
-    ring3->clients_at_work = ring3->client_count;
+    ring3->clients_at_work += ring3->client_count;
     for (unsigned i = 0; i < ring3->client_count; i++)
         coroutine_start(ring3->scheduler, "client", ring3_client_work, ring3->clients[i]);
     ring3_freezes_start(ring3);

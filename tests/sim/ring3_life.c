@@ -209,8 +209,10 @@ static void release_handles(struct ring3_life *life)
 {
     struct ring3_handle *handle;
     LIST_FOREACH (handle, &life->handles, link) {
-        if (handle->open != NULL)
-            operation_release(life->volume, handle->open);
+        if (handle->open == NULL)
+            continue;
+        operation_end_claim(handle->open, true);
+        operation_release(life->volume, handle->open);
         handle->open = NULL;
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // ring3-sim: seeded histories of whole nodes on one LUN (tests/sim/seeds.h).
 //   ring3-sim [--short|--lean] [--machines N] [--operations N] [--faults N] [--only FAULT,...]
-//             [--reservations] [--table] [--no-empty-cell] [--sabotage SWITCH]
+//             [--reservations] [--guest] [--table] [--no-empty-cell] [--sabotage SWITCH]
 // A line of the corpus may say "short", --lean, --reservations and --only behind its seed. --table
 // prints how the histories are spread and which fault came in which phase of a recovery;
 // --no-empty-cell fails if one never did. With
@@ -67,6 +67,9 @@ static bool take(void *context, int option, char *argument)
     case 'z': // each LUN has them
         options->has_reservations = true;
         return true;
+    case 'G':
+        options->has_guest = true;
+        return true;
     case 't':
         program->prints_table = true;
         return true;
@@ -83,10 +86,13 @@ static struct ring3_options options_of(const struct program *program, const char
 {
     struct ring3_options options = program->options;
     char faults[SEEDS_OPTIONS_BYTES];
-    const char *only = strstr(line, "--only ");
+    const char *only = strstr(line, "--only "), *count = strstr(line, "--faults ");
     options.is_lean |= strstr(line, "--lean") != NULL;
     options.is_short |= options.is_lean || strstr(line, "short") != NULL;
     options.has_reservations |= strstr(line, "--reservations") != NULL;
+    options.has_guest |= strstr(line, "--guest") != NULL;
+    if (count != NULL)
+        options.fault_count = (unsigned)strtoul(count + strlen("--faults "), NULL, 10);
     if (only != NULL) {
         text_copy(faults, sizeof(faults), only + strlen("--only "));
         faults[strcspn(faults, " ")] = '\0';
@@ -125,8 +131,9 @@ static void describe(const void *context, const char *line, char text[SEEDS_OPTI
         snprintf(operations, sizeof(operations), " --operations %u", options->operation_count);
     if (options->fault_count != UINT_MAX)
         snprintf(faults, sizeof(faults), " --faults %u", options->fault_count);
-    snprintf(text, SEEDS_OPTIONS_BYTES, "%s%s%s%s%s", options->is_lean ? " --lean" : size,
-             options->has_reservations ? " --reservations" : "", machines, operations, faults);
+    snprintf(text, SEEDS_OPTIONS_BYTES, "%s%s%s%s%s%s", options->is_lean ? " --lean" : size,
+             options->has_reservations ? " --reservations" : "",
+             options->has_guest ? " --guest" : "", machines, operations, faults);
     if (program->sabotage != SABOTAGE_none)
         snprintf(text + strlen(text), SEEDS_OPTIONS_BYTES - strlen(text), " --sabotage %s",
                  sabotage_describe(program->sabotage).name);
@@ -158,17 +165,13 @@ static bool report(const void *context, const void *sum, uint64_t first, uint64_
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"short", no_argument, NULL, 'b'},
-                                            {"lean", no_argument, NULL, 'l'},
-                                            {"machines", required_argument, NULL, 'm'},
-                                            {"operations", required_argument, NULL, 'o'},
-                                            {"faults", required_argument, NULL, 'f'},
-                                            {"only", required_argument, NULL, 'y'},
-                                            {"sabotage", required_argument, NULL, 'x'},
-                                            {"reservations", no_argument, NULL, 'z'},
-                                            {"table", no_argument, NULL, 't'},
-                                            {"no-empty-cell", no_argument, NULL, 'e'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"short", no_argument, NULL, 'b'},          {"lean", no_argument, NULL, 'l'},
+        {"machines", required_argument, NULL, 'm'}, {"operations", required_argument, NULL, 'o'},
+        {"faults", required_argument, NULL, 'f'},   {"only", required_argument, NULL, 'y'},
+        {"sabotage", required_argument, NULL, 'x'}, {"reservations", no_argument, NULL, 'z'},
+        {"guest", no_argument, NULL, 'G'},          {"table", no_argument, NULL, 't'},
+        {"no-empty-cell", no_argument, NULL, 'e'},  {NULL, 0, NULL, 0}};
     struct program context = {.options = {.fault_count = UINT_MAX,
                                           .faults = RING3_FAULTS_ALL,
                                           .scheduler = ring3_scheduler_new()}};

@@ -57,6 +57,18 @@ static bool run_dawdling(uint64_t seed, void **context, char failure[HUNT_FAILUR
 {
     return run(32 * seed + 13, context, failure);
 }
+// A guest that moves outlives workers.
+static bool run_guest(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    struct ring3_options options = {.seed = seed,
+                                    .fault_count = UINT_MAX,
+                                    .faults = UINT64_C(1) << RING3_FAULT_worker,
+                                    .has_guest = true,
+                                    .is_short = true,
+                                    .is_lean = true};
+    return run_with(options, context, failure);
+}
+
 _Static_assert(sizeof(((struct ring3_result *)0)->failure) <= HUNT_FAILURE_BYTES, "failure");
 
 // Each checker of ring3_check*.c, with a switch that it must find by itself.
@@ -123,7 +135,14 @@ int main(int argc, char **argv)
                                          .prefixes = joiners,
                                          .seconds_max = 600,
                                          .run = run_dawdling};
+    static const char *const hand_overs[] = {"hand_over_", "disk_any_generation", NULL};
+    static const struct hunt guest = {.subject = "whole nodes: a guest moves",
+                                      .prefixes = hand_overs,
+                                      .seconds_max = 600,
+                                      .run = run_guest,
+                                      .sentence = "the guest"};
     int status = hunt_main(&hunt, argc, argv);
+    status |= hunt_main(&guest, argc, argv);
     status |= hunt_main(&reserved, argc, argv);
     status |= hunt_main(&moving, argc, argv);
     status |= hunt_main(&striking, argc, argv);

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # scripts for other shells
+# Ten linked clones of a Linux guest that has booted, on one host.
+
+# The guest gives each new card the address that its MAC ends with.
+is_saved() {
+    guest_create n1 1
+    guest_start n1 1
+    in_guest 1 'head -c 20000000 /dev/urandom > /kept; cksum < /kept > /data/sum; old=$(cat /sys/class/net/eth0/address);
+        { until card=$(grep -L "$old" /sys/class/net/eth*/address); [ -n "$card" ]; do sleep 5; done;
+          ifconfig "$(echo "$card" | cut -d / -f 5)" "10.77.1.1$(cut -d : -f 6 "$card")/24" up; } > /dev/console 2>&1 &'
+    machine n1 save 1 --downtime 1000
+}
+
+available_mib() { on n1 awk '/^MemAvailable:/ { print int($2 / 1024) }' /proc/meminfo; }
+
+are_cloned() {
+    local number first_mib
+    for number in {2..11}; do
+        machine n1 clone 1 "$VOLUME/guest$number" --linked
+        machine n1 restore "$number"
+        machine n1 attach "$number" --net "$(printf 'tap%d,02:00:00:00:02:%02d' "$number" "$number")"
+        wait_until 120 "clone $number to answer" in_guest "$number" "echo $number > /who && cp /who /data/ && sync"
+        [ "$number" -gt 2 ] || first_mib=$(available_mib)
+    done
+    echo "$(((first_mib - $(available_mib)) / 9)) MiB for each but the first"
+}
+
+are_their_own() {
+    local number
+    for number in {2..11}; do
+        expect_equal "clone $number" "$(in_guest "$number" 'cat /who; dd if=/data/who bs=4k iflag=direct status=none' | xargs)" "$number $number"
+    done
+    in_guest 11 'cksum < /kept | cmp - /data/sum && ! dmesg | grep -E "BUG|Oops|I/O error" &&
+        fio --max-jobs=4 --name=verify --filename=/data/fio --size=16M --direct=1 --ioengine=libaio --iodepth=32 --rw=randwrite
+            --bsrange=4k-1M --verify=crc32c --verify_fatal=1' | grep 'err= 0'
+}
+
+step "a guest is saved" is_saved
+step "ten clones of it go on, and get cards" are_cloned
+step "each has its own memory and disk; fio verifies through a bounce region" are_their_own

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// A guest's disk on one machine, as the workers that follow each other there export it
+// (fs/export/export.c). From a coroutine. All return 0 or a negative errno, -ENOTCONN for no
+// answer.
+#pragma once
+
+#include "fs/operations/operation.h"
+#include "tests/sim/ring3.h"
+
+struct ring3_disk {
+    struct ring3_machine *machine;
+    uint64_t up_since_ns; // of the boot that has it
+    uint64_t inode;
+    struct ring3_handle *handle; // NULL: not served
+    struct disk_claim claim;     // that the next worker resumes; node_id 0: none
+};
+
+bool ring3_disk_has_power(const struct ring3_disk *disk);
+// `after`, `ticket`: as for exports_create; `after` 0 takes it by force. -ESTALE: another one has
+// it.
+int ring3_disk_take(struct ring3_disk *disk, uint64_t after, uint64_t ticket);
+int ring3_disk_offer(struct ring3_disk *disk);
+// A block that says a number. -EBUSY: it is not served any more, for good.
+int ring3_disk_write(struct ring3_disk *disk, uint64_t block, uint64_t number);
+int ring3_disk_read(struct ring3_disk *disk, uint64_t block, uint64_t *number);
+void ring3_disk_end(struct ring3_disk *disk);

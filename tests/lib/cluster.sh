@@ -107,7 +107,8 @@ node_boot() {
 
 _cable_plug() {
     local node=$1 cluster=${NODE_CLUSTER[$1]}
-    # A dead node's interface lingers until the kernel has torn its namespace down.
+    # A dead node's interface lingers until the kernel has torn its namespace down, which a connection can put off.
+    _switch_exec "$cluster" ip link delete "port-$node" 2> /dev/null || true
     wait_until 5 "port of $node to be free" _port_add "$cluster" "$node"
     _switch_exec "$cluster" sh -c '
         ip link set "port-$1" master br0 && ip link set "port-$1" up &&

@@ -38,6 +38,9 @@ static mode_t mode_of(const struct ring3_object *object)
 
 static bool undo(struct ring3_client *client, struct ring3_object *object)
 {
+    // It may bring back the mode of a chmod that was lost, and then the access list follows.
+    if (!ring3_cell_is_certain(&object->mode))
+        object->access.is_blind = true;
     return change_mode(client, object, "chmod without set-id bits",
                        mode_of(object) & ~(mode_t)(S_ISUID | S_ISGID), SET_MODE) &&
            ring3_special_sync(client);

@@ -24,6 +24,12 @@ static void settle(struct export_source *source)
 // The next request of the ring; NULL: there is none, or the guest was cut off.
 static struct export_request *take(struct export_queue *queue)
 {
+    // Their pages are touched when they are needed: most queues are shallow, and a guest that moves
+    // waits for their start.
+    if (queue->unused == NULL && queue->in_flight < queue->ring.place.size) {
+        queue->unused = &queue->requests[queue->in_flight];
+        *queue->unused = (struct export_request){.queue = queue, .disk = queue->disk};
+    }
     struct export_request *request = queue->unused;
     if (request != NULL && virtio_ring_take(&queue->ring, &request->chain)) {
         queue->unused = request->next_unused;
@@ -114,16 +120,10 @@ const char *export_queue_start(struct export_queue *queue, const struct guest_me
     queue->memory = memory;
     queue->kick = kick;
     queue->call = call;
-    queue->requests = calloc(place->size, sizeof(*queue->requests));
+    queue->requests = malloc(place->size * sizeof(*queue->requests));
     if (queue->requests == NULL)
         return "there is no memory for a queue";
     queue->unused = NULL;
-    for (unsigned i = place->size; i-- > 0;) {
-        queue->requests[i].queue = queue;
-        queue->requests[i].disk = queue->disk;
-        queue->requests[i].next_unused = queue->unused;
-        queue->unused = &queue->requests[i];
-    }
     export_lane_call(queue->lane, start_step, queue);
     if (queue->is_started)
         return NULL;

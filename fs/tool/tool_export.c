@@ -6,8 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "fs/base/cleanup.h"
 #include "fs/base/text.h"
@@ -20,6 +22,7 @@ struct request {
     struct json_object *arguments;
     bool json;
     bool waits_for_cue; // all is looked up; the daemon is asked when a byte comes
+    int cue;            // that byte
 };
 
 // --- the command line ----------------------------------------------------------------------------
@@ -109,7 +112,8 @@ static bool find_target(const struct request *request, struct tool_target *targe
 static struct json_object *ask(struct request *request, const char *verb)
 {
     struct tool_target target;
-    if (!find_target(request, &target) || (request->waits_for_cue && getchar() == EOF))
+    if (!find_target(request, &target) ||
+        (request->waits_for_cue && (request->cue = getchar()) == EOF))
         return NULL;
     request->waits_for_cue = false;
     return tool_target_ask(&target, verb, request->arguments);
@@ -295,6 +299,9 @@ int tool_export(const struct tool_verb *verb, int argc, char **argv)
             (request.what != NULL || request.device != NULL || !actions[i].needs_file))
             exit_code = actions[i].run(&request);
     }
+    // Who gave this cue has no time for a process to end.
+    if (request.cue == '?' && send(STDIN_FILENO, &(char){(char)exit_code}, 1, MSG_NOSIGNAL) == 1)
+        getchar();
     json_object_put(request.arguments);
     bool asks_help = argc > 1 && strcmp(argv[argc - 1], "--help") == 0;
     return exit_code == TOOL_EXIT_USAGE ? tool_usage(verb, asks_help) : exit_code;

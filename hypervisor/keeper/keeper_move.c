@@ -91,6 +91,7 @@ static void end_arrival(struct keeper_move *move, const char *trouble)
         fprintf(stderr, "lunvm: %s\n", move->arrival->why.bytes);
     }
     stop_timer(move);
+    hand_over_deinit(&move->hand_over);
     arrival_end(move->arrival);
     move->arrival = NULL;
 }
@@ -250,15 +251,13 @@ void keeper_move_receive(struct keeper *keeper)
     struct arrival *arrival = keeper->move.arrival;
     keeper->memory[VIRTIO_BALLOON_LENT] = arrival->manifest.lent_bytes;
     keeper->memory[VIRTIO_MEM_PLUGGED] = arrival->manifest.plugged_bytes;
-    struct hand_over hand_over;
     begin(keeper);
-    hand_over_init(&hand_over, &keeper->exports, arrival->manifest.generations,
+    hand_over_init(&keeper->move.hand_over, &keeper->exports, arrival->manifest.generations,
                    keeper->move.ticket);
     if (receive(keeper, arrival))
-        take_disks(keeper, &hand_over);
+        take_disks(keeper, &keeper->move.hand_over);
     else
         keeper_cut(keeper);
-    hand_over_deinit(&hand_over);
 }
 
 void keeper_move_hear_state(struct keeper *keeper)

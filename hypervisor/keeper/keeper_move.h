@@ -11,6 +11,7 @@
 #pragma once
 
 #include "hypervisor/moving/departure.h"
+#include "hypervisor/moving/hand_over.h"
 
 struct arrival;
 struct keeper;
@@ -23,6 +24,7 @@ struct keeper_move {
     struct arrival *arrival;     // NULL: it does not arrive
     struct lazy_load *load;      // of this life; NULL: its memory was there at once
     int base;                    // of this life, a linked clone's; else -1
+    struct hand_over hand_over;  // of an arrival, which ends it when its guest runs
     struct event *timer;
     uint64_t ticket;
     const char *cancelled; // why; NULL: it was not

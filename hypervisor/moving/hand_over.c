@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/moving/hand_over.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <json-c/json.h>
 #include <sys/socket.h>
@@ -67,6 +68,16 @@ void hand_over_deinit(struct hand_over *hand_over)
     hand_over->count = 0;
 }
 
+static int hear_status(struct hand_over *hand_over, unsigned index)
+{
+    uint8_t said;
+    if (TEMP_FAILURE_RETRY(read(hand_over->cues[index], &said, 1)) == 1)
+        return said;
+    int status = program_wait(hand_over->children[index]);
+    hand_over->children[index] = -1;
+    return status;
+}
+
 // For the disks [first, end) at once: they share commits.
 static enum hand_over_outcome ask(void *context, unsigned first, unsigned end)
 {
@@ -75,10 +86,9 @@ static enum hand_over_outcome ask(void *context, unsigned first, unsigned end)
     if (first > 0)
         move_step_reach(MOVE_has_first_disk);
     for (unsigned i = first; i < end; i++)
-        send(hand_over->cues[i], "", 1, MSG_NOSIGNAL);
+        send(hand_over->cues[i], "?", 1, MSG_NOSIGNAL);
     for (unsigned i = first; i < end; i++) {
-        int status = program_wait(hand_over->children[i]);
-        hand_over->children[i] = -1;
+        int status = hear_status(hand_over, i);
         if (status != 0)
             outcome =
                 hand_over_combine(outcome, status == STATUS_GONE ? HAND_OVER_LOST : HAND_OVER_OPEN);

@@ -21,7 +21,7 @@
 bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations, struct text *why);
 
 // For each disk a `lunfs export` that has looked everything up and waits for its cue: no frozen
-// guest waits for a program to be loaded.
+// guest waits for a program to be loaded, or to end.
 struct hand_over {
     unsigned count;
     pid_t children[MACHINE_DISKS_MAX]; // -1: has ended

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -25,7 +26,9 @@ static const uint64_t mib = 1 << 20, second_ns = 1000000000;
 // --- states --------------------------------------------------------------------------------------
 
 // The payload after "pages 64", as `lunvm save --compress` wrote it with sections of version 1.
-#define GOLDEN "tests/moving/state-1"
+#define GOLDEN         "tests/moving/state-1"
+// The same of version 2, and of a linked clone.
+#define GOLDEN_INDEXED "tests/moving/state-2"
 
 struct loaded {
     struct manifest manifest;
@@ -69,6 +72,33 @@ static void test_first_version_is_read(void **state)
     for (size_t page = 0; page <= 64; page++)
         assert_int_equal(counters[page * GUEST_RAM_PAGE_BYTES] != 0, page < 64);
     remote_ram_close(&loaded.ram);
+}
+
+static void test_second_version_says_where_its_parts_are(void **state)
+{
+    static struct manifest manifest;
+    const uint64_t page = 16 * mib / GUEST_RAM_PAGE_BYTES;
+    struct section_stream from;
+    struct state_places places;
+    struct state_index index = {.count = 0};
+    struct remote_ram ram = new_ram(64 * mib);
+    TEXT(why, 300);
+    (void)state;
+    section_stream_open(&from, open(GOLDEN_INDEXED, O_RDONLY), "state", &why);
+    assert_true(state_file_get_head(&from, &manifest, &places) && manifest.is_linked &&
+                section_expect(&from, "model"));
+    assert_true(state_file_seek(&from, places.state) && section_expect(&from, "state"));
+    assert_true(state_index_get(&index, &places, ram.length / GUEST_RAM_PAGE_BYTES, &from));
+    for (const struct state_run *run = index.runs; run < index.runs + index.count; run++) {
+        if (page - le64_get(run->first_page) < le64_get(run->page_count))
+            assert_true(state_file_seek(&from, run->section) && pages_receive(&from, &ram));
+    }
+    assert_int_not_equal(ram.bytes[16 * mib], 0);
+    assert_false(state_index_get(&index, &places, page, &from));
+    free(index.runs);
+    remote_ram_close(&ram);
+    manifest_deinit(&manifest);
+    section_stream_close(&from);
 }
 
 static void expect_refusal(const uint8_t *bytes, size_t length, const char *words)
@@ -232,6 +262,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_first_version_is_read),
+        cmocka_unit_test(test_second_version_says_where_its_parts_are),
         cmocka_unit_test(test_every_section_is_refused_by_its_name),
         cmocka_unit_test(test_pages_stay_inside),
         cmocka_unit_test(test_what_a_host_lacks_is_named),

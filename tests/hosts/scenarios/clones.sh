@@ -7,9 +7,10 @@
 is_saved() {
     guest_create n1 1
     guest_start n1 1
-    in_guest 1 'head -c 20000000 /dev/urandom > /kept; cksum < /kept > /data/sum; old=$(cat /sys/class/net/eth0/address);
+    in_guest 1 'head -c 20000000 /dev/urandom > /kept; md5sum < /kept > /data/sum; old=$(cat /sys/class/net/eth0/address);
         { until card=$(grep -L "$old" /sys/class/net/eth*/address); [ -n "$card" ]; do sleep 5; done;
-          ifconfig "$(echo "$card" | cut -d / -f 5)" "10.77.1.1$(cut -d : -f 6 "$card")/24" up; } > /dev/console 2>&1 &'
+          name=$(echo "$card" | cut -d / -f 5); ip address add "10.77.1.1$(cut -d : -f 6 "$card")/24" dev "$name";
+          ip link set "$name" up; } > /dev/console 2>&1 &'
     machine n1 save 1 --downtime 1000
 }
 
@@ -32,7 +33,7 @@ are_their_own() {
     for number in {2..11}; do
         expect_equal "clone $number" "$(in_guest "$number" 'cat /who; dd if=/data/who bs=4k iflag=direct status=none' | xargs)" "$number $number"
     done
-    in_guest 11 'cksum < /kept | cmp - /data/sum && ! dmesg | grep -E "BUG|Oops|I/O error" &&
+    in_guest 11 'test -s /data/sum && md5sum < /kept | cmp - /data/sum && ! dmesg | grep -E "BUG|Oops|I/O error" &&
         fio --max-jobs=4 --name=verify --filename=/data/fio --size=16M --direct=1 --ioengine=libaio --iodepth=32 --rw=randwrite
             --bsrange=4k-1M --verify=crc32c --verify_fatal=1' | grep 'err= 0'
 }

@@ -60,7 +60,7 @@ static void report_leak(struct sweep *sweep, uint64_t start, uint64_t count)
 
 static uint64_t end_of(const struct space_run *run)
 {
-    return run != NULL ? (uint64_t)run->start + run->count : 0;
+    return (uint64_t)run->start + run->count;
 }
 
 // Those that reach furthest so far: of shared data, and of all else.
@@ -86,7 +86,8 @@ static void look_for_overlap(struct sweep *sweep, const struct space_group *grou
 static void sweep_runs(struct sweep *sweep, const struct space_group *group)
 {
     uint64_t covered = 0; // everything below is accounted for
-    struct furthest furthest = {NULL, NULL};
+    static const struct space_run none;
+    struct furthest furthest = {&none, &none};
     for (uint32_t i = 0; i < group->run_count; i++) {
         const struct space_run *run = &group->runs[i];
         const struct space_run **reached =

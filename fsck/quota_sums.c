@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+#define uthash_malloc memory_new
 #include "fsck/quota_sums.h"
 
 #include <stdlib.h>
 
 #include "fs/base/check.h"
+#include "fs/base/memory.h"
 
 void quota_sums_deinit(struct quota_sums *sums)
 {
@@ -23,8 +25,7 @@ struct quota_sum *quota_sums_get(struct quota_sums *sums, enum quota_kind kind, 
     HASH_FIND(hh, sums->first, &key, sizeof(key), sum);
     if (sum != NULL)
         return sum;
-    sum = calloc(1, sizeof(*sum));
-    CHECK(sum != NULL);
+    sum = memory_new(sizeof(*sum));
     sum->key = key;
     HASH_ADD(hh, sums->first, key, sizeof(sum->key), sum);
     return sum;
@@ -75,8 +76,7 @@ void quota_sums_put_record(struct quota_sums *sums, const struct format_quota *r
 {
     struct quota_sum *sum = quota_sums_get(sums, record->kind, record->id);
     if (sum->record == NULL)
-        sum->record = malloc(sizeof(*sum->record));
-    CHECK(sum->record != NULL);
+        sum->record = memory_new(sizeof(*sum->record));
     *sum->record = *record;
 }
 

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "fs/base/block_device_file.h"
+#include "fs/base/check.h"
 #include "fs/base/environment.h"
 #include "fs/base/error.h"
 #include "fs/format/lun_find.h"
@@ -179,6 +180,7 @@ int mkfs_luns_open(struct mkfs_luns *luns, const struct mkfs_options *options,
     int result = open_all(luns, options, device, why);
     if (result != 0 || !options->is_striped)
         return result;
+    CHECK(*device != NULL);
     result = plan_stripes(luns, options, (*device)->size_bytes, why);
     mkfs_luns_close(luns);
     block_device_close(*device);

@@ -81,7 +81,7 @@ bench: packages
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/machines
 	@BUILD=$(BUILD) tests/bench/moves
-	@BUILD=$(BUILD) tests/lib/contain bench-hosts tests/hosts/run tests/bench/beside-qemu.sh
+	@BUILD=$(BUILD) HOST_COUNT=2 tests/lib/contain bench-hosts tests/hosts/run tests/bench/beside-qemu.sh
 	@BUILD=$(BUILD) HOST_COUNT=1 HOST_MIB=4096 tests/lib/contain bench-hosts tests/hosts/run tests/bench/density.sh
 
 # TIME=10m, SEED=n, NODES=3..5. Interrupted it reports and leaves nothing behind; killed, the next run cleans.

@@ -56,10 +56,12 @@ static size_t put_unit(uint32_t unit, bool is_big_endian, uint8_t *to)
 static void drop_drive(char *path)
 {
     char *p = path;
-    if (strncmp(p, "//?/", 4) == 0)
-        p = strchr(p + 4, '/') != NULL ? strchr(p + 4, '/') : p + 4;
-    else if (p[0] != '\0' && p[1] == ':')
+    if (strncmp(p, "//?/", 4) == 0) {
+        char *slash = strchr(p + 4, '/');
+        p = slash != NULL ? slash : p + 4;
+    } else if (p[0] != '\0' && p[1] == ':') {
         p += 2;
+    }
     while (strncmp(p, "./", 2) == 0)
         p += 2;
     memmove(path, p, strlen(p) + 1);

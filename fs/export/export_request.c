@@ -135,9 +135,9 @@ static void forward_step(struct export_request *request)
             export_request_answer(request, VIRTIO_BLK_S_IOERR, 0);
             return;
         }
+        if (request->block.kind == VIRTIO_BLOCK_WRITE)
+            copy(request, false);
     }
-    if (request->block.kind == VIRTIO_BLOCK_WRITE)
-        copy(request, false);
     disk->forward(request);
 }
 

@@ -2,9 +2,9 @@
 // One object of JSON, with the members of the verb export-create, and the claim.
 #include "fs/export/export_state.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,9 +18,10 @@
 #include "fs/daemon/run_lock.h"
 #include "fs/files/receipts.h"
 
-enum { STATE_BYTES_MAX = 8192, EXPORTS_MAX = 4096 };
+enum { STATE_BYTES_MAX = 8192 };
 
-static const char state_suffix[] = ".export", receipts_suffix[] = ".receipts";
+#define STATE_SUFFIX    ".export"
+#define RECEIPTS_SUFFIX ".receipts"
 
 static void path_of(const uint8_t run_id[16], uint64_t inode, const char *ending,
                     char path[RUN_PATH_BYTES])
@@ -44,7 +45,7 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
                       const struct disk_claim *claim)
 {
     char path[RUN_PATH_BYTES];
-    path_of(run_id, options->inode, state_suffix, path);
+    path_of(run_id, options->inode, STATE_SUFFIX, path);
     struct json_object *state = json_object_new_object();
     status_export_add_options(state, options);
     add_claim(state, claim);
@@ -63,16 +64,16 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
 void export_state_remove(const uint8_t run_id[16], uint64_t inode)
 {
     char path[RUN_PATH_BYTES];
-    path_of(run_id, inode, state_suffix, path);
+    path_of(run_id, inode, STATE_SUFFIX, path);
     unlink(path);
-    path_of(run_id, inode, receipts_suffix, path);
+    path_of(run_id, inode, RECEIPTS_SUFFIX, path);
     unlink(path);
 }
 
 int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct receipts **receipts)
 {
     char path[RUN_PATH_BYTES];
-    path_of(run_id, inode, receipts_suffix, path);
+    path_of(run_id, inode, RECEIPTS_SUFFIX, path);
     CLEANUP_CLOSE int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     // Allocated now: where the folder is full a store into the mapping would be a SIGBUS.
     if (file < 0 || fallocate(file, 0, 0, sizeof(**receipts)) != 0)
@@ -125,48 +126,23 @@ static bool load(const char *path, struct export_options *options, struct disk_c
     return is_good;
 }
 
-static bool is_state(const char *name, const char *prefix)
-{
-    size_t length = strlen(name), suffix = sizeof(state_suffix) - 1;
-    return strncmp(name, prefix, strlen(prefix)) == 0 && length > suffix &&
-           strcmp(name + length - suffix, state_suffix) == 0;
-}
-
 // Their names first: who is called may add and remove files.
-static unsigned list(const char *prefix, char *names[EXPORTS_MAX])
-{
-    unsigned count = 0;
-    struct dirent *entry;
-    DIR *folder = opendir(RUN_DIRECTORY);
-    while (folder != NULL && count < EXPORTS_MAX && (entry = readdir(folder)) != NULL) {
-        if (is_state(entry->d_name, prefix))
-            names[count++] = strdup(entry->d_name);
-    }
-    if (folder != NULL)
-        closedir(folder);
-    return count;
-}
-
 void export_state_visit(const uint8_t run_id[16],
                         void (*found)(void *context, const struct export_options *options,
                                       const struct disk_claim *claim),
                         void *context)
 {
-    char prefix[RUN_PATH_BYTES], path[PATH_MAX];
-    char **names = calloc(EXPORTS_MAX, sizeof(*names));
-    if (names == NULL)
-        return;
-    run_path(run_id, ".", prefix);
-    unsigned count = list(prefix + sizeof(RUN_DIRECTORY), names);
-    for (unsigned i = 0; i < count; i++) {
+    char pattern[RUN_PATH_BYTES];
+    glob_t paths = {.gl_pathc = 0};
+    run_path(run_id, ".*" STATE_SUFFIX, pattern);
+    glob(pattern, GLOB_NOSORT, NULL, &paths);
+    for (size_t i = 0; i < paths.gl_pathc; i++) {
         struct export_options options;
         struct disk_claim claim;
-        snprintf(path, sizeof(path), "%s/%s", RUN_DIRECTORY, names[i] != NULL ? names[i] : "");
-        if (load(path, &options, &claim))
+        if (load(paths.gl_pathv[i], &options, &claim))
             found(context, &options, &claim);
         else
-            unlink(path);
-        free(names[i]);
+            unlink(paths.gl_pathv[i]);
     }
-    free(names);
+    globfree(&paths);
 }

@@ -276,15 +276,18 @@ void acpi_build(struct acpi_tables *tables, const struct acpi_machine *machine)
     sum_up(tables, &root->extended_checksum, root, sizeof(*root));
 }
 
+void acpi_shift_link(struct acpi_tables *tables, const struct acpi_link *link, int64_t distance)
+{
+    uint32_t pointer; // little-endian as the host is; the higher half of a longer one stays zero
+    memcpy(&pointer, tables->bytes + link->at, sizeof(pointer));
+    pointer += (uint32_t)distance;
+    memcpy(tables->bytes + link->at, &pointer, sizeof(pointer));
+}
+
 void acpi_place(struct acpi_tables *tables, uint32_t address)
 {
-    for (unsigned i = 0; i < tables->link_count; i++) {
-        le32_t pointer; // the higher half of a longer one stays zero
-        uint8_t *place = tables->bytes + tables->links[i].at;
-        memcpy(&pointer, place, sizeof(pointer));
-        pointer = le32_make(le32_get(pointer) + address);
-        memcpy(place, &pointer, sizeof(pointer));
-    }
+    for (unsigned i = 0; i < tables->link_count; i++)
+        acpi_shift_link(tables, &tables->links[i], address);
     for (unsigned i = 0; i < tables->sum_count; i++) {
         const struct acpi_sum *sum = &tables->sums[i];
         tables->bytes[sum->at] = checksum(tables->bytes + sum->first, sum->length);

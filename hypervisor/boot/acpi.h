@@ -67,3 +67,5 @@ struct acpi_machine {
 void acpi_build(struct acpi_tables *tables, const struct acpi_machine *machine);
 // Makes them ready to stand at `address` of the guest.
 void acpi_place(struct acpi_tables *tables, uint32_t address);
+// One pointer leads so many bytes further.
+void acpi_shift_link(struct acpi_tables *tables, const struct acpi_link *link, int64_t distance);

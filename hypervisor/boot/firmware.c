@@ -123,15 +123,6 @@ static void place_file(struct firmware *firmware, const char *name, uint8_t zone
     step->place.zone = zone;
 }
 
-// All point into the second file, where their target now stands so much further ahead.
-static void shift_link(struct firmware *firmware, const struct acpi_link *link)
-{
-    le32_t pointer;
-    memcpy(&pointer, firmware->tables.bytes + link->at, sizeof(pointer));
-    pointer = le32_make(le32_get(pointer) - ACPI_ROOT_BYTES);
-    memcpy(firmware->tables.bytes + link->at, &pointer, sizeof(pointer));
-}
-
 static void tell_tables(struct firmware *firmware)
 {
     enum { LINK = 2, SUM = 3, ANYWHERE = 1, BELOW_1_MIB = 2 };
@@ -144,7 +135,8 @@ static void tell_tables(struct firmware *firmware)
         strcpy(step->link.target, tables_name);
         step->link.at = offset_in_file(tables->links[i].at);
         step->link.size = tables->links[i].size;
-        shift_link(firmware, &tables->links[i]);
+        // All point into the second file, where their target now stands so much further ahead.
+        acpi_shift_link(&firmware->tables, &tables->links[i], -(int64_t)ACPI_ROOT_BYTES);
     }
     for (unsigned i = 0; i < tables->sum_count; i++) {
         struct firmware_step *step = add_step(firmware, SUM);

@@ -29,6 +29,7 @@ struct lazy_load {
     int complete; // an eventfd that is never read
     pthread_t thread;
     bool has_thread;
+    bool is_unmapped; // its process is ending by itself: a kill would make a failure of a reset
     struct section_stream from;
     struct state_index index;
     // For each page its section, as 1 + the number of that one's first run. 0: it has nothing to
@@ -59,13 +60,20 @@ static uint32_t mark(struct lazy_load *load, uint32_t section, bool is_read)
     return i + 1;
 }
 
+static bool place(struct lazy_load *load, unsigned long request, void *argument)
+{
+    bool is_done = ioctl(load->faults, request, argument) == 0;
+    load->is_unmapped = !is_done && (errno == ENOENT || errno == ESRCH);
+    return is_done;
+}
+
 static bool put_page(void *context, uint64_t page, const void *bytes)
 {
-    const struct lazy_load *load = context;
+    struct lazy_load *load = context;
     struct uffdio_copy copy = {
         .dst = load->address + page * PAGE, .src = (uintptr_t)bytes, .len = PAGE};
     return bytes == NULL || load->sections[page] != load->section ||
-           ioctl(load->faults, UFFDIO_COPY, &copy) == 0;
+           place(load, UFFDIO_COPY, &copy);
 }
 
 static bool read_section_of(struct lazy_load *load, uint64_t page)
@@ -98,7 +106,7 @@ static bool serve_fault(struct lazy_load *load)
     struct uffdio_zeropage zeroes = {.range = {load->address + page * PAGE, PAGE}};
     errno = EFAULT;
     return (page < load->page_count && read_section_of(load, page) &&
-            (ioctl(load->faults, UFFDIO_ZEROPAGE, &zeroes) == 0 || errno == EEXIST)) ||
+            (place(load, UFFDIO_ZEROPAGE, &zeroes) || errno == EEXIST)) ||
            fail(load);
 }
 
@@ -119,7 +127,7 @@ static bool read_all(struct lazy_load *load)
         }
     }
     struct uffdio_range all = {load->address, load->page_count * PAGE};
-    return ioctl(load->faults, UFFDIO_UNREGISTER, &all) == 0 || fail(load);
+    return ioctl(load->faults, UFFDIO_UNREGISTER, &all) == 0; // of a whole mapping: else it is gone
 }
 
 static void close_state(struct lazy_load *load)
@@ -136,7 +144,7 @@ static void *run(void *context)
         message_send(load->config.channel, &(struct message){ORDER_COMPLETE, 0, 0});
         eventfd_write(load->complete, 1);
         fputs("lunvm: all of the guest's memory is read\n", stderr);
-    } else if (load->why.length > 0) {
+    } else if (load->why.length > 0 && !load->is_unmapped) {
         fprintf(stderr, "lunvm: %s; the machine ends, as if its power had failed\n",
                 load->why.bytes);
         pidfd_send_signal(load->process, SIGKILL, NULL, 0);

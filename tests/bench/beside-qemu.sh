@@ -20,7 +20,7 @@ compare() {
 
 first_word="$line reboot=t rdinit=/bin/busybox -- echo awake"
 until_awake() {
-    on n3 bash -c 'begin=${EPOCHREALTIME/.}; timeout 120 "$@" 2>&1 | { grep -q ^awake && echo $(((${EPOCHREALTIME/.} - begin) / 1000)) && cat > /dev/null; }' bash "$@"
+    on n2 bash -c 'begin=${EPOCHREALTIME/.}; timeout 120 "$@" 2>&1 | { grep -q ^awake && echo $(((${EPOCHREALTIME/.} - begin) / 1000)) && cat > /dev/null; }' bash "$@"
 }
 boot_lunvm() { until_awake lunvm run --no-reset --memory 192M --kernel "$GUEST/vmlinuz" --initrd "$GUEST/initramfs" --append "$first_word"; }
 boot_microvm() { until_awake "${qemu[@]}" -machine microvm,rtc=on -serial stdio -append "$first_word"; }
@@ -52,6 +52,14 @@ reads() {
 }
 disk_lunvm() { reads 1; }
 disk_q35() { reads 2; }
+disk_bounced() { reads 3; }
+
+compare_disks() {
+    guest_create n1 3 --pages ksm
+    guest_start n1 3
+    compare "4k reads a second, 16 at once" disk_lunvm disk_q35 disk_bounced
+    machine n1 stop 3 --force
+}
 
 # longest_gap GUEST COMMAND...: ms.
 longest_gap() {
@@ -59,10 +67,10 @@ longest_gap() {
     "${@:2}" > /dev/null
     echo $(($(in_guest "$1" 'killall ticker; until [ -s /ticks ]; do usleep 10000; done; cat /ticks') / 1000))
 }
-move_lunvm() { longest_gap 1 machine n3 migrate 1 "n$(($1 % 2 + 1))" --if-busy force; }
+move_lunvm() { longest_gap 1 machine n1 migrate 1 "n$(($1 % 2 + 1))" --downtime 300 --if-busy force; }
 move_q35() {
     qemu_start "n$(($1 % 2 + 1))" -incoming tcp:0:4444
-    longest_gap 2 monitor "n$((2 - $1 % 2))" "migrate_set_parameter downtime-limit 100" "migrate tcp:10.77.1.$(($1 % 2 + 1)):4444"
+    longest_gap 2 monitor "n$((2 - $1 % 2))" "migrate_set_parameter downtime-limit 300" "migrate tcp:10.77.1.$(($1 % 2 + 1)):4444"
 }
 
 both_end() {
@@ -71,7 +79,8 @@ both_end() {
 }
 
 [[ ${BESIDE:-boot} != *boot* ]] || step "boot" compare "ms to the first process" boot_lunvm boot_microvm boot_q35
+[[ ${BESIDE:-} != boot ]] || return 0
 step "both guests boot" both_boot
-[[ ${BESIDE:-disk} != *disk* ]] || step "disk" compare "4k reads a second, 16 at once" disk_lunvm disk_q35
+[[ ${BESIDE:-disk} != *disk* ]] || step "disk" compare_disks
 [[ ${BESIDE:-move} != *move* ]] || step "move" compare "ms between two ticks of a guest that moves" move_lunvm move_q35
 step "QEMU ends" both_end

@@ -3,9 +3,10 @@
 // [SPAN_BYTES]
 //
 // JOB: read, write (one after another), randread, randwrite; with -once behind it, it ends when
-// each block has had its turn. DEPTH requests are in flight on each queue, which has a thread of
-// its own. Prints "OPERATIONS_A_SECOND LONGEST_US KICKS": whole seconds are measured after a tenth
-// of one in which it warms up.
+// each block has had its turn, with a flush that is timed, too: who leaves all in the LUN's cache
+// has not written it yet. DEPTH requests are in flight on each queue, which has a thread of its
+// own. Prints "OPERATIONS_A_SECOND LONGEST_US KICKS": whole seconds are measured after a tenth of
+// one in which it warms up.
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -75,6 +76,25 @@ static unsigned reap(struct job *job, uint64_t now)
     return count;
 }
 
+static void kick_and_wait(const struct job *job)
+{
+    front_kick(job->queue);
+    if (!front_wait(job->queue, 30000)) {
+        fputs("load: no answer within 30 s\n", stderr);
+        exit(1);
+    }
+}
+
+static void flush(struct job *job)
+{
+    front_submit(job->queue, front_take_slot(job->queue),
+                 &(struct front_request){.type = VIRTIO_BLK_T_FLUSH});
+    do {
+        kick_and_wait(job);
+        job->end_ns = now_ns();
+    } while (reap(job, job->end_ns) == 0);
+}
+
 static void *run(void *argument)
 {
     struct job *job = argument;
@@ -86,14 +106,12 @@ static void *run(void *argument)
             if (job->is_once && job->next_block == job->block_count)
                 job->end_ns = now;
         }
-        front_kick(job->queue);
-        if (!front_wait(job->queue, 30000)) {
-            fputs("load: no answer within 30 s\n", stderr);
-            exit(1);
-        }
+        kick_and_wait(job);
         now = now_ns();
         in_flight -= reap(job, now);
     }
+    if (job->is_once)
+        flush(job);
     return NULL;
 }
 

@@ -7,8 +7,8 @@
 is_saved() {
     guest_create n1 1
     guest_start n1 1
-    in_guest 1 'head -c 20000000 /dev/urandom > /kept; md5sum < /kept > /data/sum; old=$(cat /sys/class/net/eth0/address);
-        { until card=$(grep -L "$old" /sys/class/net/eth*/address); [ -n "$card" ]; do sleep 5; done;
+    in_guest 1 'head -c 20000000 /dev/urandom > /kept; md5sum < /kept > /data/sum;
+        { until card=$(grep -s -l ^02:00:00:00:02: /sys/class/net/eth*/address); [ -n "$card" ]; do sleep 5; done;
           name=$(echo "$card" | cut -d / -f 5); ip address add "10.77.1.1$(cut -d : -f 6 "$card")/24" dev "$name";
           ip link set "$name" up; } > /dev/console 2>&1 &'
     machine n1 save 1 --downtime 1000

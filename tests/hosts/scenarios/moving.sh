@@ -29,5 +29,5 @@ outlives_its_host() {
 }
 
 step "a guest with two processors writes" boots
-step "it moves: its connection stays, its clock goes forward, its disk has everything" hops
+[ "${HOPS:-1}" -eq 0 ] || step "it moves: its connection stays, its clock goes forward, its disk has everything" hops
 step "its host loses power: it starts on another one, with all that it had fsynced" outlives_its_host

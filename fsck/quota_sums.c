@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#define uthash_malloc memory_new
+#define uthash_malloc memory_new // which never fails
 #include "fsck/quota_sums.h"
 
 #include <stdlib.h>

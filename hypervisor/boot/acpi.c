@@ -278,10 +278,12 @@ void acpi_build(struct acpi_tables *tables, const struct acpi_machine *machine)
 
 void acpi_shift_link(struct acpi_tables *tables, const struct acpi_link *link, int64_t distance)
 {
-    uint32_t pointer; // little-endian as the host is; the higher half of a longer one stays zero
-    memcpy(&pointer, tables->bytes + link->at, sizeof(pointer));
-    pointer += (uint32_t)distance;
-    memcpy(tables->bytes + link->at, &pointer, sizeof(pointer));
+    uint8_t *bytes = tables->bytes + link->at; // the higher half of a longer one stays zero
+    uint32_t pointer = (uint32_t)distance;
+    for (unsigned i = 0; i < sizeof(pointer); i++) {
+        pointer += (uint32_t)bytes[i] << 8 * i;
+        bytes[i] = (uint8_t)(pointer >> 8 * i);
+    }
 }
 
 void acpi_place(struct acpi_tables *tables, uint32_t address)

@@ -72,6 +72,14 @@ static const struct row rows[] = {
     {SCMP_SYS(munmap), 0, 0, 0},
     {SCMP_SYS(madvise), 0, 0, 0},
     {SCMP_SYS(brk), 0, 0, 0},
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+    // a sanitizer's threads and reports
+    {SCMP_SYS(sigaltstack), 0, 0, 0},
+    {SCMP_SYS(sched_getaffinity), 0, 0, 0},
+    {SCMP_SYS(sched_yield), 0, 0, 0},
+    {SCMP_SYS(open), 0, 0, 0},
+    {SCMP_SYS(openat), 0, 0, 0},
+#endif
 };
 
 static int add_rows(scmp_filter_ctx filter)

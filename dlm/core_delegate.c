@@ -98,7 +98,7 @@ void core_delegate_depart(struct dlm_core *core, struct core_resource *resource)
     end(resource);
     if (!core_dead_has(&core->dead, node) || SABOTAGE(dlm_forget_dead_delegate))
         return; // it left with nothing locked
-    for (uint8_t space = 0; space < DLM_RANGE_SPACE_COUNT; space++) {
+    for (uint8_t space = 0; space < (uint8_t)DLM_RANGE_SPACE_COUNT; space++) {
         struct dlm_range all = {.end = UINT64_MAX, .space = space, .type = DLM_RANGE_EXCLUSIVE};
         core_range_set_add(&resource->ranges, &core->range_pool, node, true, &all);
     }

@@ -392,8 +392,9 @@ static void completed_first_slot(struct heartbeat_machine *machine, int result, 
         heartbeat_decode(machine->buffer, machine->config.geometry, machine->config.slot, &content);
     if (result == 0 && (content.state == HEARTBEAT_FREE || is_replaced(machine, &content)))
         return;
-    // This look would undo what the second switch breaks.
-    if (!SABOTAGE(heartbeat_slot_unread) && !SABOTAGE(membership_joiner_forgotten))
+    if (SABOTAGE(membership_joiner_forgotten)) // this look would undo what it breaks
+        return;
+    if (!SABOTAGE(heartbeat_slot_unread))
         heartbeat_machine_end(machine, HEARTBEAT_END_SLOT, HEARTBEAT_SLOT_TAKEN);
 }
 

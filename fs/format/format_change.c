@@ -54,7 +54,7 @@ int format_label_set(char label[FORMAT_LABEL_BYTES], const char *text, struct te
         return -EINVAL;
     }
     memset(label, 0, FORMAT_LABEL_BYTES);
-    memcpy(label, text, strlen(text));
+    memcpy(label, text, strnlen(text, FORMAT_LABEL_BYTES));
     return 0;
 }
 

@@ -53,13 +53,15 @@
 
 static const struct tool_verb verbs[] = {
     {"create", "DIRECTORY", "makes a machine: all that it is stands in the directory",
-     "kiFamxPcsdNlRLS",
-     MACHINE_SETTINGS MACHINE_PARTS MACHINE_POLICY
-     "Examples:\n"
-     "  lunvm create /vm/web --kernel /boot/vmlinuz-6.1.0-28-cloud-amd64 --disk 40G --net tap0\n",
+     "kiFamxPcsdNlRLSgJ",
+     MACHINE_SETTINGS MACHINE_PARTS
+     "  --image FILE     its first disk is a copy of this one, of any format that `import` "
+     "takes\n" MACHINE_POLICY "Examples:\n"
+     "  lunvm create /vm/web --kernel /boot/vmlinuz-6.1.0-28-cloud-amd64 --disk 40G --net tap0\n"
+     "  lunvm create /vm/test --image debian-12-nocloud-amd64.qcow2\n",
      tool_create},
     {"import", "DIRECTORY", "makes a machine of disks that another hypervisor had",
-     "kiFamxPcsdNlRLS",
+     "kiFamxPcsdNlRLSJ",
      MACHINE_SETTINGS MACHINE_CARD MACHINE_POLICY
      "  --disk FILE      up to 16 times. VHD, VHDX and raw disks stay as they are, and where they "
      "are\n"
@@ -67,26 +69,27 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm import /vm/web --disk /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n",
      tool_import},
-    {"start", "DIRECTORY", "starts a machine in the background; it runs on one node at a time", "f",
+    {"start", "DIRECTORY", "starts a machine in the background; it runs on one node at a time",
+     "fJ",
      "  --force          although it is saved: that state is lost\n"
      "Examples:\n"
      "  lunvm start /vm/web && lunvm console /vm/web\n",
      tool_start},
-    {"stop", "DIRECTORY", "presses a machine's power button, and waits until it is off", "f",
+    {"stop", "DIRECTORY", "presses a machine's power button, and waits until it is off", "fJ",
      "  --force          cuts its power instead\n"
      "Examples:\n"
      "  lunvm stop /vm/web\n",
      tool_stop},
-    {"pause", "DIRECTORY", "keeps a machine's processors from running, until `lunvm resume`", "",
+    {"pause", "DIRECTORY", "keeps a machine's processors from running, until `lunvm resume`", "J",
      "Examples:\n"
      "  lunvm pause /vm/web\n",
      tool_pause},
-    {"resume", "DIRECTORY", "lets a paused machine go on", "",
+    {"resume", "DIRECTORY", "lets a paused machine go on", "J",
      "Examples:\n"
      "  lunvm resume /vm/web\n",
      tool_resume},
     {"reset", "DIRECTORY", "presses a machine's reset button: it begins again, whatever it does",
-     "",
+     "J",
      "Examples:\n"
      "  lunvm reset /vm/web\n",
      tool_reset},
@@ -114,16 +117,16 @@ static const struct tool_verb verbs[] = {
              "Examples:\n"
              "  lunvm save /vm/web\n",
      tool_move},
-    {"restore", "DIRECTORY", "lets a saved machine go on, on this node", "EB",
+    {"restore", "DIRECTORY", "lets a saved machine go on, on this node", "EBJ",
      READING "Examples:\n"
              "  lunvm restore /vm/web\n",
      tool_restore},
-    {"cancel", "DIRECTORY", "keeps a machine that moves, or is being saved, where it is", "",
+    {"cancel", "DIRECTORY", "keeps a machine that moves, or is being saved, where it is", "J",
      "Examples:\n"
      "  lunvm cancel /vm/web\n",
      tool_cancel},
     {"move-storage", "DIRECTORY TARGET",
-     "moves a machine's disks to a directory, also while it runs", "dofA",
+     "moves a machine's disks to a directory, also while it runs", "dofAJ",
      "  --disk FILE      only this one; up to 16 times\n"
      "  --format raw|vhd|vhdx  what they become: what they are\n"
      "  --force          although the guest writes so fast that it would wait long at the end\n"
@@ -132,7 +135,7 @@ static const struct tool_verb verbs[] = {
      "  lunvm move-storage /vm/web /fast/web\n"
      "  lunvm move-storage /vm/web /vm/web --disk disk1.vhd --format raw\n",
      tool_move_storage},
-    {"snapshot create", "DIRECTORY NAME", "keeps all disks of a machine as of one moment", "MDBz",
+    {"snapshot create", "DIRECTORY NAME", "keeps all disks of a machine as of one moment", "MDBzJ",
      "  --memory         and its memory: a revert lets it go on from there. As for `lunvm save`:\n"
      "  --downtime MS, --bandwidth SIZE, --compress\n"
      "Without it the guest's file systems are frozen for that moment, if its agent answers.\n"
@@ -144,13 +147,13 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm snapshot list /vm/web\n",
      tool_snapshot_list},
-    {"snapshot revert", "DIRECTORY NAME", "takes a machine that is off back to a snapshot", "EB",
+    {"snapshot revert", "DIRECTORY NAME", "takes a machine that is off back to a snapshot", "EBJ",
      READING
      "What it has written since is lost. If the snapshot has memory the machine goes on, here.\n"
      "Examples:\n"
      "  lunvm stop /vm/web --force && lunvm snapshot revert /vm/web before-update\n",
      tool_snapshot_revert},
-    {"snapshot delete", "DIRECTORY NAME", "removes a snapshot; no other one needs it", "",
+    {"snapshot delete", "DIRECTORY NAME", "removes a snapshot; no other one needs it", "J",
      "Examples:\n"
      "  lunvm snapshot delete /vm/web before-update\n",
      tool_snapshot_delete},
@@ -159,7 +162,7 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm backup /vm/web tuesday --since monday | ssh vault lunvm unpack /backup/web\n",
      tool_backup},
-    {"unpack", "DIRECTORY", "makes a machine of a backup on standard input", "",
+    {"unpack", "DIRECTORY", "makes a machine of a backup on standard input", "J",
      "One that was made with --since goes into the directory that has the earlier one.\n"
      "Examples:\n"
      "  lunvm unpack /vm/web < monday && lunvm unpack /vm/web < tuesday\n",
@@ -185,17 +188,17 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm show /vm/web\n",
      tool_show},
-    {"set", "DIRECTORY", "changes a machine that is off", "kiFamxPcslRLS",
+    {"set", "DIRECTORY", "changes a machine that is off", "kiFamxPcslRLSJ",
      MACHINE_SETTINGS MACHINE_POLICY "Examples:\n"
                                      "  lunvm set /vm/web --memory 4G --vcpus 4\n",
      tool_set},
-    {"attach", "DIRECTORY", "gives disks and network cards to a machine, also while it runs", "dN",
+    {"attach", "DIRECTORY", "gives disks and network cards to a machine, also while it runs", "dNJ",
      MACHINE_PARTS "Examples:\n"
                    "  lunvm attach /vm/web --disk 100G\n"
                    "  lunvm attach /vm/web --net tap1\n",
      tool_attach},
     {"detach", "DIRECTORY", "takes disks and network cards from a machine, also while it runs",
-     "dNf",
+     "dNfJ",
      "  --disk FILE      one of its disks; the file stays where it is\n"
      "  --net TAP        or the card's address\n"
      "  --force          does not ask the guest of a running machine to let go of them first\n"
@@ -204,23 +207,24 @@ static const struct tool_verb verbs[] = {
      "Examples:\n"
      "  lunvm detach /vm/web --disk disk1.raw\n",
      tool_detach},
-    {"resize", "DIRECTORY DISK SIZE", "makes a machine's disk larger, also while it runs", "",
+    {"resize", "DIRECTORY DISK SIZE", "makes a machine's disk larger, also while it runs", "J",
      "VHD and VHDX disks grow while the machine is off. The guest's partitions and file systems\n"
      "are its own affair.\n"
      "Examples:\n"
      "  lunvm resize /vm/web disk0.raw 80G\n",
      tool_resize},
-    {"edit", "DIRECTORY", "opens a machine's description in your editor (VISUAL, EDITOR, vi)", "",
+    {"edit", "DIRECTORY", "opens a machine's description in your editor (VISUAL, EDITOR, vi)", "J",
      "Examples:\n"
      "  lunvm edit /vm/web\n",
      tool_edit},
-    {"define", "DIRECTORY FILE", "gives a machine the description that stands in a file", "",
+    {"define", "DIRECTORY FILE", "gives a machine the description that stands in a file", "J",
      "The file says what `lunvm edit` shows. Files are named from the directory, which is made if\n"
      "it is not there.\n"
      "Examples:\n"
      "  lunvm define /vm/web web.json\n",
      tool_define},
-    {"clone", "DIRECTORY NEW", "makes a machine whose disks share their blocks with another's", "K",
+    {"clone", "DIRECTORY NEW", "makes a machine whose disks share their blocks with another's",
+     "KJ",
      "  --linked         of a saved machine: the clone is saved, too, and when it is restored "
      "shares\n"
      "                   what it does not change of its memory with the others. It has no cards\n"
@@ -229,13 +233,13 @@ static const struct tool_verb verbs[] = {
      "  lunvm clone /vm/template /vm/web\n"
      "  lunvm clone /vm/template /vm/test1 --linked && lunvm restore /vm/test1\n",
      tool_clone},
-    {"freeze", "DIRECTORY", "has the guest's file systems written out, and held as they are", "",
+    {"freeze", "DIRECTORY", "has the guest's file systems written out, and held as they are", "J",
      "QEMU's agent does it, which runs in the guest (package qemu-guest-agent). What is cloned\n"
      "meanwhile needs no repair.\n"
      "Examples:\n"
      "  lunvm freeze /vm/web && lunvm clone /vm/web /vm/copy; lunvm thaw /vm/web\n",
      tool_freeze},
-    {"thaw", "DIRECTORY", "lets the guest's file systems go on", "",
+    {"thaw", "DIRECTORY", "lets the guest's file systems go on", "J",
      "Examples:\n"
      "  lunvm thaw /vm/web\n",
      tool_thaw},
@@ -245,7 +249,7 @@ static const struct tool_verb verbs[] = {
      "  lunvm addresses /vm/web\n",
      tool_addresses},
     {"delete", "DIRECTORY", "removes a machine that is off, with all that stands in its directory",
-     "",
+     "J",
      "Examples:\n"
      "  lunvm delete /vm/web\n",
      tool_delete},
@@ -283,9 +287,9 @@ int main(int argc, char **argv)
         text_add(&two_words, "%s %s", argv[1], argv[2]);
     for (size_t i = 0; i < VERBS && argc > 1; i++) {
         if (strcmp(two_words.bytes, verbs[i].name) == 0)
-            return verbs[i].run(&verbs[i], argc - 2, argv + 2);
+            return tool_outcome_end(verbs[i].run(&verbs[i], argc - 2, argv + 2));
         if (strcmp(argv[1], verbs[i].name) == 0)
-            return verbs[i].run(&verbs[i], argc - 1, argv + 1);
+            return tool_outcome_end(verbs[i].run(&verbs[i], argc - 1, argv + 1));
     }
     bool is_asked = argc == 2 && strcmp(argv[1], "--help") == 0;
     show_verbs(is_asked ? stdout : stderr);

@@ -31,7 +31,7 @@ struct tool_options {
     uint64_t downtime_ms, bytes_per_s, stream_count; // 0: not said
     struct vm_memory memory;
     uint64_t pool_bytes;
-    const char *if_busy, *since, *format;
+    const char *if_busy, *since, *format, *image;
     bool resets, is_forced, json, has_rates;
     const char *target, *second, *third; // the arguments that are no options; NULL: there is none
     char given[32];                      // letters of the options that were given
@@ -42,8 +42,16 @@ int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_
 bool tool_is_given(const struct tool_options *options, int letter);
 // 0, or TOOL_EXIT_USAGE: there is nothing that the machine could start.
 int tool_check_start(const struct tool_options *options);
+
+// tool_outcome.c. A sentence each, on standard error or output.
+void tool_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 int tool_refuse(const char *value, const char *what); // TOOL_EXIT_USAGE
 int tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+// --json of a verb that has nothing else to show: the sentences are kept, and printed with the exit
+// status, which is returned.
+void tool_outcome_keep(void);
+int tool_outcome_end(int status);
 
 // False: the host has no random numbers.
 bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);

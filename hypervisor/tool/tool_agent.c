@@ -27,7 +27,7 @@ static int switch_freeze(const struct vm *vm, const char *command, const char *w
     struct json_object *count = ask(vm, command);
     if (count == NULL)
         return TOOL_EXIT_FAILURE;
-    printf("%s: %d file systems %s\n", vm->name, json_object_get_int(count), what);
+    tool_say("%s: %d file systems %s", vm->name, json_object_get_int(count), what);
     json_object_put(count);
     return TOOL_EXIT_OK;
 }

@@ -46,6 +46,14 @@ static bool choose_firmware(struct vm *vm, const char *partial, struct text *why
     return false;
 }
 
+static bool add_disk(struct making *making, disk_maker *make, const char *partial, const char *wish,
+                     struct text *why)
+{
+    char *name = making->disk_names[making->vm.disk_count];
+    making->vm.disks[making->vm.disk_count++] = name;
+    return make(partial, wish, name, why);
+}
+
 static bool fill(void *context, const char *partial, struct text *why)
 {
     struct making *making = context;
@@ -61,13 +69,14 @@ static bool fill(void *context, const char *partial, struct text *why)
     if (!take_in(partial, &boot->kernel, "kernel", why) ||
         !take_in(partial, &boot->initrd, "initrd", why))
         return false;
-    for (; vm->disk_count < making->options.disk_count; vm->disk_count++) {
-        char *name = making->disk_names[vm->disk_count];
-        if (!making->make_disk(partial, making->options.disks[vm->disk_count], name, why))
+    const char *image = making->options.image;
+    if (image != NULL && !add_disk(making, disk_import_copy, partial, image, why))
+        return false;
+    for (unsigned i = 0; i < making->options.disk_count; i++) {
+        if (!add_disk(making, making->make_disk, partial, making->options.disks[i], why))
             return false;
-        vm->disks[vm->disk_count] = name;
     }
-    if (making->make_disk == disk_import && !choose_firmware(vm, partial, why))
+    if ((image != NULL || making->make_disk == disk_import) && !choose_firmware(vm, partial, why))
         return false;
     return take_in(partial, &boot->firmware, "firmware", why) && vm_save(vm, partial, why);
 }
@@ -83,14 +92,14 @@ static int make(const struct tool_verb *verb, int argc, char **argv, disk_maker 
     if ((status = tool_check_start(&making.options)) != 0)
         return status;
     status = tool_make_machine(making.options.target, fill, &making);
-    if (status == TOOL_EXIT_OK)
-        fputs(advice, stdout);
+    if (status == TOOL_EXIT_OK && advice != NULL)
+        tool_say("%s", advice);
     return status;
 }
 
 int tool_create(const struct tool_verb *verb, int argc, char **argv)
 {
-    return make(verb, argc, argv, machine_disk_make, "");
+    return make(verb, argc, argv, machine_disk_make, NULL);
 }
 
 int tool_import(const struct tool_verb *verb, int argc, char **argv)
@@ -98,5 +107,5 @@ int tool_import(const struct tool_verb *verb, int argc, char **argv)
     return make(
         verb, argc, argv, disk_import,
         "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install\n"
-        "virtio-win (viostor, NetKVM) while the disk is still where it came from.\n");
+        "virtio-win (viostor, NetKVM) while the disk is still where it came from.");
 }

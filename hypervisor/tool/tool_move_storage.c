@@ -104,8 +104,8 @@ static int move_disk(struct moving *moving, unsigned index)
                          why.bytes);
     mirror_clear(&mirror);
     bool is_removed = vm_inside(moving->vm, source.bytes) != NULL && unlink(source.bytes) == 0;
-    printf("%s is %s now%s\n", source.bytes, target.bytes,
-           is_removed ? "" : "; the old file stays");
+    tool_say("%s is %s now%s", source.bytes, target.bytes,
+             is_removed ? "" : "; the old file stays");
     return TOOL_EXIT_OK;
 }
 

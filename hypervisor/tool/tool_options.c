@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <getopt.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,23 +11,6 @@
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
-
-int tool_refuse(const char *value, const char *what)
-{
-    fprintf(stderr, "lunvm: %s: %s\n", value, what);
-    return TOOL_EXIT_USAGE;
-}
-
-int tool_fail(const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    fputs("lunvm: ", stderr);
-    vfprintf(stderr, format, arguments);
-    fputc('\n', stderr);
-    va_end(arguments);
-    return TOOL_EXIT_FAILURE;
-}
 
 // --- one option: 0, or TOOL_EXIT_USAGE -----------------------------------------------------------
 
@@ -142,7 +124,7 @@ static int take_of_overcommit(struct tool_options *options, int letter, const ch
                : tool_refuse(value, "that is 64M to 1T, in steps of 2M, or 0 for none");
 }
 
-static int take_of_move(struct tool_options *options, int letter, const char *value)
+static int take_of_copy(struct tool_options *options, int letter, const char *value)
 {
     enum departure_busy ignored;
     char *end;
@@ -166,6 +148,12 @@ static int take_of_move(struct tool_options *options, int letter, const char *va
         return departure_parse_busy(value, &ignored)
                    ? 0
                    : tool_refuse(value, "--if-busy is cancel, force or lun");
+    case 'J':
+        tool_outcome_keep();
+        return 0;
+    case 'g':
+        options->image = value;
+        return 0;
     case 'e':
         options->since = value;
         return 0;
@@ -238,7 +226,7 @@ static int take(struct tool_options *options, int letter, char *value)
         return 0;
     default:
         return strchr("RLSO", letter) != NULL ? take_of_overcommit(options, letter, value)
-                                              : take_of_move(options, letter, value);
+                                              : take_of_copy(options, letter, value);
     }
 }
 
@@ -246,9 +234,12 @@ static int take(struct tool_options *options, int letter, char *value)
 
 static void show_help(const struct tool_verb *verb, FILE *out)
 {
-    fprintf(out, "usage: lunvm %s%s%s%s\nIt %s.\n\n%s", verb->name,
+    fprintf(out, "usage: lunvm %s%s%s%s\nIt %s.\n\n%s%s", verb->name,
             *verb->arguments != '\0' ? " " : "", verb->arguments,
-            *verb->letters != '\0' ? " [OPTION...]" : "", verb->summary, verb->help);
+            *verb->letters != '\0' ? " [OPTION...]" : "", verb->summary,
+            strchr(verb->letters, 'J') != NULL ? "  --json           how it went, as one object\n"
+                                               : "",
+            verb->help);
 }
 
 static const struct option options_known[] = {
@@ -257,6 +248,7 @@ static const struct option options_known[] = {
     {"firmware", required_argument, NULL, 'F'},
     {"initrd", required_argument, NULL, 'i'},
     {"append", required_argument, NULL, 'a'},
+    {"image", required_argument, NULL, 'g'},
     // what it has
     {"memory", required_argument, NULL, 'm'},
     {"memory-max", required_argument, NULL, 'x'},
@@ -291,6 +283,7 @@ static const struct option options_known[] = {
     {"force", no_argument, NULL, 'f'},
     {"on-disk-loss", required_argument, NULL, 'l'},
     {"json", no_argument, NULL, 'j'},
+    {"json", no_argument, NULL, 'J'},
     {"rates", no_argument, NULL, 'r'},
     {"help", no_argument, NULL, 'h'},
     {NULL, 0, NULL, 0},
@@ -361,9 +354,12 @@ int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_
 int tool_check_start(const struct tool_options *options)
 {
     const struct boot_options *boot = &options->machine.boot;
+    if (options->image != NULL && options->disk_count == MACHINE_DISKS_MAX)
+        return tool_refuse(options->image, "a machine has at most 16 disks");
     if (boot->kernel == NULL && boot->initrd != NULL)
         return tool_refuse(boot->initrd, "an initrd is for a --kernel");
-    if (boot->kernel == NULL && boot->firmware == NULL && options->disk_count == 0)
+    if (boot->kernel == NULL && boot->firmware == NULL && options->disk_count == 0 &&
+        options->image == NULL)
         return tool_refuse("nothing to start", "name a --kernel, or a --disk that has one");
     return 0;
 }

@@ -39,10 +39,10 @@ static int create_frozen(const struct vm *vm, const char *name)
     if (!is_made)
         tool_fail("%s", why.bytes);
     else if (is_frozen)
-        printf("%s has the snapshot %s, of frozen file systems\n", vm->name, name);
+        tool_say("%s has the snapshot %s, of frozen file systems", vm->name, name);
     else
-        printf("%s has the snapshot %s, as after a power cut: %s\n", vm->name, name,
-               of_agent.bytes);
+        tool_say("%s has the snapshot %s, as after a power cut: %s", vm->name, name,
+                 of_agent.bytes);
     if (freezes && !tell_agent(agent, "guest-fsfreeze-thaw", NULL, &of_agent))
         return tool_fail("%s: the guest may be frozen still: try `lunvm thaw`", vm->name);
     return is_made ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
@@ -58,13 +58,15 @@ static int create(struct vm *vm, const struct tool_options *options)
         return tool_fail("%s", why.bytes);
     if (tool_is_given(options, 'M'))
         return tool_move_to(vm, TOOL_TO_SNAPSHOT, options->second, options, &stop);
+    if (options->json)
+        tool_outcome_keep();
     vm_find_runner(vm, &runner);
     if (runner.is_running)
         return create_frozen(vm, options->second);
     if (!snapshot_create(vm, options->second, &why))
         return tool_fail("%s", why.bytes);
-    printf("%s has the snapshot %s%s\n", vm->name, options->second,
-           vm_is_saved(vm) ? ", as after a power cut" : "");
+    tool_say("%s has the snapshot %s%s", vm->name, options->second,
+             vm_is_saved(vm) ? ", as after a power cut" : "");
     return TOOL_EXIT_OK;
 }
 

@@ -34,10 +34,14 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
 
 static void show(int log)
 {
-    char bytes[4096];
-    ssize_t count = pread(log, bytes, sizeof(bytes), 0);
-    if (count > 0)
-        fwrite(bytes, 1, (size_t)count, stderr);
+    static const char ours[] = "lunvm: ";
+    char bytes[4096] = "", *rest = bytes, *line;
+    if (pread(log, bytes, sizeof(bytes) - 1, 0) < 0)
+        return;
+    while ((line = strsep(&rest, "\n")) != NULL) {
+        if (*line != '\0')
+            tool_fail("%s", strncmp(line, ours, strlen(ours)) == 0 ? line + strlen(ours) : line);
+    }
 }
 
 int tool_launch(struct vm *vm, struct arrival *arrival)

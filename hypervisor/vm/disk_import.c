@@ -77,6 +77,22 @@ bool disk_import(const char *directory, const char *wish, char name[PATH_MAX], s
     return machine_file_take_in(directory, file, name, why);
 }
 
+bool disk_import_copy(const char *directory, const char *wish, char name[PATH_MAX],
+                      struct text *why)
+{
+    char file[PATH_MAX];
+    TEXT(target, 2 * PATH_MAX);
+    if (!disk_import(directory, wish, name, why))
+        return false;
+    if (*name != '/')
+        return true;
+    text_copy(file, sizeof(file), name);
+    choose_name(directory, file, "", name);
+    text_add(&target, "%s/%s", directory, name);
+    return program_run_quietly((const char *const[]){"lunfs", "clone", file, target.bytes, NULL},
+                               why);
+}
+
 // As qemu-img calls it.
 static const char *format_of(const char *file)
 {

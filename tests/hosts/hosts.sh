@@ -70,7 +70,7 @@ _host_join() {
 hosts_start() {
     local host joiners=()
     make -s -C "$REPOSITORY" --old-file=all install "BUILD=$BUILD" "DESTDIR=$RUN_DIR/installed"
-    lun_make 1024
+    lun_make 2048
     lunfs_format -L hosts
     # The guests' first disk: here it takes no time.
     mount.lunfs "$LUN" "$MOUNT" -o local
@@ -133,7 +133,7 @@ guest_create() {
     machine "$1" create "$2" --kernel "$GUEST/vmlinuz" --initrd "$GUEST/initramfs" --memory 192M --net "tap$2" \
         --append "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests memhp_default_state=online address=10.77.1.$((100 + $2))" \
         --disk 160M "${@:3}"
-    on "$1" cp "$VOLUME/root.raw" "$VOLUME/guest$2/disk0.raw" # they share their blocks
+    on "$1" sh -c 'rm "$2" && lunfs clone "$1" "$2"' sh "$VOLUME/root.raw" "$VOLUME/guest$2/disk0.raw"
 }
 
 # guest_start HOST NUMBER: as soon as a host that died with it is recovered.

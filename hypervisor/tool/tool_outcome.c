@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a verb says of how it went: sentences, or {"status": 1, "notes": [], "errors": ["..."]}.
+#include <json-c/json.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "fs/base/check.h"
+#include "fs/base/cleanup.h"
+#include "hypervisor/tool/tool.h"
+
+static struct json_object *outcome; // NULL: people read it
+
+void tool_outcome_keep(void)
+{
+    if (outcome == NULL)
+        outcome = json_tokener_parse("{\"status\": 0, \"notes\": [], \"errors\": []}");
+}
+
+int tool_outcome_end(int status)
+{
+    if (outcome != NULL) {
+        json_object_set_int(json_object_object_get(outcome, "status"), status);
+        puts(json_object_to_json_string_ext(outcome, JSON_C_TO_STRING_NOSLASHESCAPE));
+    }
+    return status;
+}
+
+static void tell(bool is_error, const char *format, va_list arguments)
+{
+    CLEANUP_FREE char *sentence = NULL;
+    CHECK(vasprintf(&sentence, format, arguments) >= 0);
+    if (outcome != NULL)
+        json_object_array_add(json_object_object_get(outcome, is_error ? "errors" : "notes"),
+                              json_object_new_string(sentence));
+    if (is_error)
+        fprintf(stderr, "lunvm: %s\n", sentence);
+    else if (outcome == NULL)
+        puts(sentence);
+}
+
+void tool_say(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    tell(false, format, arguments);
+    va_end(arguments);
+}
+
+int tool_fail(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    tell(true, format, arguments);
+    va_end(arguments);
+    return TOOL_EXIT_FAILURE;
+}
+
+int tool_refuse(const char *value, const char *what)
+{
+    tool_fail("%s: %s", value, what);
+    return TOOL_EXIT_USAGE;
+}

@@ -28,6 +28,9 @@ ifneq ($(SAN),)
 CFLAGS   += -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
 LDFLAGS  += -fsanitize=$(SAN)
 endif
+ifeq ($(SAN),thread)
+CFLAGS   += -Wno-tsan # it knows no fences, which can only make it report more
+endif
 ifneq ($(SABOTAGE),)
 CFLAGS   += -DLUNFS_SABOTAGE
 endif

@@ -137,7 +137,8 @@ static enum vcpu_end run(struct vcpu *vcpu)
                 return end;
         } else if (errno != EINTR && errno != EAGAIN) {
             return VCPU_FAILED;
-        } else if (vcpu->run->immediate_exit && !vcpus_rest(vcpu->all, vcpu)) {
+        } else if (__atomic_load_n(&vcpu->run->immediate_exit, __ATOMIC_SEQ_CST) &&
+                   !vcpus_rest(vcpu->all, vcpu)) {
             return VCPU_STOPPED;
         }
     }
@@ -168,6 +169,6 @@ bool vcpu_start(struct vcpu *vcpu)
 
 void vcpu_call_out(struct vcpu *vcpu)
 {
-    vcpu->run->immediate_exit = 1;
+    __atomic_store_n(&vcpu->run->immediate_exit, 1, __ATOMIC_SEQ_CST);
     pthread_kill(vcpu->thread, SIGUSR1);
 }

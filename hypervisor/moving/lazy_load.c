@@ -6,6 +6,7 @@
 #include <linux/userfaultfd.h>
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,7 +28,7 @@ struct lazy_load {
     uint64_t address, page_count;
     int faults, process;
     int complete; // an eventfd that is never read
-    pthread_t thread;
+    sem_t ended;  // its thread, which is detached: it is over long before anybody asks
     bool has_thread;
     bool is_unmapped; // its process is ending by itself: a kill would make a failure of a reset
     struct section_stream from;
@@ -150,6 +151,7 @@ static void *run(void *context)
         pidfd_send_signal(load->process, SIGKILL, NULL, 0);
     }
     close_state(load);
+    sem_post(&load->ended);
     return NULL;
 }
 
@@ -157,6 +159,8 @@ static void *run(void *context)
 
 static bool start(struct lazy_load *load)
 {
+    pthread_t thread;
+    sem_init(&load->ended, 0, 0);
     if (!state_file_open(&load->from, load->config.path, &load->why) ||
         !state_index_get(&load->index, &load->config.places, load->page_count, &load->from))
         return false;
@@ -164,7 +168,9 @@ static bool start(struct lazy_load *load)
     for (uint32_t section = 1; section <= load->index.count;)
         section = mark(load, section, false);
     load->has_thread = load->faults >= 0 && load->process >= 0 && load->complete >= 0 &&
-                       pthread_create(&load->thread, NULL, run, load) == 0;
+                       pthread_create(&thread, NULL, run, load) == 0;
+    if (load->has_thread)
+        pthread_detach(thread);
     return load->has_thread ||
            section_stream_fail(&load->from,
                                "this host has no thread, or no descriptor, to read it with");
@@ -202,7 +208,8 @@ void lazy_load_free(struct lazy_load *load)
     if (load == NULL)
         return;
     if (load->has_thread)
-        pthread_join(load->thread, NULL);
+        TEMP_FAILURE_RETRY(sem_wait(&load->ended));
+    sem_destroy(&load->ended);
     close(load->faults);
     close(load->process);
     close(load->complete);

@@ -14,8 +14,7 @@ static void make_buckets(struct change_log *log, size_t count)
 {
     free(log->buckets);
     log->bucket_count = count;
-    log->buckets = calloc(count, sizeof(*log->buckets));
-    CHECK(log->buckets != NULL);
+    log->buckets = memory_new(count * sizeof(*log->buckets));
 }
 
 void change_log_init(struct change_log *log)

@@ -78,7 +78,7 @@ static bool is_fixed(const uint8_t *name, size_t length)
 
 static uint8_t prefix_of(const uint8_t *name, size_t length)
 {
-    for (uint8_t i = 1; i < PREFIX_COUNT; i++) {
+    for (uint8_t i = 1; i < (uint8_t)PREFIX_COUNT; i++) {
         if (strlen(prefixes[i]) < length && memcmp(prefixes[i], name, strlen(prefixes[i])) == 0)
             return i;
     }
@@ -216,7 +216,9 @@ static bool put_anchor(struct image_names *names, const struct stretch *last, si
     uint64_t limit = fixed < names->count ? names->places[fixed].new_hash : hash_end;
     uint64_t begin = last->begin + (index - last->first);
     uint64_t end = limit - (fixed - 1 - index);
-    uint64_t step = (limit - last->begin) / (fixed - last->first + 1);
+    size_t step_count = fixed - last->first + 1;
+    CHECK(step_count > 0);
+    uint64_t step = (limit - last->begin) / step_count;
     uint64_t wanted = is_spread ? last->begin + step * (index - last->first) : begin;
     return find_nearest(names, place, begin, end, wanted);
 }
@@ -308,7 +310,7 @@ static void fill_windows(struct image_names *names, const struct stretches *all)
         if (place->length > 0 && !place->is_named)
             counts[place->prefix][place->length]++;
     }
-    for (uint8_t prefix = 0; prefix < PREFIX_COUNT; prefix++) {
+    for (uint8_t prefix = 0; prefix < (uint8_t)PREFIX_COUNT; prefix++) {
         for (unsigned length = 1; length <= UINT8_MAX; length++) {
             struct image_place like = {.prefix = prefix, .length = (uint8_t)length};
             draw_names(names, all, &like, counts[prefix][length], &random);

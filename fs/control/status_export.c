@@ -5,6 +5,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "fs/base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/export/export.h"
 
@@ -54,7 +55,7 @@ static bool take_text(struct json_object *arguments, const char *name, char *to,
     const char *bytes = json_object_get_string(text);
     if (bytes == NULL || strlen(bytes) >= capacity)
         return false;
-    strcpy(to, bytes);
+    text_copy(to, capacity, bytes);
     return true;
 }
 

@@ -28,8 +28,7 @@ static int transfer_all(struct volume *volume, enum block_operation operation,
                         const struct data_piece *pieces, size_t count)
 {
     struct transfer transfer = {.scheduler = volume->scheduler, .in_flight = count};
-    struct block_request *requests = calloc(count, sizeof(*requests));
-    CHECK(requests != NULL || count == 0);
+    struct block_request *requests = memory_new((count + 1) * sizeof(*requests));
     for (size_t i = 0; i < count; i++) {
         requests[i] = (struct block_request){
             .operation = operation,

@@ -162,7 +162,7 @@ static bool add_directory(struct tree_clone *clone, int from, int to)
     struct dirent *entry = NULL;
     bool is_good =
         directory != NULL || tool_clone_fail(clone->why, "a directory", "cannot be listed");
-    while (is_good && (errno = 0, entry = readdir(directory)) != NULL)
+    while (directory != NULL && is_good && (errno = 0, entry = readdir(directory)) != NULL)
         is_good = add_entry(clone, from, to, entry->d_name);
     if (is_good && errno != 0)
         is_good = tool_clone_fail(clone->why, "a directory", "cannot be listed");

@@ -39,9 +39,19 @@ static const struct {
     {"--generation", "generation", true}, {"--ticket", "ticket", true},
 };
 
+static bool take_no_space(struct request *request, const char *value)
+{
+    bool is_known = strcmp(value, "wait") == 0 || strcmp(value, "fail") == 0;
+    if (is_known)
+        status_add_text(request->arguments, "no_space", value);
+    return is_known;
+}
+
 static bool take_value(struct request *request, const char *option, const char *value)
 {
     uint64_t number = 0;
+    if (strcmp(option, "--no-space") == 0)
+        return take_no_space(request, value);
     for (unsigned i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
         if (strcmp(option, options[i].option) != 0)
             continue;
@@ -54,14 +64,6 @@ static bool take_value(struct request *request, const char *option, const char *
         return true;
     }
     return false;
-}
-
-static bool take_no_space(struct request *request, const char *value)
-{
-    bool is_known = strcmp(value, "wait") == 0 || strcmp(value, "fail") == 0;
-    if (is_known)
-        status_add_text(request->arguments, "no_space", value);
-    return is_known;
 }
 
 static bool parse(struct request *request, int argc, char **argv)
@@ -78,19 +80,14 @@ static bool parse(struct request *request, int argc, char **argv)
             status_add_flag(request->arguments, "force", true);
         else if (strcmp(argv[i], "--device") == 0 && has_value)
             request->device = argv[++i];
-        else if (strcmp(argv[i], "--no-space") == 0 && has_value &&
-                 take_no_space(request, argv[i + 1]))
-            i++;
         else if (argv[i][0] == '-' && has_value && take_value(request, argv[i], argv[i + 1]))
             i++;
-        else if (argv[i][0] == '-')
+        else if (argv[i][0] == '-' || request->what != NULL)
             return false;
         else if (request->action == NULL)
             request->action = argv[i];
-        else if (request->what == NULL)
-            request->what = argv[i];
         else
-            return false;
+            request->what = argv[i];
     }
     return request->action != NULL;
 }

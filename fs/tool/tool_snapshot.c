@@ -277,7 +277,7 @@ static bool find_target(const char *target, struct snapshot *snapshot)
     tool_clone_parent_of(target, &parent);
     const char *slash = strrchr(target, '/');
     snapshot->only = slash != NULL ? slash + 1 : target;
-    strcpy(snapshot->directory, parent.bytes);
+    text_copy(snapshot->directory, sizeof(snapshot->directory), parent.bytes);
     return *snapshot->only != '\0' && stat(parent.bytes, &found) == 0;
 }
 

@@ -192,7 +192,7 @@ static void describe_pc(struct acpi_tables *tables, struct fadt *fadt)
 {
     enum { FACS_BYTES = 64, VERSION_AT = 32 };
     uint8_t *facs = take(tables, FACS_BYTES);
-    memcpy(facs, "FACS\x40", 5);
+    memcpy(facs, "FACS\x40", 6);
     facs[VERSION_AT] = 2;
     link_to(tables, &fadt->old_facs, sizeof(fadt->old_facs), facs);
     fadt->interrupt = le16_make(SYSTEM_INTERRUPT);

@@ -118,7 +118,7 @@ static void place_file(struct firmware *firmware, const char *name, uint8_t zone
 {
     enum { PLACE = 1, ALIGNMENT = 64 };
     struct firmware_step *step = add_step(firmware, PLACE);
-    strcpy(step->place.file, name);
+    text_copy(step->place.file, sizeof(step->place.file), name);
     step->place.alignment = le32_make(ALIGNMENT);
     step->place.zone = zone;
 }
@@ -131,8 +131,8 @@ static void tell_tables(struct firmware *firmware)
     place_file(firmware, tables_name, ANYWHERE);
     for (unsigned i = 0; i < tables->link_count; i++) {
         struct firmware_step *step = add_step(firmware, LINK);
-        strcpy(step->link.file, file_of(tables->links[i].at));
-        strcpy(step->link.target, tables_name);
+        text_copy(step->link.file, sizeof(step->link.file), file_of(tables->links[i].at));
+        text_copy(step->link.target, sizeof(step->link.target), tables_name);
         step->link.at = offset_in_file(tables->links[i].at);
         step->link.size = tables->links[i].size;
         // All point into the second file, where their target now stands so much further ahead.
@@ -140,7 +140,7 @@ static void tell_tables(struct firmware *firmware)
     }
     for (unsigned i = 0; i < tables->sum_count; i++) {
         struct firmware_step *step = add_step(firmware, SUM);
-        strcpy(step->sum.file, file_of(tables->sums[i].at));
+        text_copy(step->sum.file, sizeof(step->sum.file), file_of(tables->sums[i].at));
         step->sum.at = offset_in_file(tables->sums[i].at);
         step->sum.first = offset_in_file(tables->sums[i].first);
         step->sum.length = le32_make(tables->sums[i].length);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "fs/base/check.h"
+#include "fs/base/text.h"
 
 void fw_cfg_init(struct fw_cfg *config)
 {
@@ -29,7 +30,7 @@ void fw_cfg_add_file(struct fw_cfg *config, const char *name, const void *bytes,
     fw_cfg_add(config, number, bytes, length);
     file->length = be32_make(length);
     file->number = be16_make(number);
-    strcpy(file->name, name);
+    text_copy(file->name, sizeof(file->name), name);
     config->directory.count = be32_make(index + 1);
 }
 

@@ -297,7 +297,7 @@ static int open_listener(const char *path)
         errno = ENAMETOOLONG;
         return -1;
     }
-    strcpy(address.sun_path, path);
+    text_copy(address.sun_path, sizeof(address.sun_path), path);
     unlink(path); // what a life before this one has left
     int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (listener < 0 || (bind(listener, (struct sockaddr *)&address, sizeof(address)) == 0 &&

@@ -12,7 +12,7 @@
 
 static void on_end(int signal)
 {
-    terminal_end();
+    terminal_end(); // NOLINT(bugprone-signal-handler): tcsetattr alone
     _exit(128 + signal);
 }
 

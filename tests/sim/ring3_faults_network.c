@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "fs/base/check.h"
 #include "tests/sim/ring3_faults.h"
 
 // --- cuts --------------------------------------------------------------------------------------
@@ -12,6 +13,7 @@ static void network_heals(struct sequel *sequel)
 bool ring3_fault_partition(struct ring3 *ring3, struct ring3_machine *machine)
 {
     unsigned component[RING3_MACHINES_MAX] = {0};
+    CHECK(ring3->machine_count > 0);
     for (unsigned i = 0; i < ring3->machine_count; i++)
         component[i] = (unsigned)ring3_fault_choose(ring3, 2);
     component[machine->node_id - 1] = 0;

@@ -178,7 +178,7 @@ bool ring3_names_settle(struct ring3_client *client)
         if (object->owner == client->number)
             object->is_reached = false;
     }
-    bool *is_done = calloc(tree->count, sizeof(bool));
+    bool *is_done = calloc(tree->count + 1, sizeof(bool));
     unsigned count = tree->count;
     bool holds = is_done != NULL;
     do {

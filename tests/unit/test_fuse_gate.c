@@ -142,7 +142,7 @@ static void kill_when_stalled(struct fuse_world *w)
 
 static void look_at_stall(void)
 {
-    access("stall", F_OK);
+    (void)access("stall", F_OK);
 }
 
 static void be_killed_in_operation(void)

@@ -53,14 +53,14 @@ static void board_init(struct board *board)
 static uint32_t read_register(struct pci_slots *slots)
 {
     uint32_t value = 0;
-    for (uint16_t i = 0; i < PCI_SLOTS_PORTS; i++)
+    for (uint16_t i = 0; i < (uint16_t)PCI_SLOTS_PORTS; i++)
         value |= (uint32_t)pci_slots_read(slots, i) << (8 * i);
     return value;
 }
 
 static void write_register(struct pci_slots *slots, uint32_t value)
 {
-    for (uint16_t i = 0; i < PCI_SLOTS_PORTS; i++)
+    for (uint16_t i = 0; i < (uint16_t)PCI_SLOTS_PORTS; i++)
         pci_slots_write(slots, i, (uint8_t)(value >> (8 * i)));
 }
 

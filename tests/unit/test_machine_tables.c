@@ -156,12 +156,13 @@ static void take_step(const struct firmware_step *step, uint8_t *tables, uint32_
     case 1:
         place_of(step->place.file);
         return;
-    case 2:
+    case 2: {
         uint8_t *pointer = tables + place_of(step->link.file) + le32_get(step->link.at);
         uint32_t address = le32_at(pointer) + PLACE + place_of(step->link.target);
         assert_true(pointer + step->link.size <= tables + length);
         memcpy(pointer, &address, sizeof(address));
         return;
+    }
     default:
         assert_int_equal(le32_get(step->command), 3);
         tables += place_of(step->sum.file);

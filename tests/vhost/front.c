@@ -498,7 +498,7 @@ bool front_wait(struct front_queue *queue, int timeout_ms)
 
 uint8_t front_do(struct front_queue *queue, const struct front_request *request)
 {
-    uint8_t status;
+    uint8_t status = VIRTIO_BLK_S_IOERR;
     int slot = front_take_slot(queue);
     if (slot != 0)
         die("front_do beside other requests");

@@ -192,7 +192,8 @@ struct reader {
 static void *read_by_map(void *context)
 {
     struct reader *reader = context;
-    for (uint64_t i = 0; !reader->is_done || i % THREAD_BLOCKS != 0; i++) {
+    // Once more over all when they are there: this thread may not have run before.
+    for (uint64_t i = 0, left = THREAD_BLOCKS; left > 0; i++, left -= reader->is_done) {
         uint64_t block = i * 7 % THREAD_BLOCKS, word = 0;
         struct vhd_extent extent =
             vhd_map_lookup(reader->map, block * THREAD_BLOCK_BYTES, THREAD_BLOCK_BYTES);

@@ -192,6 +192,9 @@ static bool take_state(struct receiving *r)
                           arrival->manifest.is_linked ? "card " : NULL) ||
         !section_expect(&r->machine, "loaded"))
         return false;
+    // A linked clone that has lost it would pass for its original.
+    if (!arrival->is_live && arrival->manifest.id != 0 && le64_get(arrival->lazy.places.state) == 0)
+        return section_stream_fail(&arrival->from, "it is damaged, in the section \"places\"");
     move_step_reach(MOVE_loaded);
     if (!arrival_say(arrival, "loaded") ||
         (arrival->is_live && !section_expect(&arrival->from, "go")))

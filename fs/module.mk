@@ -2,7 +2,7 @@
 # The file system, a folder a part (docs/design.md); each library takes whole ones where it can.
 LIBRARIES += format
 format_SHELL := fs/format/format_find.c fs/format/format_store.c fs/format/lun_label.c fs/format/lun_find.c \
-                fs/format/lun_recognise.c fs/format/signatures.c fs/format/volume_file.c
+                fs/format/lun_recognise.c fs/format/lun_table_store.c fs/format/signatures.c fs/format/volume_file.c
 format_PURE  := $(filter-out $(format_SHELL) fs/format/journal_format.c,$(wildcard fs/format/*.c))
 
 # Cache, trees, free space, and what stands in inodes: blocks in, blocks out, all through the journal.

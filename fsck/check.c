@@ -176,6 +176,7 @@ static void deinit(struct check *check)
         journal_scan_deinit(&check->overlay);
     block_reader_free(check->reader);
     forget_round(check);
+    lun_tables_deinit(&check->lun_tables);
     change_log_deinit(&check->changes);
 }
 

@@ -29,8 +29,10 @@
 #include "fs/base/environment.h"
 #include "fs/base/lamport.h"
 #include "fs/base/log.h"
+#include "fs/base/lun_table.h"
 #include "fs/base/progress.h"
 #include "fs/base/stop_request.h"
+#include "fs/base/text.h"
 #include "fs/format/format.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_find.h"
@@ -93,6 +95,7 @@ struct check {
     // pass 0
     struct format_superblock_finding finding;
     struct geometry geometry;
+    struct lun_tables lun_tables;
 
     // pass 1
     struct format_heartbeat heartbeats[FORMAT_SLOT_COUNT_MAX];
@@ -157,6 +160,8 @@ void pass6_quotas(struct check *check); // after all else
 
 // Superblocks against the one in use: `finding` is filled in.
 void pass0_compare_copies(struct check *check);
+// lun_tables_read, anew; copies that are damaged are reported.
+int pass0_read_tables(struct check *check, struct lun_tables *tables, struct text *why);
 void pass1_claim(struct check *check);
 void pass1_slot(struct check *check, uint32_t slot); // heartbeat, mailbox, journal header
 void pass1_slot_state(struct check *check, uint32_t slot);

@@ -2,6 +2,8 @@
 #include "fsck/commit.h"
 
 #include "fs/base/error.h"
+#include "fs/format/format_change.h"
+#include "fs/format/lun_table_store.h"
 #include "fsck/check.h"
 #include "fsck/superblocks.h"
 #include "fsck/undo.h"
@@ -100,13 +102,29 @@ static bool superblocks_are_bad(const struct check *check)
            clones_are_unsaid(check);
 }
 
+static int mend_tables(struct check *check)
+{
+    const struct lun_table_store store = {.device = check->device,
+                                          .scheduler = check->environment->scheduler,
+                                          .geometry = &check->geometry};
+    int result = 0;
+    for (unsigned i = 0; i < LUN_COUNT_MAX && result == 0; i++) {
+        if (check->lun_tables.of[i] != NULL)
+            result = lun_table_write(&store, check->lun_tables.of[i]);
+    }
+    return result;
+}
+
 static int write_all(struct check *check)
 {
     uint32_t state = check->geometry.state & ~(uint32_t)SUPERBLOCK_STATES;
-    int result = 0;
+    int result = mend_tables(check);
+    // A repair may take blocks from the file that has the room of a LUN which is about to leave.
+    if (mark_is_needed(check) && geometry_indirect_target(&check->geometry) != 0)
+        geometry_forget_lun(&check->geometry);
     if (clones_are_unsaid(check))
         check->geometry.feature_incompat |= FEATURE_INCOMPAT_CLONES;
-    if (mark_is_needed(check))
+    if (result == 0 && mark_is_needed(check))
         result = superblocks_write(check, state | SUPERBLOCK_STATE_NEEDS_FSCK);
     if (result == 0)
         result = replay(check);

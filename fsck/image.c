@@ -10,6 +10,7 @@
 #include "fs/base/block_device_file.h"
 #include "fs/base/check.h"
 #include "fs/base/environment_tool.h"
+#include "fs/format/format_change.h"
 #include "fsck/block_reader.h"
 #include "fsck/check.h"
 #include "fsck/flipped_bit.h"
@@ -87,7 +88,10 @@ static void join_luns(uint8_t *block, uint64_t address)
         return;
     memset(geometry.further_luns, 0, sizeof(geometry.further_luns));
     geometry.further_lun_count = 0;
-    geometry.feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_LUNS;
+    geometry.stripe_lun_count = geometry.stripe_row_count = 0;
+    geometry.lun_epoch = 0;
+    geometry.feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_STRIPES;
+    geometry_forget_lun(&geometry);
     format_superblock_encode(disk, &geometry, address);
     format_block_seal(disk, version);
 }

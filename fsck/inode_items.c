@@ -35,16 +35,17 @@ bool inode_items_node(struct tree_walk *walk, uint64_t block)
 
 // --- extents ---------------------------------------------------------------------------------
 
-// Whoever adds slots has their space in a file without a name until the superblock says that they
-// are there. From then on the file's end leaves it to them.
+// Added slots and indirect LUNs have their space in a file without a name until the superblock says
+// that they are there. From then on the file's end leaves it to them.
 static void add_space(struct inode_items *items, const struct format_extent *extent)
 {
     enum space_use use = (extent->flags & EXTENT_SHARED) != 0 ? SPACE_SHARED : SPACE_DATA;
     uint64_t block = extent->start_block, count = extent->block_count;
-    bool is_orphan = (items->inode.flags & INODE_FLAG_ORPHAN) != 0, is_slots;
+    bool is_orphan = (items->inode.flags & INODE_FLAG_ORPHAN) != 0, is_slots, is_aside;
     for (uint64_t run; count > 0; block += run, count -= run) {
         run = geometry_added_slots_run(&items->check->geometry, block, count, &is_slots);
-        if (!is_slots || !is_orphan)
+        run = lun_tables_aside_run(&items->check->lun_tables, block, run, &is_aside);
+        if (!(is_slots || is_aside) || !is_orphan)
             space_add(&items->check->space, block, run, use, items->number);
     }
 }

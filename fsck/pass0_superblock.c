@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "fs/base/error.h"
+#include "fs/format/lun_table_store.h"
 #include "fsck/check.h"
 
 static bool place_is_sound(const struct format_superblock_place *place)
@@ -26,10 +27,12 @@ static bool is_left_behind(const struct geometry *copy, const struct geometry *c
     memcpy(geometry.added_slots, chosen->added_slots, sizeof(geometry.added_slots));
     geometry.further_lun_count = chosen->further_lun_count;
     memcpy(geometry.further_luns, chosen->further_luns, sizeof(geometry.further_luns));
+    geometry.indirect_luns = chosen->indirect_luns;
     geometry.moving_lun = chosen->moving_lun;
     geometry.lun_epoch = chosen->lun_epoch;
     uint64_t changed = FEATURE_INCOMPAT_GROWN | FEATURE_INCOMPAT_ADDED_SLOTS |
-                       FEATURE_INCOMPAT_LUNS | FEATURE_INCOMPAT_LUN_MOVES;
+                       FEATURE_INCOMPAT_LUNS | FEATURE_INCOMPAT_LUN_MOVES |
+                       FEATURE_INCOMPAT_INDIRECT;
     geometry.feature_incompat &= ~changed;
     geometry.feature_incompat |= chosen->feature_incompat & changed;
     geometry.feature_ro_compat &= ~FEATURE_RO_COMPAT_KNOWN;
@@ -41,6 +44,24 @@ static bool is_left_behind(const struct geometry *copy, const struct geometry *c
     return memcmp(&geometry, chosen, sizeof(geometry)) == 0;
 }
 
+// The tables of indirect LUNs are what the superblock has no room for.
+static void report_copy(void *context, uint64_t block, int error)
+{
+    struct check *check = context;
+    problem_report(&check->problems, PROBLEM_SUPERBLOCK_COPY, block, "%s", error_text(error));
+}
+
+int pass0_read_tables(struct check *check, struct lun_tables *tables, struct text *why)
+{
+    const struct lun_table_store store = {.device = check->device,
+                                          .scheduler = check->environment->scheduler,
+                                          .geometry = &check->geometry,
+                                          .context = check,
+                                          .damaged = report_copy};
+    lun_tables_deinit(tables);
+    return lun_tables_read(&store, tables, why);
+}
+
 static void compare_copy(struct check *check, const struct format_superblock_place *place)
 {
     const struct format_superblock_place *chosen = &check->finding.places[check->finding.chosen];
@@ -48,8 +69,7 @@ static void compare_copy(struct check *check, const struct format_superblock_pla
     if (is_behind && place_is_sound(place) && check->online != NULL)
         return; // a crash leaves that, and a volume in use is none the worse for it
     if (!place_is_sound(place))
-        problem_report(&check->problems, PROBLEM_SUPERBLOCK_COPY, place->block, "%s",
-                       error_text(place->verified != 0 ? place->verified : place->decoded));
+        report_copy(check, place->block, place->verified != 0 ? place->verified : place->decoded);
     else if (memcmp(&place->geometry, &chosen->geometry, sizeof(place->geometry)) == 0)
         return;
     else if (is_behind)
@@ -115,6 +135,10 @@ int pass0_superblock(struct check *check)
         return check_fail(check, -ERROR_SUPERBLOCK_FEATURE, "block %llu: %s",
                           (unsigned long long)check->finding.places[check->finding.chosen].block,
                           error_text(-ERROR_SUPERBLOCK_FEATURE));
+    TEXT(why, 256);
+    result = pass0_read_tables(check, &check->lun_tables, &why);
+    if (result != 0)
+        return check_fail(check, result, "%s", why.bytes);
     pass0_compare_copies(check);
     if (g->state & SUPERBLOCK_STATE_NEEDS_FSCK)
         problem_report(&check->problems, PROBLEM_NEEDS_FSCK, FORMAT_SUPERBLOCK_BLOCK,

@@ -247,6 +247,19 @@ static void take_added_slots(struct check *check)
                   geometry_table_slot_count(g) + i);
 }
 
+static void take_set_aside(struct check *check)
+{
+    for (uint32_t lun = 0; lun < LUN_COUNT_MAX; lun++) {
+        const struct lun_table *table = check->lun_tables.of[lun];
+        if (table == NULL)
+            continue;
+        space_add(&check->space, table->own_block, table->own_count, SPACE_ASIDE, lun);
+        for (size_t i = 0; i < table->piece_count; i++)
+            space_add(&check->space, table->pieces[i].aside, table->pieces[i].count, SPACE_ASIDE,
+                      lun);
+    }
+}
+
 int pass2_groups(struct check *check)
 {
     uint32_t ag_count = check->geometry.ag_count;
@@ -256,6 +269,7 @@ int pass2_groups(struct check *check)
     progress_begin(&check->progress, "allocation groups", "groups");
     pass2_map(check);
     take_added_slots(check);
+    take_set_aside(check);
     for (uint32_t ag = 0; ag < ag_count; ag++) {
         if (check_cancelled(check) != 0)
             return -ECANCELED;

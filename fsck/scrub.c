@@ -143,6 +143,10 @@ static int look_at_superblocks(struct scrub *scrub)
         check->geometry.feature_ro_compat =
             check->finding.places[check->finding.chosen].geometry.feature_ro_compat;
     pass0_compare_copies(check);
+    struct lun_tables tables = {0};
+    TEXT(reported, 256);
+    pass0_read_tables(check, &tables, &reported);
+    lun_tables_deinit(&tables);
     return done(scrub);
 }
 

@@ -23,6 +23,7 @@ const char *space_use_name(enum space_use use)
         [SPACE_QUOTA_TREE] = "quota bucket of slot",
         [SPACE_SLOT] = "blocks of slot",
         [SPACE_SHARED] = "shared data of inode",
+        [SPACE_ASIDE] = "room of removed LUN",
     };
     return names[use];
 }

@@ -22,6 +22,7 @@ enum space_use {
     SPACE_QUOTA_TREE = 8,  // a node of a slot's quota bucket; likewise
     SPACE_SLOT = 9,        // an added slot, its journal included; likewise
     SPACE_SHARED = 10,     // data that others may own, too
+    SPACE_ASIDE = 11,      // set aside for an indirect LUN; the owner is its number
 };
 
 // "the reserve of group 3", "data of inode 8241"

@@ -176,7 +176,7 @@ static void start_transfer(struct block_device_aio *aio, struct operation *opera
     struct iocb *iocb = &operation->iocb;
     uint64_t on_lun, run = request->length;
     int fd = lun_map_find(&aio->luns.map, request->offset, &on_lun, &run);
-    if (run < request->length) {
+    if (fd < 0 || run < request->length) {
         blocker_queue(&aio->zeroer, operation);
         return;
     }
@@ -431,4 +431,9 @@ int block_device_aio_drop(struct block_device *device)
 void block_device_aio_exchange(struct block_device *device, uint32_t number)
 {
     block_device_luns_exchange(&aio_of(device)->luns, number);
+}
+
+struct block_device_luns *block_device_aio_parts(struct block_device *device)
+{
+    return &aio_of(device)->luns;
 }

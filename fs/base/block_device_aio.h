@@ -46,6 +46,8 @@ const struct lun_map *block_device_aio_luns(const struct block_device *device);
 // `opened` is the device's; -EINVAL: its sectors are larger, and it stays the caller's.
 int block_device_aio_add(struct block_device *device, const struct block_device_opened *opened,
                          uint64_t start, uint64_t skip);
+// For indirect LUNs, which have nothing to open (fs/base/block_device_luns.h).
+struct block_device_luns *block_device_aio_parts(struct block_device *device);
 // Before the first one is added: how the volume is striped over them.
 void block_device_aio_stripe(struct block_device *device, struct stripes stripes);
 // block_device_luns_exchange.

@@ -109,3 +109,8 @@ uint64_t block_device_file_written_bytes(const struct block_device *device)
 {
     return ((const struct block_device_file *)device)->written_bytes;
 }
+
+struct block_device_luns *block_device_file_parts(struct block_device *device)
+{
+    return &((struct block_device_file *)device)->luns;
+}

@@ -14,6 +14,8 @@ int block_device_file_open(const char *path, unsigned flags, struct block_device
 // block_device_file_open, and -EINVAL if its sectors are larger.
 int block_device_file_add(struct block_device *device, const char *path, unsigned flags,
                           uint64_t start, uint64_t skip);
+// For indirect LUNs, which have nothing to open (fs/base/block_device_luns.h).
+struct block_device_luns *block_device_file_parts(struct block_device *device);
 // Before the first one is added: how the volume is striped over them.
 void block_device_file_stripe(struct block_device *device, struct stripes stripes);
 

@@ -2,7 +2,10 @@
 #include "fs/base/block_device_luns.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <unistd.h>
+
+#include "fs/base/memory.h"
 
 static uint32_t count_of(const struct block_device_luns *luns)
 {
@@ -12,13 +15,20 @@ static uint32_t count_of(const struct block_device_luns *luns)
 void block_device_luns_init(struct block_device_luns *luns, const struct block_device_opened *first)
 {
     luns->opened[0] = *first;
+    luns->tables = NULL;
+    luns->table_count = 0;
     lun_map_init(&luns->map, first->fd);
 }
 
 void block_device_luns_close(struct block_device_luns *luns)
 {
-    for (uint32_t i = 0; i < count_of(luns); i++)
-        close(luns->opened[i].fd);
+    for (uint32_t i = 0; i < count_of(luns); i++) {
+        if (luns->opened[i].fd >= 0)
+            close(luns->opened[i].fd);
+    }
+    for (size_t i = 0; i < luns->table_count; i++)
+        free(luns->tables[i]);
+    free(luns->tables);
 }
 
 int block_device_luns_add(struct block_device_luns *luns, struct block_device *device,
@@ -32,6 +42,22 @@ int block_device_luns_add(struct block_device_luns *luns, struct block_device *d
     device->has_volatile_cache =
         device->has_volatile_cache || opened->has_volatile_cache || !opened->is_direct;
     return 0;
+}
+
+void block_device_luns_add_indirect(struct block_device_luns *luns, struct block_device *device,
+                                    uint64_t start, uint64_t skip, uint64_t length)
+{
+    const struct block_device_opened none = {
+        .fd = -1, .size_bytes = skip + length, .is_direct = true};
+    block_device_luns_add(luns, device, &none, start, skip);
+}
+
+void block_device_luns_set_table(struct block_device_luns *luns, uint32_t number,
+                                 const struct lun_table *table)
+{
+    luns->tables = memory_resize(luns->tables, luns->table_count + 1, sizeof(struct lun_table *));
+    luns->tables[luns->table_count] = lun_table_copy(table);
+    lun_map_set_table(&luns->map, number, luns->tables[luns->table_count++]);
 }
 
 int block_device_luns_drop(struct block_device_luns *luns, struct block_device *device)
@@ -61,8 +87,12 @@ int block_device_luns_transfer(const struct block_device_luns *luns,
     while (offset < end && result == 0) {
         uint64_t on_lun, run = end - offset;
         int fd = lun_map_find(&luns->map, offset, &on_lun, &run);
-        result = request->operation == BLOCK_READ ? block_device_pread(fd, buffer, run, on_lun)
-                                                  : block_device_pwrite(fd, buffer, run, on_lun);
+        if (request->operation == BLOCK_WRITE)
+            result = fd < 0 ? -EIO : block_device_pwrite(fd, buffer, run, on_lun);
+        else if (fd >= 0)
+            result = block_device_pread(fd, buffer, run, on_lun);
+        else
+            memset(buffer, 0, run);
         buffer += run;
         offset += run;
     }
@@ -74,7 +104,8 @@ int block_device_luns_sync(const struct block_device_luns *luns)
 {
     int result = 0;
     for (uint32_t i = 0; i < count_of(luns); i++) {
-        int synced = block_device_sync(luns->opened[i].fd);
+        int fd = lun_map_descriptor(&luns->map, i);
+        int synced = fd < 0 ? 0 : block_device_sync(fd);
         result = result != 0 ? result : synced;
     }
     return result;
@@ -98,7 +129,7 @@ static int change_each(const struct block_device_luns *luns, device_change *chan
     while (length > 0 && result == 0) {
         uint64_t on_lun, run = length;
         int fd = lun_map_find(&luns->map, offset, &on_lun, &run);
-        result = change(opened_of(luns, fd), on_lun, run);
+        result = fd < 0 ? -EIO : change(opened_of(luns, fd), on_lun, run);
         offset += run;
         length -= run;
     }
@@ -121,6 +152,7 @@ uint64_t block_device_luns_size(const struct block_device_luns *luns)
 {
     uint32_t last = count_of(luns) - 1;
     const struct lun_place *place = &luns->map.places[last];
-    uint64_t size = block_device_size(&luns->opened[last]);
+    const struct block_device_opened *opened = &luns->opened[last];
+    uint64_t size = opened->fd < 0 ? opened->size_bytes : block_device_size(opened);
     return size > place->skip ? atomic_load(&place->start) + size - place->skip : 0;
 }

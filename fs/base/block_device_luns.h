@@ -9,7 +9,9 @@
 
 struct block_device_luns {
     struct lun_map map;
-    struct block_device_opened opened[LUN_COUNT_MAX]; // owned
+    struct block_device_opened opened[LUN_COUNT_MAX]; // owned; of an indirect LUN only the size
+    struct lun_table **tables; // all that the map ever had: another thread may be looking at one
+    size_t table_count;
 };
 
 void block_device_luns_init(struct block_device_luns *luns,
@@ -21,13 +23,19 @@ void block_device_luns_close(struct block_device_luns *luns);
 // stays the caller's then.
 int block_device_luns_add(struct block_device_luns *luns, struct block_device *device,
                           const struct block_device_opened *opened, uint64_t start, uint64_t skip);
+// The same with an indirect LUN of `length` bytes. It reads as zeros until it gets its table, which
+// is copied.
+void block_device_luns_add_indirect(struct block_device_luns *luns, struct block_device *device,
+                                    uint64_t start, uint64_t skip, uint64_t length);
+void block_device_luns_set_table(struct block_device_luns *luns, uint32_t number,
+                                 const struct lun_table *table);
 // Forgets the last one, which holds nothing of the volume: its descriptor, the caller's from now
-// on.
+// on; -1 of an indirect one.
 int block_device_luns_drop(struct block_device_luns *luns, struct block_device *device);
 // lun_map_exchange, while nobody writes to either.
 void block_device_luns_exchange(struct block_device_luns *luns, uint32_t number);
 
-// From any thread: 0 or -errno.
+// From any thread: 0 or -errno. What stands nowhere reads as zeros, and cannot be changed.
 int block_device_luns_transfer(const struct block_device_luns *luns,
                                const struct block_request *request);
 int block_device_luns_sync(const struct block_device_luns *luns);

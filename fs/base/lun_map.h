@@ -7,14 +7,14 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "fs/base/lun_table.h"
 #include "fs/base/stripes.h"
 
-enum { LUN_COUNT_MAX = 13 };
-
 struct lun_place {
-    _Atomic uint64_t start; // the volume's first byte that stands there
-    uint64_t skip;          // where it stands on the LUN
-    _Atomic int descriptor; // not owned
+    _Atomic uint64_t start;                  // the volume's first byte that stands there
+    uint64_t skip;                           // where it stands on the LUN
+    _Atomic int descriptor;                  // not owned; -1: the LUN is indirect
+    _Atomic(const struct lun_table *) table; // of such a one; not owned. NULL: not read yet
 };
 
 struct lun_map {
@@ -27,6 +27,8 @@ struct lun_map {
 void lun_map_init(struct lun_map *map, int descriptor);
 // Another one, which has the volume's bytes from `start` on, behind its own first `skip` bytes.
 void lun_map_add(struct lun_map *map, uint64_t start, uint64_t skip, int descriptor);
+// LUN `number`, which was added without a descriptor, stands where `table` says.
+void lun_map_set_table(struct lun_map *map, uint32_t number, const struct lun_table *table);
 // The last one, of which nobody has used a byte, is none of the volume's any more.
 void lun_map_drop(struct lun_map *map);
 
@@ -36,7 +38,7 @@ void lun_map_exchange(struct lun_map *map, uint32_t number);
 
 static inline int lun_map_descriptor(const struct lun_map *map, uint32_t number)
 {
-    return atomic_load_explicit(&map->places[number].descriptor, memory_order_relaxed);
+    return atomic_load_explicit(&map->places[number].descriptor, memory_order_acquire);
 }
 
 static inline int lun_map_first(const struct lun_map *map)
@@ -45,20 +47,6 @@ static inline int lun_map_first(const struct lun_map *map)
 }
 
 // The descriptor of the LUN that has the volume's byte `offset`, and where: `*on_lun`. `*run`, a
-// length from there on, is cut to what stands on the same LUN.
-static inline int lun_map_find(const struct lun_map *map, uint64_t offset, uint64_t *on_lun,
-                               uint64_t *run)
-{
-    uint32_t i = atomic_load_explicit(&map->count, memory_order_acquire) - 1;
-    uint64_t end = UINT64_MAX, start;
-    if (i > 0 && i + 1 >= map->stripes.lun_count)
-        offset = stripes_to_linear(&map->stripes, offset, run);
-    while ((start = atomic_load_explicit(&map->places[i].start, memory_order_relaxed)) > offset) {
-        end = start;
-        i--;
-    }
-    if (*run > end - offset)
-        *run = end - offset;
-    *on_lun = offset - start + map->places[i].skip;
-    return lun_map_descriptor(map, i);
-}
+// length from there on, is cut to what stands there in one piece. -1: it stands nowhere, for it is
+// set aside (lun_table.h).
+int lun_map_find(const struct lun_map *map, uint64_t offset, uint64_t *on_lun, uint64_t *run);

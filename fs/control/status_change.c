@@ -107,7 +107,7 @@ int status_change_size(struct volume *volume, struct json_object *arguments,
     TEXT(sentence, 256);
     (void)arguments;
     int error = volume_change_size(volume, &laggard, &sentence);
-    status_add_number(result, "size_bytes", volume->geometry.block_count * BLOCK_BYTES);
+    status_add_number(result, "size_bytes", geometry_size_bytes(&volume->geometry));
     if (error != -EAGAIN)
         return explain(result, error, &sentence, why);
     status_add_text(result, "waits_for", laggard.node_name);

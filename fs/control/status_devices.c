@@ -17,7 +17,7 @@ static void add_last(const struct volume *volume, struct json_object *result)
     struct volume_luns_status last;
     volume_luns_status_get(volume->luns, &last);
     status_add_flag(result, "adding", last.is_adding);
-    if (last.lun_id == 0)
+    if (last.lun_id == 0 && last.leaving_id == 0)
         return;
     if (last.leaving_id != 0) {
         status_add_number(result, "copied_bytes", last.progress.copied_blocks * BLOCK_BYTES);
@@ -68,8 +68,8 @@ int status_device_cancel(struct volume *volume)
 int status_device_add(struct volume *volume, struct json_object *arguments, const char **why)
 {
     uint64_t lun_id = get_id(arguments, "id"), leaving_id = get_id(arguments, "leaves");
-    if (lun_id == 0) {
-        *why = "device-add needs the argument id, 16 hex digits";
+    if (lun_id == 0 && leaving_id == 0) {
+        *why = "device-add needs the argument id or leaves, 16 hex digits";
         return -EINVAL;
     }
     if (leaving_id == 0 && must_grow(volume)) {

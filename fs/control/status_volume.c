@@ -30,7 +30,7 @@ void status_volume_add(struct json_object *result, const struct geometry *geomet
     status_add_text(result, "uuid", uuid.bytes);
     status_add_text(result, "label", geometry->label);
     status_add_text(result, "format_id", format_id.bytes);
-    status_add_number(result, "size_bytes", geometry->block_count * BLOCK_BYTES);
+    status_add_number(result, "size_bytes", geometry_size_bytes(geometry));
     status_add_number(result, "slot_count", geometry->slot_count);
     status_add_number(result, "journal_bytes",
                       (uint64_t)geometry->journal_block_count * BLOCK_BYTES);
@@ -54,6 +54,8 @@ void status_devices_add(struct json_object *result, const struct geometry *geome
 {
     struct json_object *list = json_object_new_array();
     for (uint32_t i = 0; i <= geometry->further_lun_count; i++) {
+        if (i > 0 && geometry_lun_is_indirect(geometry, i - 1))
+            continue;
         struct json_object *entry = json_object_new_object();
         uint64_t start = i > 0 ? geometry->further_luns[i - 1].start_block : 0;
         uint64_t end = i < geometry->further_lun_count ? geometry->further_luns[i].start_block
@@ -65,6 +67,7 @@ void status_devices_add(struct json_object *result, const struct geometry *geome
         status_add_number(entry, "size_bytes", (end - start) * BLOCK_BYTES);
         status_add_flag(entry, "striped", i < geometry->stripe_lun_count);
         status_add_flag(entry, "joins", i > 0 && start == geometry->block_count);
+        status_add_flag(entry, "leaves", i > 0 && i == geometry->moving_lun);
         json_object_array_add(list, entry);
     }
     json_object_object_add(result, "devices", list);

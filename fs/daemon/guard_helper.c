@@ -151,7 +151,7 @@ static int ask_lun(const struct helper *helper, const struct guard_message *requ
 {
     CLEANUP_CLOSE int lun = open_lun(helper->config, number);
     if (lun < 0)
-        return lun;
+        return lun == -EXDEV ? 0 : lun;
     struct reservation_commands commands = reservation_device_commands(lun);
     return reservation_act(&commands, (enum reservation_action)request->status, request->key,
                            request->victim_key);

@@ -38,15 +38,19 @@ int guard_slots_idle(int lun_descriptor)
 int guard_slot_lock_all(const struct lun_map *luns, uint32_t slot)
 {
     int result = 0;
-    for (uint32_t i = 0; i < luns->count && result == 0; i++)
-        result = guard_slot_lock(lun_map_descriptor(luns, i), slot);
+    for (uint32_t i = 0; i < luns->count && result == 0; i++) {
+        if (lun_map_descriptor(luns, i) >= 0)
+            result = guard_slot_lock(lun_map_descriptor(luns, i), slot);
+    }
     return result;
 }
 
 int guard_slots_idle_all(const struct lun_map *luns)
 {
     int result = 0;
-    for (uint32_t i = 0; i < luns->count && result == 0; i++)
-        result = guard_slots_idle(lun_map_descriptor(luns, i));
+    for (uint32_t i = 0; i < luns->count && result == 0; i++) {
+        if (lun_map_descriptor(luns, i) >= 0)
+            result = guard_slots_idle(lun_map_descriptor(luns, i));
+    }
     return result;
 }

@@ -93,6 +93,8 @@ int guard_lun_open(const struct guard_luns *luns, uint32_t number, const uint8_t
         return -ENODEV;
     memcpy(path, luns->luns[number - 1].path, sizeof(path) - 1);
     path[sizeof(path) - 1] = '\0';
+    if (path[0] == '\0')
+        return -EXDEV;
     int result =
         block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED, &device);
     if (result != 0)
@@ -111,6 +113,8 @@ int guard_luns_lock(const struct guard_luns *luns, uint32_t slot)
 {
     int result = 0;
     for (uint32_t i = 0; i < count_of(luns) && result == 0; i++) {
+        if (luns->luns[i].path[0] == '\0')
+            continue;
         CLEANUP_CLOSE int descriptor =
             open(luns->luns[i].path, O_RDWR | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         result = descriptor < 0 ? -errno : guard_slot_lock(descriptor, slot);

@@ -16,7 +16,7 @@
 
 struct guard_lun {
     uint64_t id;
-    char path[PATH_MAX];
+    char path[PATH_MAX]; // "": it is indirect, and what stands on it stands on the others
 };
 
 // The worker writes it, before it uses the LUN.
@@ -45,7 +45,7 @@ bool guard_lun_hear(int socket, uint64_t *lun_id);
 // the volume's first LUN. 0 or -errno.
 int guard_lun_answer(int socket, const char *first, const uint8_t format_id[16], uint64_t lun_id);
 // In a child of the helper: opens LUN `number` behind the first, if it still is one of this volume.
-// A descriptor, or -errno.
+// A descriptor; -EXDEV: it is indirect; -errno.
 int guard_lun_open(const struct guard_luns *luns, uint32_t number, const uint8_t format_id[16]);
 
 // In the guard, after the worker's end: 0 if its last I/O to all of these LUNs has ended; -errno.

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "fs/base/block_device_aio.h"
+#include "fs/base/block_device_luns.h"
 #include "fs/base/errand.h"
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
@@ -13,6 +14,7 @@
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/solo.h"
 #include "fs/daemon/guard.h"
+#include "fs/format/format_change.h"
 
 struct candidate {
     const struct worker_luns *luns;
@@ -100,12 +102,12 @@ static int take(struct worker_luns *luns, const struct candidate *candidate,
 
 // --- the way of fs/volume/volume_luns.h ------------------------------------------------------
 
-static void publish(struct worker_luns *luns, const struct candidate *candidate, uint32_t number)
+static void publish(struct worker_luns *luns, uint32_t number, uint64_t id, const char *path)
 {
     struct guard_luns *page = &luns->context->page->luns;
     struct guard_lun *lun = &page->luns[number - 1];
-    lun->id = candidate->id;
-    text_copy(lun->path, sizeof(lun->path), candidate->found.path);
+    lun->id = id;
+    text_copy(lun->path, sizeof(lun->path), path);
     atomic_store(&page->count, number);
 }
 
@@ -122,7 +124,7 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
         text_add(why, "%s",
                  candidate->found.why[0] != '\0' ? candidate->found.why : error_text(result));
     } else {
-        publish(luns, candidate, number);
+        publish(luns, number, candidate->id, candidate->found.path);
         result = take(luns, candidate, geometry, number, is_new, why);
     }
     if (result != 0) {
@@ -132,6 +134,25 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
     }
     free(candidate);
     return result;
+}
+
+static void add_indirect(struct lun_access *access, const struct geometry *geometry,
+                         uint32_t number)
+{
+    struct worker_luns *luns = (struct worker_luns *)access;
+    const struct geometry_lun *lun = &geometry->further_luns[number - 1];
+    uint64_t count;
+    geometry_lun_range(geometry, number - 1, &count);
+    publish(luns, number, lun->id, "");
+    block_device_luns_add_indirect(
+        block_device_aio_parts(luns->device), luns->device, lun->start_block * BLOCK_BYTES,
+        (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES, count * BLOCK_BYTES);
+}
+
+static void set_table(void *access, uint32_t number, const struct lun_table *table)
+{
+    struct worker_luns *luns = access;
+    block_device_luns_set_table(block_device_aio_parts(luns->device), number, table);
 }
 
 // The guard may look at any moment, for the worker may die at any: each LUN stands there all the
@@ -160,16 +181,22 @@ static void drop(struct lun_access *access, uint32_t number)
     struct worker_luns *luns = (struct worker_luns *)access;
     int descriptor = block_device_aio_drop(luns->device);
     luns->gated->size_bytes = luns->recovery->size_bytes = luns->device->size_bytes;
-    if (luns->cluster != NULL)
+    if (luns->cluster != NULL && descriptor >= 0)
         cluster_lun_leaves(luns->cluster, number);
     atomic_store(&luns->context->page->luns.count, number - 1);
     block_device_flush(luns->device, luns->environment->scheduler);
-    close(descriptor);
+    if (descriptor >= 0)
+        close(descriptor);
 }
 
 void worker_luns_init(struct worker_luns *luns)
 {
-    luns->access = (struct lun_access){.add = add, .exchange = exchange, .drop = drop};
+    luns->access = (struct lun_access){.add = add,
+                                       .exchange = exchange,
+                                       .drop = drop,
+                                       .add_indirect = add_indirect,
+                                       .set_table = set_table,
+                                       .device = luns->device};
     luns->timeouts = luns->context->device->timeouts;
     luns->are_luns = luns->context->device->is_lun;
 }

@@ -338,6 +338,8 @@ static unsigned translate(const struct export_request *request, struct run runs[
             run->length = length;
         run->descriptor =
             lun_map_find(disk->volume->luns, run->volume_offset, &run->lun_offset, &run->length);
+        if (run->descriptor < 0)
+            return 0;
         if (((run->lun_offset | run->length) & sector_mask) != 0)
             return 0; // the end of the file lies within the last sector, or an image's block in one
         offset += run->length;

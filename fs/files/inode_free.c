@@ -8,6 +8,7 @@
 #include "fs/base/error.h"
 #include "fs/base/sabotage.h"
 #include "fs/files/file_blocks.h"
+#include "fs/files/room_file.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
@@ -236,9 +237,11 @@ int inode_free(struct inode *inode)
     CHECK(inode_link_count(inode) == 0);
     bool is_there = false;
     int result = is_on_list(inode, &is_there);
+    if (result == 0 && is_there)
+        result = room_file_may_end(inode);
     if (result != 0 || !is_there) {
         inode_unload(inode);
-        return result;
+        return result == -EBUSY ? 0 : result;
     }
     result = remove_xattrs(inode);
     if (result == 0)

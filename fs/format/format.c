@@ -171,6 +171,16 @@ uint32_t geometry_used_lun_count(const struct geometry *g)
                                                                                  : count;
 }
 
+uint64_t geometry_size_bytes(const struct geometry *g)
+{
+    uint64_t count = g->block_count, end = g->block_count;
+    for (uint32_t i = g->further_lun_count; i-- > 0; end = g->further_luns[i].start_block) {
+        if (geometry_lun_is_indirect(g, i))
+            count -= end - g->further_luns[i].start_block;
+    }
+    return count * BLOCK_BYTES;
+}
+
 // --- geometry --------------------------------------------------------------------------------
 
 static bool is_padded_text(const char *text, size_t size)
@@ -243,8 +253,6 @@ static const char *added_slots_broken(const struct geometry *g)
     return NULL;
 }
 
-// One behind the other from the end of the first on, which has all that is no group.
-// The LUNs begin where they can.
 static bool stripes_are_sound(const struct geometry *g)
 {
     uint64_t width = stripe_width_blocks(g), first = geometry_first_lun_blocks(g);
@@ -263,6 +271,19 @@ static bool stripes_are_sound(const struct geometry *g)
     return first + (count - 1) * width <= end;
 }
 
+// Each has taken the place of one that was a device and not striped, or is about to.
+static bool indirect_luns_are_sound(const struct geometry *g)
+{
+    for (uint32_t i = 0; i < g->further_lun_count; i++) {
+        bool is_idle = i >= geometry_used_lun_count(g) && g->moving_lun == 0;
+        if (geometry_lun_is_indirect(g, i) &&
+            (is_idle || i + 1 < g->stripe_lun_count || i + 1 == g->moving_lun))
+            return false;
+    }
+    return (g->indirect_luns != 0) == ((g->feature_incompat & FEATURE_INCOMPAT_INDIRECT) != 0);
+}
+
+// One behind the other from the end of the first on, which has all that is no group.
 static const char *luns_broken(const struct geometry *g)
 {
     uint64_t least = g->ag_base_block + FORMAT_AG_BLOCKS_MIN;
@@ -283,6 +304,8 @@ static const char *luns_broken(const struct geometry *g)
     if ((g->moving_lun != 0 || g->lun_epoch != 0) !=
         ((g->feature_incompat & FEATURE_INCOMPAT_LUN_MOVES) != 0))
         return "LUNs were exchanged, and no feature says so";
+    if (!indirect_luns_are_sound(g))
+        return "a LUN is indirect that cannot be";
     if (!stripes_are_sound(g))
         return "the stripes do not fit the LUNs";
     for (uint32_t i = 0; i < g->added_slot_count; i++) {
@@ -340,7 +363,10 @@ static void added_from_disk(const struct superblock_disk *disk, struct geometry 
         g->added_slots[i] = le64_get(disk->added[i]);
     for (uint32_t i = 0; i < readable; i++) {
         const le64_t *words = &disk->added[FORMAT_ADDED_WORDS - 2 * (i + 1)];
-        g->further_luns[i] = (struct geometry_lun){le64_get(words[0]), le64_get(words[1])};
+        uint64_t start = le64_get(words[1]);
+        g->further_luns[i] =
+            (struct geometry_lun){le64_get(words[0]), start & ~FORMAT_LUN_INDIRECT};
+        g->indirect_luns |= (uint64_t)((start & FORMAT_LUN_INDIRECT) != 0) << i;
     }
 }
 
@@ -356,7 +382,8 @@ static void added_to_disk(struct superblock_disk *disk, const struct geometry *g
     for (uint32_t i = 0; i < g->further_lun_count; i++) {
         le64_t *words = &disk->added[FORMAT_ADDED_WORDS - 2 * (i + 1)];
         words[0] = le64_make(g->further_luns[i].id);
-        words[1] = le64_make(g->further_luns[i].start_block);
+        words[1] = le64_make(g->further_luns[i].start_block |
+                             (geometry_lun_is_indirect(g, i) ? FORMAT_LUN_INDIRECT : 0));
     }
 }
 

@@ -88,6 +88,7 @@ enum block_type {
     BLOCK_TYPE_QUOTA_BUCKET = 11,
     BLOCK_TYPE_QUOTA_LEDGER = 12,
     BLOCK_TYPE_LUN_LABEL = 13,
+    BLOCK_TYPE_LUN_TABLE = 14,
 };
 
 #define BLOCK_MAGIC 0x53464e55u // "UNFS" as bytes 55 4e 46 53
@@ -119,12 +120,14 @@ enum {
     FEATURE_INCOMPAT_LUNS = 1u << 10,       // the volume has further LUNs, or one is being added
     FEATURE_INCOMPAT_LUN_MOVES = 1u << 11,  // a LUN leaves the volume, or has left it
     FEATURE_INCOMPAT_STRIPES = 1u << 12,    // it is striped over its first LUNs
+    FEATURE_INCOMPAT_INDIRECT = 1u << 13,   // one of its LUNs is no device, but a table
 };
 #define FEATURE_INCOMPAT_KNOWN                                                                     \
     ((uint64_t)FEATURE_INCOMPAT_PROTECTION | (uint64_t)FEATURE_INCOMPAT_PROJECTS |                 \
      (uint64_t)FEATURE_INCOMPAT_CLONES | (uint64_t)FEATURE_INCOMPAT_GROWN |                        \
      (uint64_t)FEATURE_INCOMPAT_ADDED_SLOTS | (uint64_t)FEATURE_INCOMPAT_LUNS |                    \
-     (uint64_t)FEATURE_INCOMPAT_LUN_MOVES | (uint64_t)FEATURE_INCOMPAT_STRIPES)
+     (uint64_t)FEATURE_INCOMPAT_LUN_MOVES | (uint64_t)FEATURE_INCOMPAT_STRIPES |                   \
+     (uint64_t)FEATURE_INCOMPAT_INDIRECT)
 // Read-only compatible: a program that does not know a bit may read the volume.
 enum {
     FEATURE_RO_COMPAT_QUOTA_BLOCKS = 1u << 0, // every slot has a quota bucket and a ledger
@@ -194,6 +197,35 @@ struct lun_label_disk {
     uint8_t reserved[4096 - 88];
 };
 _Static_assert(sizeof(struct lun_label_disk) == 4096, "LUN label");
+
+// An indirect LUN (fs/base/lun_table.h) has this bit in the superblock's word with its first block,
+// and in the low bits of its id the address of its table. The others are random.
+#define FORMAT_LUN_INDIRECT   ((uint64_t)1 << 63)
+#define FORMAT_LUN_TABLE_MASK (((uint64_t)1 << 40) - 1)
+
+enum {
+    LUN_TABLE_COPIES = 2, // of each part, one behind the other
+    LUN_TABLE_PARTS_MAX = 1024,
+    LUN_TABLE_PART_PIECES = 166,
+};
+
+struct lun_piece_disk { // in the order of the LUN's blocks
+    le64_t block_count;
+    le64_t place; // 0: a hole
+    le64_t aside;
+};
+
+// One part of a table. Parts that would have no piece are not written.
+struct lun_table_disk {
+    struct block_header_disk header;                     // 0    owner: the LUN's id
+    le64_t room_inode;                                   // 64
+    le64_t room_generation;                              // 72
+    le32_t part_count;                                   // 80   that there is space for
+    le32_t piece_count;                                  // 84   in all of them
+    uint8_t reserved[24];                                // 88
+    struct lun_piece_disk pieces[LUN_TABLE_PART_PIECES]; // 112
+};
+_Static_assert(sizeof(struct lun_table_disk) == 4096, "LUN table");
 
 // --- claim, heartbeat, mailbox ---------------------------------------------------------------
 //
@@ -481,11 +513,24 @@ struct geometry {
     // LUNs behind the first one, one behind the other. The last one may begin at `block_count`:
     // then it is being added, and holds nothing yet.
     uint32_t further_lun_count;
-    uint16_t moving_lun; // number, from 1, of the one whose data moves to the last one; 0: none
-    uint16_t lun_epoch;  // how often that was done
+    uint16_t moving_lun;    // number, from 1, of the one whose data moves to the last one; 0: none
+    uint16_t lun_epoch;     // how often that was done
+    uint64_t indirect_luns; // a bit for each of further_luns that is indirect
     uint32_t stripe_lun_count, stripe_row_count; // fs/base/stripes.h; 0: not striped
     struct geometry_lun further_luns[FORMAT_FURTHER_LUNS_MAX];
 };
+
+// Of further LUN `lun`, numbered from 0.
+static inline bool geometry_lun_is_indirect(const struct geometry *g, uint32_t lun)
+{
+    return (g->indirect_luns >> lun & 1) != 0;
+}
+// The id of the indirect LUN to which another one's data is on its way; 0: there is none.
+static inline uint64_t geometry_indirect_target(const struct geometry *g)
+{
+    uint32_t last = g->further_lun_count - 1;
+    return g->moving_lun != 0 && geometry_lun_is_indirect(g, last) ? g->further_luns[last].id : 0;
+}
 
 // Slots that mkfs made: they stand in the slot table.
 static inline uint32_t geometry_table_slot_count(const struct geometry *g)
@@ -545,6 +590,8 @@ uint64_t geometry_head_blocks(const struct geometry *g);
 struct stripes geometry_stripes(const struct geometry *g);
 // How many further LUNs hold something of the volume: all but one that is being added.
 uint32_t geometry_used_lun_count(const struct geometry *g);
+// The volume's size as people know it: without the addresses of LUNs that have left.
+uint64_t geometry_size_bytes(const struct geometry *g);
 // 0, or -ERROR_SUPERBLOCK_GEOMETRY and, if `reason` is given, a constant sentence saying why.
 int geometry_check(const struct geometry *g, const char **reason);
 

@@ -96,9 +96,15 @@ int geometry_grow(struct geometry *geometry, uint64_t device_block_count, struct
     uint64_t block_count = most + 1 < FORMAT_BLOCK_COUNT_MAX ? most + 1 : FORMAT_BLOCK_COUNT_MAX;
     if (device_block_count < block_count)
         block_count = device_block_count;
+    if (geometry->further_lun_count > 0 &&
+        geometry_lun_is_indirect(geometry, geometry->further_lun_count - 1)) {
+        text_add(why, "a volume grows with its last LUN, and that one was removed: lunfs device "
+                      "add gives it more");
+        return -EALREADY;
+    }
     if (block_count <= geometry->block_count) {
         text_add(why, "there is nothing to gain: the volume has ");
-        text_add_size(why, geometry->block_count * BLOCK_BYTES);
+        text_add_size(why, geometry_size_bytes(geometry));
         text_add(why, device_block_count <= geometry->block_count
                           ? ", and so has the LUN"
                           : ", the most that its map of groups has room for");
@@ -119,6 +125,9 @@ void geometry_forget_lun(struct geometry *geometry)
     for (uint32_t i = used; i < geometry->further_lun_count; i++)
         geometry->further_luns[i] = (struct geometry_lun){0};
     geometry->further_lun_count = used;
+    geometry->indirect_luns &= ((uint64_t)1 << used) - 1;
+    if (geometry->indirect_luns == 0)
+        geometry->feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_INDIRECT;
     geometry->moving_lun = 0;
     if (geometry->lun_epoch == 0)
         geometry->feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_LUN_MOVES;
@@ -151,12 +160,20 @@ uint64_t geometry_lun_end(const struct geometry *geometry, uint32_t lun)
                                                  : geometry->block_count;
 }
 
+uint64_t geometry_lun_range(const struct geometry *geometry, uint32_t lun, uint64_t *count)
+{
+    if (lun >= geometry_used_lun_count(geometry) && geometry->moving_lun != 0)
+        lun = geometry->moving_lun - 1u;
+    *count = geometry_lun_end(geometry, lun) - geometry->further_luns[lun].start_block;
+    return geometry->further_luns[lun].start_block;
+}
+
 int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *why)
 {
     uint32_t used = geometry_used_lun_count(geometry), i = 0;
     while (i < used && geometry->further_luns[i].id != lun_id)
         i++;
-    if (i == used) {
+    if (i == used || geometry_lun_is_indirect(geometry, i)) {
         text_add(why, "the volume has no LUN %016llx behind its first one",
                  (unsigned long long)lun_id);
         return -EINVAL;
@@ -172,12 +189,22 @@ int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *w
     return (int)i + 1;
 }
 
+void geometry_make_target_indirect(struct geometry *geometry)
+{
+    CHECK(geometry->moving_lun != 0);
+    geometry->indirect_luns |= (uint64_t)1 << (geometry->further_lun_count - 1);
+    geometry->feature_incompat |= FEATURE_INCOMPAT_INDIRECT;
+}
+
 void geometry_exchange_lun(struct geometry *geometry)
 {
     struct geometry_lun *moved = &geometry->further_luns[geometry->moving_lun - 1];
     struct geometry_lun *last = &geometry->further_luns[geometry->further_lun_count - 1];
     uint64_t id = moved->id;
     CHECK(geometry->moving_lun != 0);
+    if (geometry_indirect_target(geometry) != 0)
+        geometry->indirect_luns ^= (uint64_t)1 << (geometry->moving_lun - 1) |
+                                   (uint64_t)1 << (geometry->further_lun_count - 1);
     moved->id = last->id;
     last->id = id;
     geometry->moving_lun = 0;

@@ -33,7 +33,11 @@ void geometry_forget_lun(struct geometry *geometry);
 // The data of the LUN with this id moves to the one that was just named. Its number, from 1; or
 // -EINVAL with the reason in `why`.
 int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *why);
+// ... which is no device, but a table (fs/base/lun_table.h).
+void geometry_make_target_indirect(struct geometry *geometry);
 // All of it has: they change places, and the old one holds nothing.
 void geometry_exchange_lun(struct geometry *geometry);
 // Where the blocks of a further LUN end, numbered from 0.
 uint64_t geometry_lun_end(const struct geometry *geometry, uint32_t lun);
+// The first of the `*count` blocks that it has, or that it is to have in another one's place.
+uint64_t geometry_lun_range(const struct geometry *geometry, uint32_t lun, uint64_t *count);

@@ -84,6 +84,18 @@ static const struct format_field lun_label_fields[] = {
     FIELD(lun_label_disk, reserved, FIELD_RESERVED),
 };
 
+static const struct format_field lun_table_fields[] = {
+    FIELD(lun_table_disk, room_inode, FIELD_UNSIGNED),
+    FIELD(lun_table_disk, room_generation, FIELD_UNSIGNED),
+    FIELD(lun_table_disk, part_count, FIELD_UNSIGNED),
+    FIELD(lun_table_disk, piece_count, FIELD_UNSIGNED),
+    FIELD(lun_table_disk, reserved, FIELD_RESERVED),
+    COLUMN(lun_table_disk, pieces, lun_piece_disk, block_count, "pieces.block_count",
+           FIELD_UNSIGNED),
+    COLUMN(lun_table_disk, pieces, lun_piece_disk, place, "pieces.place", FIELD_UNSIGNED),
+    COLUMN(lun_table_disk, pieces, lun_piece_disk, aside, "pieces.aside", FIELD_UNSIGNED),
+};
+
 static const struct format_field claim_fields[] = {
     FIELD(claim_disk, holder, FIELD_UUID),      FIELD(claim_disk, cluster_id, FIELD_UUID),
     FIELD(claim_disk, purpose, FIELD_UNSIGNED), FIELD(claim_disk, beat_ms, FIELD_UNSIGNED),
@@ -278,6 +290,7 @@ static const struct format_structure structures[] = {
     STRUCTURE(quota_bucket, BLOCK_TYPE_QUOTA_BUCKET),
     STRUCTURE(quota_ledger, BLOCK_TYPE_QUOTA_LEDGER),
     STRUCTURE(lun_label, BLOCK_TYPE_LUN_LABEL),
+    STRUCTURE(lun_table, BLOCK_TYPE_LUN_TABLE),
     STRUCTURE(tree_node, 0),
     STRUCTURE(tree_slot, 0),
     STRUCTURE(extent, 0),

@@ -66,6 +66,15 @@ static bool is_further_lun(struct block_device *device, struct scheduler *schedu
     return lun_label_read(device, scheduler, &label) == 0;
 }
 
+int format_superblock_read_first(struct block_device *device, struct scheduler *scheduler,
+                                 struct geometry *geometry)
+{
+    struct format_superblock_place place;
+    look_at(device, scheduler, FORMAT_SUPERBLOCK_BLOCK, &place);
+    *geometry = place.geometry;
+    return place.verified != 0 ? place.verified : place.decoded;
+}
+
 int format_superblock_find(struct block_device *device, struct scheduler *scheduler,
                            struct format_superblock_finding *finding)
 {

@@ -28,3 +28,7 @@ struct format_superblock_finding {
 // none verified and one could not be read. Measures the device. Waits.
 int format_superblock_find(struct block_device *device, struct scheduler *scheduler,
                            struct format_superblock_finding *finding);
+
+// The one that decides, and no copy, which may be ahead of it. 0, or why it is of no use. Waits.
+int format_superblock_read_first(struct block_device *device, struct scheduler *scheduler,
+                                 struct geometry *geometry);

@@ -32,6 +32,7 @@ const char *format_block_type_name(unsigned type)
         [BLOCK_TYPE_QUOTA_BUCKET] = "quota bucket",
         [BLOCK_TYPE_QUOTA_LEDGER] = "quota ledger",
         [BLOCK_TYPE_LUN_LABEL] = "LUN label",
+        [BLOCK_TYPE_LUN_TABLE] = "LUN table",
     };
     return NAME_IN(names, type);
 }

@@ -3,9 +3,12 @@
 
 #include <string.h>
 
+#include "fs/base/block_device_luns.h"
 #include "fs/base/error.h"
+#include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
 #include "fs/format/lun_find.h"
+#include "fs/format/lun_table_store.h"
 
 struct lun_label volume_file_label(const struct geometry *geometry, uint32_t number)
 {
@@ -30,9 +33,39 @@ struct opening {
     const struct geometry *geometry;
 };
 
+static int add_indirect(const struct opening *opening, uint32_t number)
+{
+    uint64_t count;
+    geometry_lun_range(opening->geometry, number, &count);
+    block_device_luns_add_indirect(
+        block_device_file_parts(opening->device), opening->device,
+        opening->geometry->further_luns[number].start_block * BLOCK_BYTES,
+        (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES, count * BLOCK_BYTES);
+    return 0;
+}
+
+static void set_table(void *device, uint32_t number, const struct lun_table *table)
+{
+    block_device_luns_set_table(block_device_file_parts(device), number, table);
+}
+
+static int read_tables(const struct opening *opening, struct text *why)
+{
+    const struct lun_table_store store = {.device = opening->device,
+                                          .geometry = opening->geometry,
+                                          .context = opening->device,
+                                          .found = set_table};
+    struct lun_tables tables = {0};
+    int result = lun_tables_read(&store, &tables, why);
+    lun_tables_deinit(&tables);
+    return result != 0 ? -ERROR_LUN_MISSING : 0;
+}
+
 static int add_lun(const struct opening *opening, uint32_t number, struct text *why)
 {
     char path[PATH_MAX];
+    if (geometry_lun_is_indirect(opening->geometry, number))
+        return add_indirect(opening, number);
     if (opening->finder->find(opening->finder, opening->device, opening->geometry, number, path,
                               why) != 0)
         return -ERROR_LUN_MISSING;
@@ -56,7 +89,7 @@ static int add_luns(const struct opening *opening, bool is_decided, struct text 
         result = add_lun(opening, i, why);
     if (result == 0 && used < opening->geometry->further_lun_count && !is_decided)
         add_lun(opening, used, &ignored);
-    return result;
+    return result != 0 ? result : read_tables(opening, why);
 }
 
 // The first LUN was looked at with its superblock.

@@ -435,15 +435,18 @@ static int free_run(struct allocator_reservation *space, struct journal_handle *
     return allocator_give_back(space, group, handle, block, count);
 }
 
-// What a file had when its space was given to slots stays theirs (fs/volume/volume_slots.h).
+// What a file had when its space was given to slots or to a LUN stays theirs
+// (fs/files/room_file.h).
 int allocator_free(struct allocator_reservation *space, struct journal_handle *handle,
                    uint64_t block, uint64_t count)
 {
     int result = 0;
-    bool is_slots;
+    bool is_slots, is_aside;
     for (uint64_t run; count > 0 && result == 0; block += run, count -= run) {
         run = geometry_added_slots_run(&space->volume->geometry, block, count, &is_slots);
-        if (!is_slots || SABOTAGE(slots_freed_with_file))
+        run = lun_tables_aside_run(&space->volume->lun_tables, block, run, &is_aside);
+        if ((!is_slots || SABOTAGE(slots_freed_with_file)) &&
+            (!is_aside || SABOTAGE(lun_room_freed_with_file)))
             result = free_run(space, handle, block, run);
     }
     return result;

@@ -100,6 +100,15 @@ void allocator_want_nodes(struct allocator_reservation *space, uint64_t count);
 // transaction). A block outside of all groups is ignored here and refused by allocator_free.
 bool allocator_want_free(struct allocator_reservation *space, uint64_t block);
 
+// A run at a certain place: the first one of `min` to `max` blocks that is free in [from, end), and
+// in the group of `from`.
+struct allocator_wish {
+    uint64_t from, end;
+    uint64_t min, max;
+};
+// That group will be held; it is initialised now, if it was not. 0 or an error. Waits.
+int allocator_want_wish(struct allocator_reservation *space, const struct allocator_wish *wish);
+
 // `count` runs more will get an owner more, or lose one.
 void allocator_want_sharing(struct allocator_reservation *space, uint32_t count);
 
@@ -151,6 +160,9 @@ struct block_run {
 int allocator_allocate(struct allocator_reservation *space, struct journal_handle *handle,
                        uint64_t goal, uint64_t min, uint64_t max, uint64_t alignment,
                        struct block_run *run);
+// What allocator_want_wish asked for. 0, -EAGAIN, -ENOSPC. Costs a change. Waits.
+int allocator_allocate_wish(struct allocator_reservation *space, struct journal_handle *handle,
+                            const struct allocator_wish *wish, struct block_run *run);
 // One block for a tree node. 0, -EAGAIN, -ENOSPC. Waits.
 int allocator_allocate_node(struct allocator_reservation *space, struct journal_handle *handle,
                             uint64_t *block);
@@ -204,7 +216,7 @@ void allocator_group_forget(struct volume *volume, struct cluster_lock *lock);
 // --- summary -----------------------------------------------------------------------------------
 
 struct allocator_summary {
-    uint64_t block_count; // in groups, headers not counted
+    uint64_t block_count; // in groups, but for headers and what is set aside
     uint64_t free_block_count;
     uint64_t available_block_count; // without the margins
 };

@@ -151,6 +151,8 @@ int allocator_map_learn(struct volume *volume, uint32_t number, unsigned flags);
 // is in use. No group is held. Waits.
 int allocator_map_hold_unused(struct volume *volume, uint32_t number, unsigned flags,
                               struct cluster_lock **lock);
+// Makes sure that the group is initialised. No group is held. Waits.
+int allocator_map_initialise(struct volume *volume, uint32_t number, unsigned flags);
 // Finds a group (own ones or others) that this node does not know as initialised, and makes it one.
 // -ENOENT if there is none. No group is held. Waits.
 int allocator_map_add_group(struct volume *volume, bool own, unsigned flags);

@@ -178,6 +178,14 @@ int allocator_map_hold_unused(struct volume *volume, uint32_t number, unsigned f
     return result;
 }
 
+int allocator_map_initialise(struct volume *volume, uint32_t number, unsigned flags)
+{
+    int result = allocator_map_learn(volume, number, flags);
+    if (result == 0 && !allocator_is_known(volume->allocator, number))
+        result = with_map(volume, number, LOCK_EXCLUSIVE, flags, learn_or_initialise);
+    return result;
+}
+
 int allocator_map_add_group(struct volume *volume, bool own, unsigned flags)
 {
     uint32_t count = volume->geometry.ag_count;
@@ -187,10 +195,7 @@ int allocator_map_add_group(struct volume *volume, bool own, unsigned flags)
         if (allocator_is_known(volume->allocator, number) ||
             allocator_is_own(volume, number) != own)
             continue;
-        int result = allocator_map_learn(volume, number, flags);
-        if (result == 0 && !allocator_is_known(volume->allocator, number))
-            result = with_map(volume, number, LOCK_EXCLUSIVE, flags, learn_or_initialise);
-        return result;
+        return allocator_map_initialise(volume, number, flags);
     }
     return -ENOENT;
 }

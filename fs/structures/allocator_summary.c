@@ -2,6 +2,7 @@
 // How much is free, for statfs: exact where this node holds a group, else what the group's header
 // said within the last second, read without its lock.
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "fs/base/block_device.h"
 #include "fs/locks/lock_types.h"
@@ -103,6 +104,10 @@ void allocator_summary_get(struct volume *volume, struct allocator_summary *summ
         if (count > ALLOCATOR_MARGIN_BLOCKS)
             summary->available_block_count += count - ALLOCATOR_MARGIN_BLOCKS;
     }
+    summary->block_count -= lun_tables_aside_count(&volume->lun_tables);
+    // What was just set aside may still count as free here.
+    summary->free_block_count = MIN(summary->free_block_count, summary->block_count);
+    summary->available_block_count = MIN(summary->available_block_count, summary->block_count);
 }
 
 bool allocator_is_short(struct volume *volume)

@@ -106,13 +106,16 @@ static const struct tool_verb verbs[] = {
      "  lunfs grow /vm               while it is mounted, on all nodes\n"
      "  lunfs grow /dev/mapper/lun0\n",
      tool_grow},
-    {"device", "list|add|remove MOUNT|DEVICE [LUN [NEWLUN]]",
-     "shows the LUNs of a volume, gives it one more, or another one in place of one",
+    {"device", "list|add|remove|cancel MOUNT|DEVICE [LUN [NEWLUN]]",
+     "shows the LUNs of a volume, gives it one more, or takes one away",
      "  lunfs device list /vm                    or --json\n"
      "  lunfs device add /vm /dev/mapper/lun1    while it is mounted, on all nodes\n"
      "  lunfs device add /vm /dev/mapper/lun1 --force    although something stands on it\n"
      "  lunfs device add /dev/mapper/lun0 /dev/mapper/lun1\n"
-     "  lunfs device remove /vm /dev/mapper/lun1 /dev/mapper/lun2   lun2 takes its place\n",
+     "  lunfs device remove /vm /dev/mapper/lun1    its data moves to the others\n"
+     "  lunfs device remove /vm /dev/mapper/lun1 /dev/mapper/lun2   lun2 takes its place\n"
+     "  lunfs device cancel /vm                  ends a removal, also one that nobody goes on "
+     "with\n",
      tool_device},
     {"slots", "add COUNT MOUNT", "lets more nodes mount the volume at once",
      "  lunfs slots add 4 /vm        while it is mounted, on all nodes\n", tool_slots},

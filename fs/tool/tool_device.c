@@ -47,7 +47,9 @@ static void print_device(struct json_object *device)
     text_add_size(&size, tool_number(device, "size_bytes"));
     printf("%-10s  %-16s  %s%s\n", size.bytes, id[0] != '\0' ? id : "first",
            path[0] != '\0' ? path : "not here",
-           tool_flag(device, "joins") ? "  (is being added)" : "");
+           tool_flag(device, "joins")    ? "  (is being added)"
+           : tool_flag(device, "leaves") ? "  (is being removed)"
+                                         : "");
 }
 
 static int list(const struct tool_target *target, const struct tool_options *options)
@@ -112,7 +114,7 @@ static int add_to_device(const struct tool_target *target, struct tool_lun *lun,
     struct device_change change = {.change.run = take_lun, .lun = lun, .is_forced = is_forced};
     struct geometry geometry;
     int exit_code = tool_change_device(target->name, &change.change, &geometry);
-    return exit_code == TOOL_EXIT_OK ? print_size(target->name, geometry.block_count * BLOCK_BYTES)
+    return exit_code == TOOL_EXIT_OK ? print_size(target->name, geometry_size_bytes(&geometry))
                                      : exit_code;
 }
 
@@ -218,6 +220,23 @@ static int add_to_mount(const struct tool_target *target, struct tool_lun *lun, 
 
 // --- the verb ----------------------------------------------------------------------------------
 
+static int cancel(const struct tool_target *target)
+{
+    if (!target->is_mounted)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: name a mount of the volume", target->name);
+    struct json_object *answer = tool_target_ask(target, "device-cancel", NULL);
+    if (answer == NULL)
+        return TOOL_EXIT_FAILURE;
+    json_object_put(answer);
+    return TOOL_EXIT_OK;
+}
+
+static bool asks(const struct tool_options *options, const char *word, int least, int most)
+{
+    int count = (int)options->argument_count - 2;
+    return strcmp(options->arguments[0], word) == 0 && count >= least && count <= most;
+}
+
 int tool_device(const struct tool_verb *verb, int argc, char **argv)
 {
     struct tool_options options;
@@ -226,11 +245,9 @@ int tool_device(const struct tool_verb *verb, int argc, char **argv)
     int exit_code = tool_parse(verb, argc, argv, 2, 4, &options);
     if (exit_code >= 0)
         return exit_code;
-    bool adds = strcmp(options.arguments[0], "add") == 0;
-    bool removes = strcmp(options.arguments[0], "remove") == 0;
-    if ((!adds && !removes && strcmp(options.arguments[0], "list") != 0) ||
-        (!removes && options.argument_count != (adds ? 3 : 2)) ||
-        (removes && options.argument_count < 3))
+    bool adds = asks(&options, "add", 1, 1), removes = asks(&options, "remove", 1, 2);
+    bool cancels = asks(&options, "cancel", 0, 0);
+    if (!adds && !removes && !cancels && !asks(&options, "list", 0, 0))
         return tool_usage(verb, false);
     if (!tool_target_find(options.arguments[1], &target, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
@@ -239,7 +256,7 @@ int tool_device(const struct tool_verb *verb, int argc, char **argv)
                                   options.argument_count > 3 ? options.arguments[3] : NULL,
                                   options.force);
     if (!adds)
-        return list(&target, &options);
+        return cancels ? cancel(&target) : list(&target, &options);
     struct tool_lun lun = {.path = options.arguments[2]};
     return target.is_mounted ? add_to_mount(&target, &lun, options.force)
                              : add_to_device(&target, &lun, options.force);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunfs device remove: another LUN takes the place of one, while the volume is in use. The daemon
-// does it (fs/volume/lun_move.h); this shows how far it is. Whoever asks again after a node died in
-// the middle has only that copied which differs.
+// lunfs device remove: what a LUN holds moves to the others, or to a new one, while the volume is
+// in use. The daemon does it (fs/volume/lun_move.h); this shows how far it is. Whoever asks again
+// after a node died in the middle has only that copied which differs.
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
@@ -49,19 +49,12 @@ static struct json_object *find_lun(struct json_object *state, const char *path,
     return find(state, path, id.length > 0 ? id.bytes : "-");
 }
 
-static int refuse(const struct tool_target *target, struct json_object *device, const char *path)
+static int refuse(const struct tool_target *target, const char *path)
 {
-    TEXT(size, 32);
-    if (device == NULL)
-        return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s: %s is no LUN of the volume that can leave; the first one, with the "
-                         "superblock and the nodes' journals, stays",
-                         target->name, path);
-    text_add_size(&size, tool_number(device, "size_bytes") + FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES);
     return tool_fail(TOOL_EXIT_FAILURE,
-                     "%s: what %s holds needs another place: name a LUN of at least %s that the "
-                     "volume does not have: lunfs device remove %s %s NEWLUN",
-                     target->name, path, size.bytes, target->name, path);
+                     "%s: %s is no LUN of the volume that can leave; the first one, with the "
+                     "superblock and the nodes' journals, stays",
+                     target->name, path);
 }
 
 // --- watching ------------------------------------------------------------------------------------
@@ -108,7 +101,7 @@ static int blame(const struct tool_target *target, const char *path, const char 
 
 // --- the verb ------------------------------------------------------------------------------------
 
-// One that was to take a LUN's place, when the node that saw to it died.
+// One that was to take a LUN's place, or had just left its own, when the node that saw to it died.
 static bool take_back(const struct tool_target *target, struct json_object *state, const char *onto)
 {
     struct tool_lun lun = {.path = onto};
@@ -123,33 +116,40 @@ static bool take_back(const struct tool_target *target, struct json_object *stat
     return true;
 }
 
+static bool prepare(const struct tool_target *target, struct tool_lun *new, bool is_forced)
+{
+    uint8_t format_id[16];
+    TEXT(why, 1024);
+    return tool_device_format_id(target, format_id) &&
+           (tool_lun_prepare(new, format_id, is_forced, &why) == 0 ||
+            tool_fail(0, "%s", why.bytes));
+}
+
+// `new` has no path if the data moves to the volume's other LUNs.
 static int remove_found(const struct tool_target *target, struct tool_lun *old,
                         struct tool_lun *new, const char *id, bool is_forced)
 {
-    uint8_t format_id[16];
+    const char *onto = new->path != NULL ? new->path : "the room on the other LUNs";
     struct stop_request stop;
-    TEXT(why, 1024);
-    if (!tool_device_format_id(target, format_id))
+    if (new->path != NULL && !prepare(target, new, is_forced))
         return TOOL_EXIT_FAILURE;
-    if (tool_lun_prepare(new, format_id, is_forced, &why) != 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     stop_request_init(&stop);
     struct json_object *answer = tool_device_begin(target, new, id);
-    if (answer == NULL) {
+    if (answer == NULL && new->path != NULL)
         tool_lun_give_back(new);
+    if (answer == NULL)
         return TOOL_EXIT_FAILURE;
-    }
     json_object_put(answer);
     struct json_object *state = watch(target, &stop);
     if (state == NULL)
         return TOOL_EXIT_FAILURE;
     bool is_done = tool_text(state, "ended_by")[0] == '\0';
-    if (tool_flag(state, "free"))
+    if (tool_flag(state, "free") && (is_done || new->path != NULL))
         tool_lun_give_back(is_done ? old : new);
-    int exit_code = is_done ? TOOL_EXIT_OK : blame(target, old->path, new->path, state);
+    int exit_code = is_done ? TOOL_EXIT_OK : blame(target, old->path, onto, state);
     if (is_done)
-        printf("%s holds nothing of %s any more: %s has taken its place\n", old->path, target->name,
-               new->path);
+        printf("%s holds nothing of %s any more: its data is on %s\n", old->path, target->name,
+               new->path != NULL ? new->path : "the other LUNs");
     json_object_put(state);
     return exit_code;
 }
@@ -168,10 +168,11 @@ int tool_device_remove(const struct tool_target *target, const char *path, const
         return TOOL_EXIT_FAILURE;
     struct json_object *device = find_lun(state, path, &old.label);
     int exit_code;
-    if (device == NULL || onto == NULL || tool_flag(device, "joins"))
-        exit_code =
-            refuse(target, device != NULL && tool_flag(device, "joins") ? NULL : device, path);
-    else if (!take_back(target, state, onto))
+    if (device == NULL || (tool_flag(device, "joins") && tool_flag(state, "adding")))
+        exit_code = refuse(target, path);
+    else if (tool_flag(device, "joins"))
+        exit_code = take_back(target, state, path) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    else if (onto != NULL && !take_back(target, state, onto))
         exit_code = TOOL_EXIT_FAILURE;
     else
         exit_code = remove_found(target, &old, &new, tool_text(device, "id"), is_forced);

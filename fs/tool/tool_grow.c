@@ -38,7 +38,7 @@ static int grow_device(const struct tool_target *target)
     struct tool_change change = {.run = set_size};
     struct geometry geometry;
     int exit_code = tool_change_device(target->name, &change, &geometry);
-    return exit_code == TOOL_EXIT_OK ? print_size(target->name, geometry.block_count * BLOCK_BYTES)
+    return exit_code == TOOL_EXIT_OK ? print_size(target->name, geometry_size_bytes(&geometry))
                                      : exit_code;
 }
 

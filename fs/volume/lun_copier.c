@@ -10,6 +10,7 @@
 #include "fs/base/memory.h"
 #include "fs/base/sabotage.h"
 #include "fs/base/write_log.h"
+#include "fs/format/format_find.h"
 #include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_luns.h"
@@ -80,6 +81,35 @@ static int copy_piece(const struct piece *piece)
     return result;
 }
 
+// The room of an indirect LUN is free space again when the superblock has forgotten it, which this
+// node may not have heard yet. That happens on a frozen volume only, so what is read here stays
+// true until the copy has landed (rule 45).
+static int check_named(const struct piece *piece)
+{
+    struct geometry now;
+    if (SABOTAGE(lun_room_unchecked))
+        return 0;
+    int result =
+        format_superblock_read_first(piece->volume->device, piece->volume->scheduler, &now);
+    return result == 0 && geometry_indirect_target(&now) != piece->move.target_id ? -ESTALE
+                                                                                  : result;
+}
+
+// Cuts the piece where the other LUN has a seam.
+static int copy_if_wanted(struct piece *piece)
+{
+    if (!lun_copier_has_place(piece->volume, piece->block, &piece->count))
+        return 0;
+    int result = piece->volume->move_table != NULL ? check_named(piece) : 0;
+    return result != 0 ? result : copy_piece(piece);
+}
+
+bool lun_copier_has_place(const struct volume *volume, uint64_t block, uint64_t *count)
+{
+    const struct lun_table *table = volume->move_table;
+    return table == NULL || lun_table_find(table, block - table->first_block, count) != 0;
+}
+
 static void fail(struct lun_copier *copier, int error)
 {
     struct volume *volume = copier->volume;
@@ -102,7 +132,7 @@ int lun_copier_copy(struct lun_copier *copier, uint64_t block, uint64_t count)
     copier->copy_count++;
     while (count > 0 && result == 0 && !is_over(&piece)) {
         piece.count = count < PIECE_BLOCKS ? count : PIECE_BLOCKS;
-        result = copy_piece(&piece);
+        result = copy_if_wanted(&piece);
         piece.block += piece.count;
         count -= piece.count;
     }
@@ -121,11 +151,25 @@ static bool goes_on(const struct lun_copier *copier)
            volume_check(copier->volume) == 0;
 }
 
+// What of it stands on the LUN that leaves.
+static void copy_written(struct lun_copier *copier, uint64_t block, uint64_t end)
+{
+    const struct lun_move_range *move = &copier->volume->move;
+    for (uint64_t count; block < end && goes_on(copier); block += count) {
+        count = end - block;
+        uint64_t place = lun_tables_resolve(&copier->volume->lun_tables, block, &count);
+        uint64_t from = place > move->first_block ? place : move->first_block;
+        uint64_t to = place + count < move->end_block ? place + count : move->end_block;
+        if (place != 0 && from < to)
+            lun_copier_copy(copier, from, to - from);
+    }
+}
+
 static void copy_noted(struct lun_copier *copier)
 {
     uint64_t offset, length;
     while (goes_on(copier) && write_log_take(copier->volume->writes, &offset, &length))
-        lun_copier_copy(copier, offset / BLOCK_BYTES, length / BLOCK_BYTES);
+        copy_written(copier, offset / BLOCK_BYTES, (offset + length) / BLOCK_BYTES);
 }
 
 // What a replay has noted on a frozen volume waits for the thaw. No exchange is made without it: a
@@ -190,8 +234,12 @@ static void wait_until_told(struct lun_copier *copier)
 void lun_copier_settle(struct lun_copier *copier)
 {
     struct volume *volume = copier->volume;
-    if (volume->move.end_block == 0 || copier->is_stopped || SABOTAGE(lun_copy_unsettled))
+    if (SABOTAGE(lun_copy_unsettled))
         return;
+    if (volume->move.end_block == 0 || copier->is_stopped) {
+        lun_copier_wait(copier);
+        return;
+    }
     do {
         copy_noted(copier);
         lun_copier_wait(copier);

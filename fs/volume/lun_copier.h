@@ -24,7 +24,7 @@ struct volume;
 // the latter behind its end. In struct volume; all 0: no LUN leaves.
 struct lun_move_range {
     uint64_t first_block, end_block;
-    uint64_t target_block;
+    uint64_t target_block, target_id;
 };
 
 struct lun_copier *lun_copier_new(struct volume *volume);
@@ -36,6 +36,9 @@ void lun_copier_start(struct lun_copier *copier);
 // Copies blocks that may differ, whoever wrote them. 0; -ESTALE: no LUN leaves on which they stand;
 // or an error. Waits.
 int lun_copier_copy(struct lun_copier *copier, uint64_t block, uint64_t count);
+// Whether the other LUN has a place for `block`: an indirect one has holes. `*count` is cut to the
+// blocks of which the same is true.
+bool lun_copier_has_place(const struct volume *volume, uint64_t block, uint64_t *count);
 // volume->move was changed: until no copy of before is under way.
 void lun_copier_wait(struct lun_copier *copier);
 // Whether something could not be copied: the other LUN is of no use then, and no beat tells of it

@@ -131,6 +131,10 @@ static int copy_some(struct move *move, uint64_t block, uint64_t *count)
 {
     struct volume *volume = move->volume;
     bool has;
+    if (volume->move.target_id != move->onto_id)
+        return -ESTALE;
+    if (!lun_copier_has_place(volume, block, count))
+        return 0;
     int result = has_content(volume, block, count, &has);
     if (result != 0 || !has)
         return result;
@@ -281,12 +285,9 @@ int lun_move(struct volume *volume, uint64_t lun_id, uint64_t onto_id,
                         .progress = progress,
                         .laggard = laggard,
                         .why = why};
-    int result = volume_luns_name_for(volume, onto_id, lun_id, why);
-    if (result != 0)
-        return result;
     move.then = memory_new(sizeof(*move.then));
     move.now = memory_new(sizeof(*move.now));
-    result = run(&move);
+    int result = run(&move);
     free(move.then);
     free(move.now);
     return result;

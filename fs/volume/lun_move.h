@@ -16,10 +16,10 @@
 
 struct text;
 
-// The LUN with the id `lun_id` leaves, `onto_id` takes its place. 0; -EAGAIN: the node in `laggard`
-// does not have that one, or cannot write to it; -ENOSPC: it is too small; -ECANCELED; -EBUSY;
-// other errors. Then the volume is as it was, or the superblock names a LUN still that has nothing
-// of it. Waits for as long as it takes.
+// The LUN with the id `lun_id` leaves; `onto_id`, which the superblock names for that, takes its
+// place. 0; -EAGAIN: the node in `laggard` does not have that one, or cannot write to it;
+// -ECANCELED; -ESTALE; other errors. Then the volume stands where it stood. Waits for as long as it
+// takes.
 int lun_move(struct volume *volume, uint64_t lun_id, uint64_t onto_id,
              struct lun_move_progress *progress, struct volume_laggard *laggard, struct text *why);
 

@@ -77,6 +77,8 @@ struct volume *volume_new(const struct volume_config *config)
 void volume_free(struct volume *volume)
 {
     CHECK(volume->journal == NULL && volume->locks == NULL);
+    lun_tables_deinit(&volume->lun_tables);
+    free(volume->move_table);
     free(volume);
 }
 

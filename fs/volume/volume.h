@@ -13,6 +13,7 @@
 #include "fs/base/error.h"
 #include "fs/base/lamport.h"
 #include "fs/base/log.h"
+#include "fs/base/lun_table.h"
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/lun_copier.h"
@@ -79,6 +80,8 @@ struct volume {
     bool had_last_lun;          // the last one held something until lately: lanes may read from it
     uint64_t lost_lun_id;       // one that was to take another's place and lacks something
     struct lun_move_range move; // a LUN leaves the volume
+    struct lun_table *move_table; // ... for an indirect one; NULL: for a device
+    struct lun_tables lun_tables; // of those that have left so
     struct lun_copier *lun_copier;
     struct quota *quota;             // NULL: nothing is charged
     struct freeze_gate *freeze_gate; // of it

@@ -54,6 +54,16 @@ static int change_thawed(struct volume *volume, struct volume_change *change)
     return result;
 }
 
+static int change_still(struct volume *volume, struct volume_change *change)
+{
+    int result = freeze_hold(volume->freeze);
+    if (result != 0)
+        return result;
+    result = change_superblock(volume, change);
+    freeze_let_go(volume->freeze);
+    return result;
+}
+
 int volume_change_superblock(struct volume *volume, struct volume_change *change)
 {
     struct freeze_status frozen;
@@ -65,7 +75,7 @@ int volume_change_superblock(struct volume *volume, struct volume_change *change
     struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_superblock());
     int result = cluster_lock_acquire(lock, LOCK_EXCLUSIVE, 0);
     if (result == 0) {
-        result = change_thawed(volume, change);
+        result = change->freezes ? change_still(volume, change) : change_thawed(volume, change);
         cluster_lock_release(lock, LOCK_EXCLUSIVE);
     }
     cluster_lock_put(lock);

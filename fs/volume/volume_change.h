@@ -19,6 +19,7 @@ struct volume;
 // it returns 0.
 struct volume_change {
     int (*run)(struct volume_change *change, struct volume *volume, struct geometry *geometry);
+    bool freezes; // no node writes anything meanwhile
 };
 // What `run` answered; -EROFS; -EBUSY: the volume is frozen; -ERROR_VOLUME_NEEDS_FSCK; errors of
 // reading and writing. Waits.

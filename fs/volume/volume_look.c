@@ -35,8 +35,9 @@ static void adopt_size(struct volume *volume, const struct geometry *now)
     g->ag_count = now->ag_count;
     g->block_count = now->block_count;
     g->further_lun_count = now->further_lun_count;
+    g->indirect_luns = now->indirect_luns;
     memcpy(g->further_luns, now->further_luns, sizeof(g->further_luns));
-    text_add_size(&size, g->block_count * BLOCK_BYTES);
+    text_add_size(&size, geometry_size_bytes(g));
     log_notice(volume->log, "%s: the volume has grown to %s", volume->device->name, size.bytes);
 }
 

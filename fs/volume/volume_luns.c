@@ -12,19 +12,41 @@
 #include "fs/base/text.h"
 #include "fs/base/write_log.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/reaper.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
+#include "fs/format/lun_table_store.h"
 #include "fs/volume/lun_copier.h"
 
 static const uint64_t retry_ns = UINT64_C(2000000000); // for a LUN that is not to be seen yet
 
 // --- one LUN -----------------------------------------------------------------------------------
 
+// The file that had the room may be on the orphan list of a slot that nobody looks at.
 static void end_move(struct volume *volume)
 {
+    const struct lun_table *table = volume->move_table;
     volume->move = (struct lun_move_range){0};
     if (volume->writes != NULL)
         write_log_end(volume->writes);
+    if (table != NULL && volume->luns != NULL && !volume->luns->is_closing)
+        reaper_add(inode_table_reaper(volume), table->room_inode, table->room_generation);
+    free(volume->move_table);
+    volume->move_table = NULL;
+}
+
+// What is written to an indirect LUN may land on the one that leaves.
+static void note_writes(struct volume *volume)
+{
+    uint64_t first = volume->move.first_block, end = volume->move.end_block;
+    for (unsigned i = 0; i < LUN_COUNT_MAX; i++) {
+        const struct lun_table *table = volume->lun_tables.of[i];
+        if (table != NULL && table->first_block < first)
+            first = table->first_block;
+        if (table != NULL && table->first_block + table->block_count > end)
+            end = table->first_block + table->block_count;
+    }
+    write_log_begin(volume->writes, first * BLOCK_BYTES, end * BLOCK_BYTES);
 }
 
 // If another LUN's data moves to this one: what is written there is noted before any beat tells of
@@ -39,20 +61,59 @@ static void begin_move(struct volume *volume, const struct geometry *geometry, u
         return;
     }
     uint32_t lun = geometry->moving_lun - 1u;
-    volume->move = (struct lun_move_range){geometry->further_luns[lun].start_block,
-                                           geometry_lun_end(geometry, lun), target->start_block};
-    write_log_begin(volume->writes, volume->move.first_block * BLOCK_BYTES,
-                    volume->move.end_block * BLOCK_BYTES);
+    volume->move =
+        (struct lun_move_range){geometry->further_luns[lun].start_block,
+                                geometry_lun_end(geometry, lun), target->start_block, target->id};
+    note_writes(volume);
     lun_copier_start(volume->lun_copier);
+}
+
+static struct lun_table_store table_store(const struct volume *volume,
+                                          const struct geometry *geometry)
+{
+    return (struct lun_table_store){.device = volume->lun_access->device,
+                                    .scheduler = volume->scheduler,
+                                    .geometry = geometry,
+                                    .context = volume->lun_access,
+                                    .found = volume->lun_access->set_table};
+}
+
+// Tables that are in force are read when all LUNs are there.
+static int add_indirect(struct volume *volume, const struct geometry *geometry, uint32_t number,
+                        struct text *why)
+{
+    struct lun_access *access = volume->lun_access;
+    const struct lun_table_store store = table_store(volume, geometry);
+    bool is_target = number > geometry_used_lun_count(geometry);
+    if (is_target && volume->geometry.block_count != geometry->block_count) { // rule 42
+        text_add(why, "this node does not use the LUN yet that was added before it");
+        return -EAGAIN;
+    }
+    int result = is_target ? lun_table_read(&store, number, &volume->move_table, why) : 0;
+    if (result != 0)
+        return result;
+    access->add_indirect(access, geometry, number);
+    if (is_target)
+        access->set_table(access, number, volume->move_table);
+    return 0;
+}
+
+static int add(struct volume *volume, const struct geometry *geometry, uint32_t number, bool is_new,
+               struct text *why)
+{
+    struct lun_access *access = volume->lun_access;
+    bool is_indirect = geometry_lun_is_indirect(geometry, number - 1);
+    if (access == NULL || (is_indirect && access->add_indirect == NULL))
+        return -ERROR_LUN_MISSING;
+    return is_indirect ? add_indirect(volume, geometry, number, why)
+                       : access->add(access, geometry, number, is_new, why);
 }
 
 int volume_luns_open_one(struct volume *volume, const struct geometry *geometry, bool is_new,
                          struct text *why)
 {
     uint32_t number = volume->lun_count + 1;
-    int result = volume->lun_access == NULL
-                     ? -ERROR_LUN_MISSING
-                     : volume->lun_access->add(volume->lun_access, geometry, number, is_new, why);
+    int result = add(volume, geometry, number, is_new, why);
     if (result != 0)
         return result;
     block_device_measure(volume->device);
@@ -96,6 +157,8 @@ static void exchange(struct volume *volume, uint32_t i)
     volume->lun_ids[i] = volume->lun_ids[last];
     volume->lun_ids[last] = id;
     volume->had_last_lun = true;
+    if (volume->move_table != NULL)
+        volume->lun_tables.of[i + 1] = lun_table_copy(volume->move_table);
     end_move(volume);
 }
 
@@ -130,6 +193,7 @@ static int forget_left(struct volume *volume, const struct geometry *geometry)
     }
     while (volume->lun_count > 0)
         drop(volume);
+    lun_tables_deinit(&volume->lun_tables);
     return 0;
 }
 
@@ -153,6 +217,10 @@ int volume_luns_open(struct volume *volume, const struct geometry *geometry)
     int result = volume_luns_follow(volume, geometry, geometry_used_lun_count(geometry), &why);
     if (result == 0 && geometry->block_count > volume->device->size_bytes / BLOCK_BYTES)
         result = -ERROR_VOLUME_SHRUNK;
+    if (result == 0 && geometry->indirect_luns != 0) {
+        const struct lun_table_store store = table_store(volume, geometry);
+        result = lun_tables_read(&store, &volume->lun_tables, &why);
+    }
     if (result != 0)
         log_error(volume->log, error_is_check(result) ? -result : 0, "%s: %s", volume->device->name,
                   why.length > 0 ? why.bytes : error_text(result));
@@ -176,6 +244,7 @@ static void adopt_names(struct geometry *geometry, const struct geometry *now)
 {
     geometry->further_lun_count = now->further_lun_count;
     memcpy(geometry->further_luns, now->further_luns, sizeof(geometry->further_luns));
+    geometry->indirect_luns = now->indirect_luns;
     geometry->moving_lun = now->moving_lun;
     geometry->lun_epoch = now->lun_epoch;
 }

@@ -30,6 +30,13 @@ struct lun_access {
     void (*exchange)(struct lun_access *access, uint32_t number);
     // Gives the last one back; the volume has nothing on it.
     void (*drop)(struct lun_access *access, uint32_t number);
+
+    // As `add`, for one that is no device (fs/base/lun_table.h). Its table follows, and is to be
+    // copied. Neither waits. NULL: the volume cannot have such.
+    void (*add_indirect)(struct lun_access *access, const struct geometry *geometry,
+                         uint32_t number);
+    void (*set_table)(void *access, uint32_t number, const struct lun_table *table);
+    struct block_device *device; // from which tables are read: before the gate opens, too
 };
 
 // Before volume_start: opens all LUNs that hold something of the volume, as `geometry` says. 0, or
@@ -73,12 +80,13 @@ int volume_luns_add(struct volume *volume, uint64_t lun_id, struct volume_laggar
                     struct text *why);
 
 // Moves what the LUN `lun_id` holds to the one whose label says `onto_id`, which takes its place:
-// lun_move, and then no superblock speaks of the old one any more.
+// lun_move, and then no superblock speaks of the old one any more. With an `onto_id` of 0 it moves
+// into the volume's free space (lun_room.h).
 int volume_luns_remove(struct volume *volume, uint64_t lun_id, uint64_t onto_id,
                        struct volume_laggard *laggard, struct text *why);
 
 // Either in a coroutine of its own: LUN `lun_id` joins, or takes the place of `leaving_id`, if that
-// is not 0. 0; -EROFS; -EBUSY: this node does so already.
+// is not 0; `lun_id` may be 0 then. 0; -EROFS; -EBUSY: this node does so already.
 int volume_luns_start(struct volume *volume, uint64_t lun_id, uint64_t leaving_id);
 
 // What this node does ends soon, if it is no LUN's joining; if it does nothing the superblock

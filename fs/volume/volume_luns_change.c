@@ -5,16 +5,20 @@
 #include <string.h>
 
 #include "fs/base/error.h"
+#include "fs/base/sabotage.h"
 #include "fs/base/text.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
 #include "fs/volume/lun_copier.h"
 #include "fs/volume/lun_move.h"
+#include "fs/volume/lun_room.h"
 #include "fs/volume/volume_change.h"
+#include "fs/volume/volume_look.h"
 #include "fs/volume/volume_luns_private.h"
 
 static const uint64_t patience_ns = UINT64_C(12000000000); // with the other nodes
 static const uint64_t look_again_ns = UINT64_C(250000000);
+enum { ID_OF_NOBODY = 1 }; // no table stands there
 
 // --- adding one --------------------------------------------------------------------------------
 
@@ -22,17 +26,34 @@ struct name_change {
     struct volume_change change; // first
     uint64_t lun_id;
     uint64_t start_block; // where it was opened
+    uint32_t epoch;       // of the LUNs beside it
     uint64_t leaving_id;  // of the LUN whose place it takes; 0: it joins
+    bool is_indirect;
     struct text *why;
 };
 
-// The next LUN of `geometry`, in place of another one if `leaving_id` is not 0.
-static int name_lun(struct geometry *geometry, uint64_t lun_id, uint64_t leaving_id,
-                    struct text *why)
+// A name would take the place of the one that is there, and that is for `forget` to do.
+static int check_no_room(const struct geometry *geometry, struct text *why)
 {
-    int result = geometry_name_lun(geometry, lun_id, why);
-    if (result == 0 && leaving_id != 0)
-        result = geometry_move_lun(geometry, leaving_id, why);
+    if (geometry_indirect_target(geometry) == 0)
+        return 0;
+    text_add(why,
+             "LUN %016llx is being removed: let lunfs device remove go on with it, or end that "
+             "with lunfs device cancel",
+             (unsigned long long)geometry->further_luns[geometry->moving_lun - 1].id);
+    return -EINPROGRESS;
+}
+
+// As the next LUN of `geometry`.
+static int name_lun(const struct name_change *name, struct geometry *geometry)
+{
+    int result = check_no_room(geometry, name->why);
+    if (result == 0)
+        result = geometry_name_lun(geometry, name->lun_id, name->why);
+    if (result == 0 && name->leaving_id != 0)
+        result = geometry_move_lun(geometry, name->leaving_id, name->why);
+    if (result >= 0 && name->is_indirect)
+        geometry_make_target_indirect(geometry);
     return result < 0 ? result : 0;
 }
 
@@ -40,14 +61,14 @@ static int set_name(struct volume_change *change, struct volume *volume, struct 
 {
     const struct name_change *name = (const struct name_change *)change;
     (void)volume;
-    return geometry->block_count == name->start_block
-               ? name_lun(geometry, name->lun_id, name->leaving_id, name->why)
-               : -ESTALE;
+    bool is_as_seen =
+        geometry->block_count == name->start_block && geometry->lun_epoch == name->epoch;
+    return is_as_seen ? name_lun(name, geometry) : -ESTALE;
 }
 
 struct forget_change {
     struct volume_change change; // first
-    uint64_t lun_id;
+    uint64_t lun_id;             // 0: whichever is named
     bool is_used;
 };
 
@@ -55,11 +76,26 @@ static int forget_name(struct volume_change *change, struct volume *volume,
                        struct geometry *geometry)
 {
     struct forget_change *forget = (struct forget_change *)change;
+    uint64_t room_id = geometry_indirect_target(geometry);
+    bool is_others = room_id != 0 && forget->lun_id != 0 && forget->lun_id != room_id;
     (void)volume;
-    geometry_forget_lun(geometry);
+    if (room_id != 0 && !is_others && !change->freezes && !SABOTAGE(lun_room_forgotten_thawed))
+        return -EXDEV;
+    if (!is_others)
+        geometry_forget_lun(geometry);
     for (uint32_t i = 0; i < geometry->further_lun_count; i++)
         forget->is_used = forget->is_used || geometry->further_luns[i].id == forget->lun_id;
     return 0;
+}
+
+// An indirect LUN is forgotten while nobody copies to it (rule 45).
+static int run_forget(struct volume *volume, struct forget_change *forget)
+{
+    int result = volume_change_superblock(volume, &forget->change);
+    if (result != -EXDEV)
+        return result;
+    forget->change.freezes = true;
+    return volume_change_superblock(volume, &forget->change);
 }
 
 // What it has to take must have room there.
@@ -79,41 +115,84 @@ static int check_room(const struct volume *volume, struct text *why)
 }
 
 // Opened here before anybody else hears of it: what others had on it is cleared away.
-static int open_and_name(struct volume *volume, uint64_t lun_id, uint64_t leaving_id,
-                         struct text *why)
+static int open_and_name(struct volume *volume, struct name_change *name)
 {
     struct format_superblock_finding found;
     int result = format_superblock_find(volume->device, volume->scheduler, &found);
+    if (result == 0)
+        result = check_no_room(&found.places[found.chosen].geometry, name->why);
     if (result != 0)
         return result;
     struct geometry named = found.places[found.chosen].geometry;
     geometry_forget_lun(&named);
-    result = volume_luns_follow(volume, &named, named.further_lun_count, why);
+    result = volume_luns_follow(volume, &named, named.further_lun_count, name->why);
     if (result == 0)
-        result = name_lun(&named, lun_id, leaving_id, why);
+        result = name_lun(name, &named);
     if (result == 0)
-        result = volume_luns_open_one(volume, &named, true, why);
+        result = volume_luns_open_one(volume, &named, true, name->why);
     if (result == 0)
-        result = check_room(volume, why);
+        result = check_room(volume, name->why);
     if (result != 0)
         return result;
-    struct name_change change = {.change.run = set_name,
-                                 .lun_id = lun_id,
-                                 .start_block = named.block_count,
-                                 .leaving_id = leaving_id,
-                                 .why = why};
-    return volume_change_superblock(volume, &change.change);
+    name->change.run = set_name;
+    name->start_block = named.block_count;
+    name->epoch = named.lun_epoch;
+    return volume_change_superblock(volume, &name->change);
 }
 
 int volume_luns_name_for(struct volume *volume, uint64_t lun_id, uint64_t leaving_id,
                          struct text *why)
 {
+    struct name_change name = {.lun_id = lun_id, .leaving_id = leaving_id, .why = why};
     struct volume_luns *luns = volume->luns;
     while (luns->is_working)
         wait_queue_wait(volume->scheduler, &luns->idle);
     luns->is_working = true;
-    int result = open_and_name(volume, lun_id, leaving_id, why);
+    int result = open_and_name(volume, &name);
     volume_luns_finish(luns);
+    return result;
+}
+
+// This node opens it as all others do. The file is closed at once: the name keeps it.
+static int name_new_room(struct volume *volume, struct geometry *now, struct name_change *name)
+{
+    struct lun_room room;
+    name->start_block = now->block_count;
+    name->epoch = now->lun_epoch;
+    bool is_known =
+        volume->lun_epoch == now->lun_epoch && volume->geometry.block_count == now->block_count;
+    int result = is_known ? name_lun(name, now) : -EBUSY;
+    if (result == 0)
+        result =
+            lun_room_make(&room, volume, now, &volume->luns->last.progress.must_stop, name->why);
+    if (result != 0)
+        return result;
+    name->lun_id = room.lun_id;
+    result = volume_change_superblock(volume, &name->change);
+    lun_room_close(&room, volume);
+    return result;
+}
+
+// Goes on with the room that is named for this LUN, if there is one. `*onto_id` is never 0 after
+// it.
+static int name_room(struct volume *volume, uint64_t leaving_id, uint64_t *onto_id,
+                     struct text *why)
+{
+    struct name_change name = {.change.run = set_name,
+                               .lun_id = ID_OF_NOBODY,
+                               .leaving_id = leaving_id,
+                               .is_indirect = true,
+                               .why = why};
+    struct geometry now;
+    volume_look(volume); // it may have grown just now
+    int result = format_superblock_read_first(volume->device, volume->scheduler, &now);
+    if (result == 0 && geometry_indirect_target(&now) != 0 &&
+        now.further_luns[now.moving_lun - 1].id == leaving_id)
+        name.lun_id = geometry_indirect_target(&now);
+    else if (result == 0)
+        result = name_new_room(volume, &now, &name);
+    *onto_id = name.lun_id;
+    volume_luns_look(volume->luns);
     return result;
 }
 
@@ -138,7 +217,7 @@ static int grow_on_to(struct volume *volume, uint64_t lun_id, struct volume_lagg
 static bool forget(struct volume *volume, uint64_t lun_id)
 {
     struct forget_change change = {.change.run = forget_name, .lun_id = lun_id};
-    return volume_change_superblock(volume, &change.change) == 0 && !change.is_used;
+    return run_forget(volume, &change) == 0 && !change.is_used;
 }
 
 int volume_luns_add(struct volume *volume, uint64_t lun_id, struct volume_laggard *laggard,
@@ -169,9 +248,12 @@ int volume_luns_remove(struct volume *volume, uint64_t lun_id, uint64_t onto_id,
         return -EBUSY;
     luns->is_adding = true;
     *progress = (struct lun_move_progress){0};
-    int result = lun_move(volume, lun_id, onto_id, progress, laggard, why);
+    int result = onto_id != 0 ? volume_luns_name_for(volume, onto_id, lun_id, why)
+                              : name_room(volume, lun_id, &onto_id, why);
+    if (result == 0)
+        result = lun_move(volume, lun_id, onto_id, progress, laggard, why);
     uint64_t free_id = result == 0 ? lun_id : onto_id;
-    luns->last.is_free = forget(volume, free_id);
+    luns->last.is_free = free_id != ID_OF_NOBODY && forget(volume, free_id);
     volume_luns_look(luns);
     if (luns->last.is_free)
         lun_move_wait_until_closed(volume, free_id);
@@ -214,7 +296,7 @@ int volume_luns_cancel(struct volume *volume)
     struct volume_luns *luns = volume->luns;
     struct forget_change change = {.change.run = forget_name};
     luns->last.progress.must_stop = true;
-    return luns->is_adding ? 0 : volume_change_superblock(volume, &change.change);
+    return luns->is_adding ? 0 : run_forget(volume, &change);
 }
 
 void volume_luns_status_get(const struct volume_luns *luns, struct volume_luns_status *status)

@@ -10,6 +10,7 @@
 #include "fs/base/check.h"
 #include "fs/base/lamport.h"
 #include "fs/base/text.h"
+#include "fs/files/room_file.h"
 #include "fs/format/format_quota.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
@@ -144,8 +145,8 @@ int volume_add_slots(struct volume *volume, uint32_t slot_count, struct text *wh
         return 0;
     if (volume->journal == NULL)
         return -EROFS;
-    int result = operation_create_unnamed(volume, volume->geometry.root_inode, 0600, &who, O_RDWR,
-                                          &made, &adding.file);
+    int result = operation_create_unnamed(volume, volume->geometry.root_inode, ROOM_FILE_MODE, &who,
+                                          O_RDWR, &made, &adding.file);
     if (result != 0)
         return result;
     adding.inode = made.inode;

@@ -43,6 +43,8 @@ struct path {
     uint64_t paused_until_ns;
     uint64_t slow_ns_max; // 0: as the disk's options say
     unsigned twin;        // of the disk's, that the node finds in the first range
+    sim_disk_view *view;
+    void *view_context;
 };
 TAILQ_HEAD(path_list, path);
 
@@ -84,6 +86,8 @@ static size_t find_place(const struct path *path, uint64_t *offset, size_t lengt
 {
     const struct sim_disk *disk = path->disk;
     uint64_t to_second = disk->twin_second - disk->twin_first, end = *offset + length;
+    if (path->view != NULL)
+        return path->view(path->view_context, offset, length);
     if (path->twin == disk->twin || disk->twin_length == 0)
         return length;
     bool is_first = *offset >= disk->twin_first && *offset < disk->twin_first + disk->twin_length;
@@ -378,6 +382,18 @@ void sim_disk_place_twin(struct sim_disk *disk, unsigned which)
         return;
     disk_pages_exchange(&disk->pages, disk->twin_first, disk->twin_second, disk->twin_length);
     disk->twin = which;
+}
+
+void sim_disk_exchange(struct sim_disk *disk, uint64_t first, uint64_t second, uint64_t length)
+{
+    disk_pages_exchange(&disk->pages, first, second, length);
+}
+
+void sim_disk_set_view(struct block_device *device, sim_disk_view *view, void *context)
+{
+    struct path *path = (struct path *)device;
+    path->view = view;
+    path->view_context = context;
 }
 
 void sim_disk_use_twin(struct block_device *device, unsigned which)

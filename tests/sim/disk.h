@@ -77,6 +77,13 @@ void sim_disk_place_twin(struct sim_disk *disk, unsigned which);
 // The path's node finds LUN `which` at `first`, and the other one at `second`.
 void sim_disk_use_twin(struct block_device *path, unsigned which);
 
+// Any other way for a path's node to find things: asked when a request lands, where on the disk it
+// finds what it calls `*offset`, and how much of `length` there.
+typedef size_t sim_disk_view(void *context, uint64_t *offset, size_t length);
+void sim_disk_set_view(struct block_device *path, sim_disk_view *view, void *context);
+// Two ranges change places, with all that is not durable of them.
+void sim_disk_exchange(struct sim_disk *disk, uint64_t first, uint64_t second, uint64_t length);
+
 // Requests whose operation is in the mask (1u << BLOCK_WRITE ...) fail with `error` (negative), one
 // in `one_in` of those that touch bytes [first, last]; a write may have landed in part. Replaces
 // the fault that was set; mask 0: none.

@@ -18,6 +18,7 @@
 //   ring3_freeze.c     freezes, and copies made meanwhile
 //   ring3_grow.c       the LUN becomes larger             ring3_still.c   machines that stand still
 //   ring3_luns.c       the volume gets another LUN        ring3_move.c  one leaves
+//   ring3_removal.c    one leaves with no other in its place
 //   ring3_reservation.c  the LUN's reservations, where a history has them
 //   ring3_machine.c    power, network, clocks             ring3_history.c a history
 //   ring3_end.c        how they leave, and what
@@ -87,6 +88,7 @@ struct ring3_options {
     uint64_t faults;          // mask of 1 << enum ring3_fault
     bool has_reservations;    // the LUN, whatever the seed says
     bool has_guest;           // ring3_guest.c
+    bool has_removal;         // ring3_removal.c
     bool is_short;            // a few seconds, some operations, one fault
     bool is_lean;             // short, and as cheap as can be: for very many (ring3_has_extras)
     FILE *trace;              // NULL: none
@@ -152,6 +154,8 @@ struct ring3_life {
     struct lun_map luns;      // that one
     struct write_log writes;  // to the LUNs
     struct lun_access access; // to the volume's others (ring3_luns.c)
+    struct lun_table *room;   // that it copies to, or did last (ring3_removal.c)
+    bool uses_room;           // in place of the LUN that has left
     struct gate gate;
     struct ring3_log log;
     struct geometry geometry;
@@ -394,6 +398,7 @@ struct ring3 {
     uint64_t lun_bytes;        // that the LUN has in the end
     uint64_t lun_labels;       // that others were given (ring3_luns.c, ring3_move.c)
     uint32_t lun_epoch;        // of the volume's superblock, as some node has seen it
+    struct lun_table *room;    // that has taken a LUN's place (ring3_removal.c)
     struct ring3_life *mover;  // leads a move
     struct world_event strike; // ring3_move.c
     uint64_t grown_inode;      // the file in the new groups,
@@ -473,6 +478,17 @@ void ring3_moves_slow(const struct ring3 *ring3, struct sim_disk_options *option
 void ring3_moves_init(struct ring3_life *life);
 void ring3_moves_work(struct ring3 *ring3);
 void ring3_moves_once_more(struct ring3 *ring3, struct ring3_life *life); // when all is quiet
+// ring3_removal.c: with `has_removal` it leaves for room on the others. For ring3_move.c, but the
+// check.
+struct sim_disk_write;
+void ring3_removal_plan(void *context, struct geometry *geometry);
+void ring3_removal_init(struct ring3_life *life);
+int ring3_removal_run(struct ring3_life *life);
+void ring3_removal_check(struct ring3 *ring3, const struct ring3_life *writer,
+                         const struct sim_disk_write *write);
+// The life's devices are so large from now on.
+void ring3_life_set_size(struct ring3_life *life, uint64_t size_bytes);
+struct ring3_life *ring3_life_of_access(struct lun_access *access);
 // ring3_grow.c: the LUN becomes larger, if the seed says so; by how much (0: it does not)
 uint64_t ring3_grow_rest(const struct ring3 *ring3);
 // The life sees as much of the LUN as its machine does; a new one from the beginning.

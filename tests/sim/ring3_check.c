@@ -30,6 +30,7 @@ static void landed(void *context, const struct sim_disk_write *write)
     ring3->result.late_writes += writer->is_killed;
     ring3_check_fenced(ring3, writer, write);
     ring3_check_frozen(ring3, writer, write);
+    ring3_removal_check(ring3, writer, write);
 }
 
 void ring3_check_start(struct ring3 *ring3)

@@ -26,7 +26,8 @@ enum { STEP_BYTES = 1 << 20, TRIES = 60 };
 
 uint64_t ring3_grow_rest(const struct ring3 *ring3)
 {
-    bool grows = ring3->options.seed % 4 == 2 && ring3_has_extras(ring3);
+    bool grows =
+        ring3->options.seed % 4 == 2 && ring3_has_extras(ring3) && !ring3->options.has_removal;
     return grows ? (16u << 20) + 77 * BLOCK_BYTES + RING3_LAST_BYTES : 0;
 }
 

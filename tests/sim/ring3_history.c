@@ -426,6 +426,7 @@ static void end(struct ring3 *ring3)
     ring3_memories_deinit(&ring3->memories);
     ring3_quota_free(ring3);
     sim_disk_free(ring3->disk);
+    free(ring3->room);
     world_run(ring3->world); // frames under way find nobody
     ring3_totem_free(ring3->totem);
     CHECK(scheduler_alive(ring3->scheduler) == 0);

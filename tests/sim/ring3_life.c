@@ -370,5 +370,6 @@ void ring3_life_free(struct ring3_life *life)
         close(life->description);
     LIST_REMOVE(life, link);
     write_log_deinit(&life->writes);
+    free(life->room);
     free(life);
 }

@@ -20,12 +20,17 @@ enum { FIRST_OFFERED = 1, SECOND_OFFERED, LAST_OFFERED, OFFERS }; // an id modul
 
 bool ring3_has_luns(const struct ring3 *ring3)
 {
-    return ring3->options.seed % 8 == 6 && ring3_has_extras(ring3);
+    return ring3->options.seed % 8 == 6 && ring3_grow_rest(ring3) > 0;
 }
 
 // --- what a machine has --------------------------------------------------------------------------
 
-static void set_size(struct ring3_life *life, uint64_t size_bytes)
+struct ring3_life *ring3_life_of_access(struct lun_access *access)
+{
+    return (struct ring3_life *)(void *)((char *)access - offsetof(struct ring3_life, access));
+}
+
+void ring3_life_set_size(struct ring3_life *life, uint64_t size_bytes)
 {
     sim_disk_show(life->path, size_bytes);
     life->path->size_bytes = life->gated->size_bytes = life->recovery->size_bytes = size_bytes;
@@ -34,8 +39,7 @@ static void set_size(struct ring3_life *life, uint64_t size_bytes)
 static int add(struct lun_access *access, const struct geometry *geometry, uint32_t number,
                bool is_new, struct text *why)
 {
-    struct ring3_life *life =
-        (struct ring3_life *)(void *)((char *)access - offsetof(struct ring3_life, access));
+    struct ring3_life *life = ring3_life_of_access(access);
     struct ring3 *ring3 = life->ring3;
     uint64_t id = geometry->further_luns[number - 1].id % OFFERS;
     (void)is_new;
@@ -47,17 +51,17 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
         return -ERROR_LUN_MISSING;
     }
     ring3_trace(ring3, "life %u opens LUN %u", life->number, (unsigned)id);
-    set_size(life, id == LAST_OFFERED ? ring3->lun_bytes : ring3->lun_bytes - RING3_LAST_BYTES);
+    ring3_life_set_size(life, id == LAST_OFFERED ? ring3->lun_bytes
+                                                 : ring3->lun_bytes - RING3_LAST_BYTES);
     return 0;
 }
 
 static void drop(struct lun_access *access, uint32_t number)
 {
-    struct ring3_life *life =
-        (struct ring3_life *)(void *)((char *)access - offsetof(struct ring3_life, access));
+    struct ring3_life *life = ring3_life_of_access(access);
     (void)number;
     ring3_trace(life->ring3, "life %u gives a LUN back", life->number);
-    set_size(life, life->volume->geometry.block_count * BLOCK_BYTES);
+    ring3_life_set_size(life, life->volume->geometry.block_count * BLOCK_BYTES);
 }
 
 void ring3_luns_init(struct ring3_life *life)

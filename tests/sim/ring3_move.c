@@ -21,7 +21,7 @@ enum { FIRST_ID = 2, TRIES = 40 }; // an id modulo 2: which of the two LUNs
 
 bool ring3_has_moves(const struct ring3 *ring3)
 {
-    return ring3->options.seed % 8 == 5 && ring3_has_extras(ring3);
+    return ring3->options.has_removal || (ring3->options.seed % 8 == 5 && ring3_has_extras(ring3));
 }
 
 // --- the disk ----------------------------------------------------------------------------------
@@ -55,9 +55,11 @@ uint64_t ring3_moves_room(const struct ring3 *ring3, uint64_t volume_bytes)
 void ring3_moves_format(struct ring3 *ring3, struct ring2_geometry *request)
 {
     struct geometry planned;
-    request->plan = plan;
+    request->plan = ring3->options.has_removal ? ring3_removal_plan : plan;
     request->context = &planned;
     ring2_format(ring3->world, ring3->disk, request);
+    if (ring3->options.has_removal)
+        return;
     uint64_t start = planned.further_luns[0].start_block;
     sim_disk_set_twins(ring3->disk, start * BLOCK_BYTES, planned.block_count * BLOCK_BYTES,
                        (planned.block_count - start) * BLOCK_BYTES);
@@ -73,17 +75,6 @@ static void place(struct ring3 *ring3, uint32_t epoch, unsigned which)
 }
 
 // --- what a machine has --------------------------------------------------------------------------
-
-static struct ring3_life *life_of(struct lun_access *access)
-{
-    return (struct ring3_life *)(void *)((char *)access - offsetof(struct ring3_life, access));
-}
-
-static void set_size(struct ring3_life *life, uint64_t size_bytes)
-{
-    sim_disk_show(life->path, size_bytes);
-    life->path->size_bytes = life->gated->size_bytes = life->recovery->size_bytes = size_bytes;
-}
 
 static void strike_others(struct world_event *event)
 {
@@ -113,7 +104,7 @@ static void dawdle(struct ring3_life *life, uint32_t epoch)
 static int add(struct lun_access *access, const struct geometry *geometry, uint32_t number,
                bool is_new, struct text *why)
 {
-    struct ring3_life *life = life_of(access);
+    struct ring3_life *life = ring3_life_of_access(access);
     struct ring3 *ring3 = life->ring3;
     unsigned which = (unsigned)(geometry->further_luns[number - 1].id % 2);
     (void)is_new, (void)why;
@@ -128,7 +119,7 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
         sim_disk_use_twin(life->path, which);
     }
     uint64_t twin = (geometry->block_count - geometry->further_luns[0].start_block) * BLOCK_BYTES;
-    set_size(life, geometry->block_count * BLOCK_BYTES + (number == 1 ? 0 : twin));
+    ring3_life_set_size(life, geometry->block_count * BLOCK_BYTES + (number == 1 ? 0 : twin));
     return 0;
 }
 
@@ -154,7 +145,7 @@ static void strike(struct world_event *event)
 
 static void exchange(struct lun_access *access, uint32_t number)
 {
-    struct ring3_life *life = life_of(access);
+    struct ring3_life *life = ring3_life_of_access(access);
     struct ring3 *ring3 = life->ring3;
     if (life->volume->lun_epoch + 1 > ring3->lun_epoch && ring3->options.seed / 8 % 4 == 0) {
         ring3->strike.fire = strike;
@@ -169,14 +160,16 @@ static void exchange(struct lun_access *access, uint32_t number)
 
 static void drop(struct lun_access *access, uint32_t number)
 {
-    struct ring3_life *life = life_of(access);
+    struct ring3_life *life = ring3_life_of_access(access);
     ring3_trace(life->ring3, "life %u gives its LUN %u back", life->number, number);
-    set_size(life, life->volume->geometry.block_count * BLOCK_BYTES);
+    ring3_life_set_size(life, life->volume->geometry.block_count * BLOCK_BYTES);
 }
 
 void ring3_moves_init(struct ring3_life *life)
 {
-    if (ring3_has_moves(life->ring3))
+    if (life->ring3->options.has_removal)
+        ring3_removal_init(life);
+    else if (ring3_has_moves(life->ring3))
         life->access = (struct lun_access){.add = add, .exchange = exchange, .drop = drop};
 }
 
@@ -188,6 +181,8 @@ static int move(struct ring3_life *life)
     struct volume *volume = life->volume;
     struct volume_laggard laggard;
     TEXT(why, 256);
+    if (ring3->options.has_removal)
+        return ring3_removal_run(life);
     uint64_t old = volume->lun_ids[0], onto = ++ring3->lun_labels * 2 + FIRST_ID + (old % 2 == 0);
     ring3_trace(ring3, "life %u takes LUN %u out of the volume", life->number, (unsigned)old % 2);
     ring3->mover = life;

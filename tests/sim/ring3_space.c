@@ -246,7 +246,7 @@ void ring3_space_look(struct ring3_client *client)
         return;
     if (ring3->block_count == 0)
         ring3->block_count = space.f_blocks;
-    bool may_differ = ring3_grow_rest(ring3) != 0;
+    bool may_differ = ring3_grow_rest(ring3) != 0 || ring3->options.has_removal;
     if ((space.f_blocks != ring3->block_count && !may_differ) || space.f_bfree > space.f_blocks ||
         space.f_bavail > space.f_bfree || space.f_bsize != BLOCK_BYTES)
         ring3_act_wrong(&act, "its numbers contradict each other");

@@ -57,6 +57,17 @@ static bool run_dawdling(uint64_t seed, void **context, char failure[HUNT_FAILUR
 {
     return run(32 * seed + 13, context, failure);
 }
+
+static bool run_removing(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    struct ring3_options options = {.seed = seed,
+                                    .fault_count = 1,
+                                    .faults = UINT64_C(1) << RING3_FAULT_pause,
+                                    .has_removal = true,
+                                    .is_short = true};
+    return run_with(options, context, failure);
+}
+
 // A guest that moves outlives workers.
 static bool run_guest(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {
@@ -135,6 +146,12 @@ int main(int argc, char **argv)
                                          .prefixes = joiners,
                                          .seconds_max = 600,
                                          .run = run_dawdling};
+    static const char *const rooms[] = {"lun_room_", NULL};
+    static const struct hunt removing = {.subject =
+                                             "whole nodes: a LUN leaves for room on the others",
+                                         .prefixes = rooms,
+                                         .seconds_max = 600,
+                                         .run = run_removing};
     static const char *const hand_overs[] = {"hand_over_", "disk_any_generation", NULL};
     static const struct hunt guest = {.subject = "whole nodes: a guest moves",
                                       .prefixes = hand_overs,
@@ -145,6 +162,7 @@ int main(int argc, char **argv)
     status |= hunt_main(&guest, argc, argv);
     status |= hunt_main(&reserved, argc, argv);
     status |= hunt_main(&moving, argc, argv);
+    status |= hunt_main(&removing, argc, argv);
     status |= hunt_main(&striking, argc, argv);
     status |= hunt_main(&dawdling, argc, argv);
     for (unsigned i = 0; i < sizeof(checkers) / sizeof(checkers[0]); i++) {

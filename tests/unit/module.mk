@@ -511,3 +511,8 @@ UNIT_TESTS += tests/unit/test_environment
 tests/unit/test_environment_SOURCES   := tests/unit/test_environment.c
 tests/unit/test_environment_LIBRARIES := base
 tests/unit/test_environment_LDLIBS    := -lcmocka -levent_core
+
+UNIT_TESTS += tests/unit/test_lun_table
+tests/unit/test_lun_table_SOURCES   := tests/unit/test_lun_table.c
+tests/unit/test_lun_table_LIBRARIES := base
+tests/unit/test_lun_table_LDLIBS    := -lcmocka

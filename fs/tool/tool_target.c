@@ -2,6 +2,7 @@
 #include "fs/tool/tool_target.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -77,6 +78,31 @@ static bool is_below(const char *path, const char *directory)
     return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
 }
 
+// As the kernel knows it: no daemon is asked. 0: it does not say.
+static uint64_t device_of(const char *directory)
+{
+    struct statx found;
+    return statx(AT_FDCWD, directory, AT_STATX_DONT_SYNC, 0, &found) == 0
+               ? (uint64_t)found.stx_dev_major << 32 | found.stx_dev_minor
+               : 0;
+}
+
+// Of a bind mount: the one that its daemon made.
+static bool find_original(FILE *mounts, uint64_t device, struct tool_target *target)
+{
+    char line[8192];
+    struct mntent entry;
+    rewind(mounts);
+    while (device != 0 && getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
+        if (strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) != 0 || device_of(entry.mnt_dir) != device ||
+            !find_mount(entry.mnt_dir, target))
+            continue;
+        text_copy(target->name, sizeof(target->name), entry.mnt_dir);
+        return true;
+    }
+    return false;
+}
+
 // The lunfs mount that holds the path; the longest mount point is the one that is seen.
 static bool find_enclosing(const char *path, struct tool_target *target)
 {
@@ -88,11 +114,13 @@ static bool find_enclosing(const char *path, struct tool_target *target)
     while (getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
         if (strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) == 0 && is_below(path, entry.mnt_dir) &&
             strlen(entry.mnt_dir) > strlen(found))
-            snprintf(found, sizeof(found), "%s", entry.mnt_dir);
+            text_copy(found, sizeof(found), entry.mnt_dir);
     }
+    text_copy(target->name, sizeof(target->name), found);
+    bool is_found = found[0] != '\0' &&
+                    (find_mount(found, target) || find_original(mounts, device_of(found), target));
     endmntent(mounts);
-    snprintf(target->name, sizeof(target->name), "%s", found);
-    return found[0] != '\0' && find_mount(found, target);
+    return is_found;
 }
 
 bool tool_target_find(const char *what, struct tool_target *target, struct text *why)

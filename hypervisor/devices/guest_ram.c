@@ -8,8 +8,11 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/mount.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "fs/base/cleanup.h"
 
 enum { READ_WRITE = PROT_READ | PROT_WRITE, PRIVATE = MAP_PRIVATE | MAP_NORESERVE };
 enum { BASE_PIECES = 512 }; // of 2 MiB they are whole pages
@@ -21,7 +24,7 @@ const char *const guest_pages_names[] = {[GUEST_PAGES_SMALL] = "4k",
 
 bool guest_pages_parse(const char *text, enum guest_pages *pages)
 {
-    for (*pages = GUEST_PAGES_SMALL; text != NULL && *pages <= GUEST_PAGES_HUGETLB; ++*pages) {
+    for (*pages = GUEST_PAGES_THP; text != NULL && *pages <= GUEST_PAGES_HUGETLB; ++*pages) {
         if (strcmp(text, guest_pages_names[*pages]) == 0)
             return true;
     }
@@ -29,12 +32,11 @@ bool guest_pages_parse(const char *text, enum guest_pages *pages)
 }
 
 // A host that does not follow it has small pages, each by itself.
-static void advise(const struct guest_ram *ram)
+void guest_ram_advise(const struct guest_ram *ram, bool has_lent)
 {
-    if (ram->pages == GUEST_PAGES_THP)
-        madvise(ram->bytes, ram->length, MADV_HUGEPAGE);
-    else if (ram->is_private)
-        madvise(ram->bytes, ram->length, MADV_NOHUGEPAGE);
+    bool is_huge = ram->pages == GUEST_PAGES_THP && guest_ram_can_be_shared(ram) && !has_lent;
+    if (ram->pages != GUEST_PAGES_HUGETLB)
+        madvise(ram->bytes, ram->length, is_huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
     if (ram->pages == GUEST_PAGES_KSM)
         madvise(ram->bytes, ram->length, MADV_MERGEABLE);
 }
@@ -51,7 +53,7 @@ static int map_all(struct guest_ram *ram)
     if (bytes == MAP_FAILED)
         return -errno;
     ram->bytes = bytes;
-    advise(ram);
+    guest_ram_advise(ram, false);
     return 0;
 }
 
@@ -62,12 +64,32 @@ static void add_region(struct guest_ram *ram, uint64_t address, uint64_t offset,
             (struct guest_ram_region){address, end - offset, ram->bytes + offset, offset};
 }
 
+// A memfd is a file in the kernel's own tmpfs, which has no huge pages as distributions set it up.
+// This is the same in one that is ours, and is mounted nowhere. -1: the host does not allow it.
+static int open_with_huge_pages(const char *name)
+{
+    CLEANUP_CLOSE int tmpfs = fsopen("tmpfs", FSOPEN_CLOEXEC);
+    if (tmpfs < 0 || fsconfig(tmpfs, FSCONFIG_SET_STRING, "huge", "advise", 0) != 0 ||
+        fsconfig(tmpfs, FSCONFIG_SET_STRING, "size", "0", 0) != 0 ||
+        fsconfig(tmpfs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) != 0)
+        return -1;
+    CLEANUP_CLOSE int root = fsmount(tmpfs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOEXEC);
+    return root < 0 ? -1 : openat(root, name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+}
+
+static int open_memory(enum guest_pages pages)
+{
+    static const char name[] = "guest memory";
+    unsigned huge = pages == GUEST_PAGES_HUGETLB ? MFD_HUGETLB | MFD_HUGE_2MB : 0;
+    int file = pages == GUEST_PAGES_THP ? open_with_huge_pages(name) : -1;
+    return file >= 0 ? file : memfd_create(name, MFD_CLOEXEC | huge);
+}
+
 int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
                    enum guest_pages pages)
 {
-    unsigned huge = pages == GUEST_PAGES_HUGETLB ? MFD_HUGETLB | MFD_HUGE_2MB : 0;
     uint64_t low = bytes < GUEST_RAM_LOW_END ? bytes : GUEST_RAM_LOW_END;
-    *ram = (struct guest_ram){.file = memfd_create("guest memory", MFD_CLOEXEC | huge),
+    *ram = (struct guest_ram){.file = open_memory(pages),
                               .length = bytes + spare_bytes,
                               .is_private = pages == GUEST_PAGES_KSM,
                               .faults = -1,
@@ -121,7 +143,7 @@ int guest_ram_link(struct guest_ram *ram, int base)
     }
     if (errno != ENXIO)
         return -errno;
-    advise(ram);
+    guest_ram_advise(ram, false);
     return 0;
 }
 
@@ -130,9 +152,10 @@ void guest_ram_await_pages(struct guest_ram *ram)
     struct uffdio_api api = {.api = UFFD_API};
     struct uffdio_register all = {.range = {(uintptr_t)ram->bytes, ram->length},
                                   .mode = UFFDIO_REGISTER_MODE_MISSING};
-    if (ram->pages == GUEST_PAGES_THP || ram->pages == GUEST_PAGES_HUGETLB)
+    if (ram->pages == GUEST_PAGES_HUGETLB)
         return;
     ram->faults = (int)syscall(SYS_userfaultfd, O_CLOEXEC | O_NONBLOCK);
+    guest_ram_advise(ram, false);
     if (ram->faults >= 0 && ioctl(ram->faults, UFFDIO_API, &api) == 0 &&
         ioctl(ram->faults, UFFDIO_REGISTER, &all) == 0)
         guest_ram_release(ram, ram->bytes, ram->length);

@@ -24,11 +24,11 @@ struct guest_ram_region {
     uint64_t offset; // in the memfd
 };
 
-// Of the host. Transparent huge ones need "advise" in
-// /sys/kernel/mm/transparent_hugepage/shmem_enabled, and are small ones without; hugetlb's 2 MiB
-// come from the pool vm.nr_hugepages, all at the start. Those of KSM are small and private, and the
-// host may merge equal ones.
-enum guest_pages { GUEST_PAGES_SMALL, GUEST_PAGES_KSM, GUEST_PAGES_THP, GUEST_PAGES_HUGETLB };
+// Of the host. Without CAP_SYS_ADMIN transparent huge ones need "advise" in
+// /sys/kernel/mm/transparent_hugepage/shmem_enabled, or are small ones; hugetlb's 2 MiB come from
+// the pool vm.nr_hugepages, all at the start. Those of KSM are small and private, and the host may
+// merge equal ones.
+enum guest_pages { GUEST_PAGES_THP, GUEST_PAGES_SMALL, GUEST_PAGES_KSM, GUEST_PAGES_HUGETLB };
 extern const char *const guest_pages_names[];
 bool guest_pages_parse(const char *text, enum guest_pages *pages); // NULL is none
 
@@ -63,11 +63,14 @@ void guest_ram_deinit(struct guest_ram *ram);
 // changes. 0 or a negative errno.
 int guest_ram_link(struct guest_ram *ram, int base);
 // All pages are missing, and who touches one waits for whoever serves `faults`. Nothing changes for
-// huge pages, or if the host refuses (it takes CAP_SYS_PTRACE).
+// hugetlb, or if the host refuses (it takes CAP_SYS_PTRACE).
 void guest_ram_await_pages(struct guest_ram *ram);
 // All have come. Until then `faults` stays open here, too: without it missing pages would be
 // zeroes.
 void guest_ram_complete(struct guest_ram *ram);
+// Tells the host which pages to give from now on. To make a huge one it fills the gaps between
+// small ones, so it must not while pages are missing, or the guest `has_lent` some.
+void guest_ram_advise(const struct guest_ram *ram, bool has_lent);
 
 static inline bool guest_ram_can_be_shared(const struct guest_ram *ram)
 {

@@ -79,13 +79,20 @@ static void on_stop(void *context)
     virtio_balloon_ask(context); // the next driver, or the same one, will give another request
 }
 
-static void on_configured(void *context)
+uint64_t virtio_balloon_lent_bytes(const struct virtio_balloon *balloon)
 {
-    const struct virtio_balloon *balloon = context;
     uint32_t pages;
     memcpy(&pages, balloon->served.pci.config + offsetof(struct virtio_balloon_config, actual),
            sizeof(pages));
-    balloon->wires.tell(balloon->wires.context, VIRTIO_BALLOON_LENT, (uint64_t)pages << PAGE_SHIFT);
+    return (uint64_t)pages << PAGE_SHIFT;
+}
+
+static void on_configured(void *context)
+{
+    const struct virtio_balloon *balloon = context;
+    uint64_t bytes = virtio_balloon_lent_bytes(balloon);
+    guest_ram_advise(balloon->served.ram, bytes > 0);
+    balloon->wires.tell(balloon->wires.context, VIRTIO_BALLOON_LENT, bytes);
 }
 
 // --- from outside --------------------------------------------------------------------------------

@@ -26,5 +26,7 @@ bool virtio_balloon_init(struct virtio_balloon *balloon, const struct virtio_pla
                          const struct virtio_balloon_wires *wires);
 // How much the guest shall lend, in bytes; it takes its time.
 void virtio_balloon_want(struct virtio_balloon *balloon, uint64_t bytes);
+// How much it says that it has lent.
+uint64_t virtio_balloon_lent_bytes(const struct virtio_balloon *balloon);
 // The guest will tell its statistics soon, if its driver has any.
 void virtio_balloon_ask(struct virtio_balloon *balloon);

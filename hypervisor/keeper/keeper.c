@@ -77,6 +77,9 @@ static void on_signal(int signals, short what, void *context)
     }
     if (keeper->life > 0 && waitpid(keeper->life, &waited, WNOHANG) == keeper->life) {
         keeper->status = life_status(waited);
+        if (WIFSIGNALED(waited) && !keeper->is_cut)
+            fprintf(stderr, "lunvm: the machine's process has died: %s\n",
+                    strsignal(WTERMSIG(waited)));
         keeper->life = -1;
         event_base_loopbreak(keeper->base);
     }
@@ -200,6 +203,8 @@ static bool tell_end(struct keeper *keeper)
                       : keeper->status == 0      ? "guest-shutdown"
                                                  : "host-error";
     struct json_object *data = json_object_new_object();
+    if (keeper->started < 0) // else whoever starts it is shown the log
+        fprintf(stderr, "lunvm: the machine %s: %s\n", begins ? "is reset" : "ends here", why);
     json_object_object_add(data, "guest", json_object_new_boolean(strncmp(why, "guest", 5) == 0));
     json_object_object_add(data, "reason", json_object_new_string(why));
     control_socket_settle(keeper->control, 0, "the machine has ended");

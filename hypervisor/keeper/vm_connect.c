@@ -14,6 +14,11 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
     char path[VM_RUN_PATH_BYTES], host[HOST_NAME_MAX + 1] = "";
     vm_find_runner(vm, &runner);
     vm_run_path(vm, name, path);
+    if (runner.error != 0) {
+        text_add(why, "%s: the volume does not say whether the machine runs: %s", vm->name,
+                 strerror(runner.error));
+        return -1;
+    }
     if (!runner.is_running) {
         text_add(why, "%s: the machine does not run", vm->name);
         return -1;

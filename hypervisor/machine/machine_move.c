@@ -141,11 +141,18 @@ void machine_move_end(struct machine *machine)
 
 // --- arriving ------------------------------------------------------------------------------------
 
+static void choose_pages(const struct machine *machine)
+{
+    guest_ram_advise(&machine->ram,
+                     virtio_balloon_lent_bytes(&machine->devices.served.balloon) > 0);
+}
+
 // Disks start anew, without their bounce regions.
 void machine_move_complete(struct machine *machine)
 {
     port_bus_lock(&machine->ports);
     guest_ram_complete(&machine->ram);
+    choose_pages(machine);
     if (!machine->move.is_frozen) {
         virtio_devices_rest(&machine->devices);
         virtio_devices_wake(&machine->devices);
@@ -185,6 +192,8 @@ bool machine_move_arrive(struct machine *machine, bool is_built)
                         machine_pass_model(&model, &move->mover, true) &&
                         vcpus_remodel(&machine->vcpus, &model, machine->why) &&
                         section_say(&move->mover, "fits") && load(machine, &move->mover);
+    if (move->has_arrived)
+        choose_pages(machine);
     move->is_frozen = machine->vcpus.is_paused = true;
     hang_up(move);
     return move->has_arrived;

@@ -151,7 +151,10 @@ static bool take_spooled(struct receiving *r)
 static bool take_pages(struct receiving *r)
 {
     struct section_stream *from = &r->arrival->from;
-    bool goes_on = remote_ram_map(&r->arrival->ram, r->vm->machine.pages) ||
+    // Huge ones would take again what the guest has lent.
+    enum guest_pages pages =
+        r->arrival->manifest.lent_bytes > 0 ? GUEST_PAGES_SMALL : r->vm->machine.pages;
+    bool goes_on = remote_ram_map(&r->arrival->ram, pages) ||
                    section_stream_fail(&r->machine, "the guest's memory: %s", strerror(errno));
     move_step_reach(MOVE_fits);
     while (goes_on && pages_receive(from, &r->arrival->ram)) {
@@ -160,8 +163,7 @@ static bool take_pages(struct receiving *r)
         else if (section_is(from, "round"))
             goes_on = arrival_say(r->arrival, "round");
         else if (section_is(from, "streams") && r->arrival->is_live)
-            goes_on = streams_admit(from, r->arrival->manifest.id, &r->arrival->ram,
-                                    r->vm->machine.pages);
+            goes_on = streams_admit(from, r->arrival->manifest.id, &r->arrival->ram, pages);
         else
             return section_require(from, "state");
     }

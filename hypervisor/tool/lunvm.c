@@ -14,7 +14,7 @@
     "  --append TEXT    the kernel's command line: console=ttyS0\n"                                \
     "  --memory SIZE    64M to 1T: 512M\n"                                                         \
     "  --memory-max SIZE  what it may get while it runs: no more than it has\n"                    \
-    "  --pages 4k|ksm|thp|hugetlb  of the host, for its memory: 4k\n"                              \
+    "  --pages 4k|ksm|thp|hugetlb  of the host, for its memory: thp\n"                             \
     "  --vcpus N        processors, 1 to 64: 1\n"                                                  \
     "  --vsock CID      sockets between the guest, which has that number, and the host\n"
 

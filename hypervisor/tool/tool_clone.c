@@ -57,8 +57,8 @@ struct wish {
 static void fit_for_link(struct vm *clone)
 {
     clone->machine.card_count = 0;
-    if (clone->machine.pages != GUEST_PAGES_KSM)
-        clone->machine.pages = GUEST_PAGES_SMALL;
+    if (clone->machine.pages == GUEST_PAGES_HUGETLB)
+        clone->machine.pages = GUEST_PAGES_THP;
 }
 
 static bool fill(void *context, const char *partial, struct text *why)
@@ -98,7 +98,7 @@ static int clone_linked(struct vm *vm, const char *target)
     if (!vm_is_saved(vm))
         return tool_fail("%s: a linked clone is of a saved machine: `lunvm save` it first",
                          vm->name);
-    int status = vm_take(vm, &why) && linked_original_open(&original, vm, &why)
+    int status = vm_take_in_turn(vm, &why) && linked_original_open(&original, vm, &why)
                      ? tool_make_machine(target, fill, &(struct wish){vm, true})
                      : tool_fail("%s", why.bytes);
     if (status == TOOL_EXIT_OK)
@@ -113,7 +113,7 @@ static int clone_it(struct vm *vm, const struct tool_options *options)
     TEXT(why, PATH_MAX + 200);
     if (tool_is_given(options, 'K'))
         return clone_linked(vm, options->second);
-    return vm_find_outside_disk(vm) != NULL && !vm_take(vm, &why)
+    return vm_find_outside_disk(vm) != NULL && !vm_take_in_turn(vm, &why)
                ? tool_fail("%s", why.bytes)
                : tool_make_machine(options->second, fill, &(struct wish){vm, false});
 }

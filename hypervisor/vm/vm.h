@@ -100,12 +100,15 @@ bool vm_remove_file(const struct vm *vm, const char *name);
 bool vm_lock(struct vm *vm, struct text *why);
 // The same, and loads it again: somebody may have changed it before.
 bool vm_take(struct vm *vm, struct text *why);
+// ... behind others who do the same, each for a moment.
+bool vm_take_in_turn(struct vm *vm, struct text *why);
 bool vm_reload(struct vm *vm, struct text *why); // one that is locked, and has not settled
 
 enum { VM_GROUP_BYTES = 32 };
 
 struct vm_runner {
-    bool is_running;
+    bool is_running; // or may be:
+    int error;       // 0, or the errno for which nobody can tell
     char node[HOST_NAME_MAX + 1];
     char group[VM_GROUP_BYTES]; // where other nodes reach the keeper: hypervisor/keeper/far_line.h
 };

@@ -21,20 +21,24 @@ static int open_lock(const struct vm *vm, int flags)
 {
     char path[VM_PATH_BYTES];
     vm_path(vm, VM_LOCK, path);
-    return open(path, flags | O_CLOEXEC, 0644);
+    return (int)TEMP_FAILURE_RETRY(open(path, flags | O_CLOEXEC, 0644));
 }
 
 // -1 with errno.
-static int lock(const struct vm *vm, int command, short type)
+static int lock_open(int file, int command, short type)
 {
     struct flock all = {.l_type = type, .l_whence = SEEK_SET};
-    int file = open_lock(vm, O_RDWR | O_CREAT);
     if (file < 0 || fcntl(file, command, &all) == 0)
         return file;
     int error = errno;
     close(file);
     errno = error;
     return -1;
+}
+
+static int lock(const struct vm *vm, int command, short type)
+{
+    return lock_open(open_lock(vm, O_RDWR | O_CREAT), command, type);
 }
 
 // "NODE GROUP"
@@ -74,12 +78,15 @@ void vm_find_runner(const struct vm *vm, struct vm_runner *runner)
     struct flock held = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     *runner = (struct vm_runner){.is_running = false};
     int file = open_lock(vm, O_RDONLY);
-    if (file < 0)
+    if (file < 0 && errno == ENOENT)
         return; // it has never run
-    runner->is_running = fcntl(file, F_OFD_GETLK, &held) == 0 && held.l_type != F_UNLCK;
+    if (file < 0 || TEMP_FAILURE_RETRY(fcntl(file, F_OFD_GETLK, &held)) != 0)
+        runner->error = errno;
+    runner->is_running = held.l_type != F_UNLCK;
     if (runner->is_running)
         read_runner(file, runner);
-    close(file);
+    if (file >= 0)
+        close(file);
 }
 
 static bool refuse(const struct vm *vm, int error, struct text *why)
@@ -97,10 +104,10 @@ static bool refuse(const struct vm *vm, int error, struct text *why)
     return false;
 }
 
-bool vm_lock(struct vm *vm, struct text *why)
+// `file`: what `lock` has answered.
+static bool keep_locked(struct vm *vm, int file, struct text *why)
 {
     struct vm_runner runner;
-    int file = lock(vm, F_OFD_SETLK, F_WRLCK);
     if (file < 0)
         return refuse(vm, errno, why);
     if (vm_choose_runner(&runner) && write_runner(file, &runner)) {
@@ -110,6 +117,20 @@ bool vm_lock(struct vm *vm, struct text *why)
     text_add(why, "%s/running: %s", vm->directory, strerror(errno));
     close(file);
     return false;
+}
+
+bool vm_lock(struct vm *vm, struct text *why)
+{
+    return keep_locked(vm, lock(vm, F_OFD_SETLK, F_WRLCK), why);
+}
+
+// Locks of flock(2) are apart from the others, and both go with the descriptor.
+bool vm_take_in_turn(struct vm *vm, struct text *why)
+{
+    int file = open_lock(vm, O_RDWR | O_CREAT);
+    if (file >= 0)
+        flock(file, LOCK_EX);
+    return keep_locked(vm, lock_open(file, F_OFD_SETLK, F_WRLCK), why) && vm_reload(vm, why);
 }
 
 bool vm_take(struct vm *vm, struct text *why)

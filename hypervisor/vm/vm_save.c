@@ -50,7 +50,7 @@ struct json_object *vm_describe(const struct vm *vm)
     add_number(json, "memory_reserved_bytes", vm->memory.reserved_bytes);
     add_number(json, "memory_limit_bytes", vm->memory.limit_bytes);
     add_number(json, "memory_shares", vm->memory.shares);
-    if (machine->pages != GUEST_PAGES_SMALL)
+    if (machine->pages != GUEST_PAGES_THP)
         json_object_object_add(json, "pages",
                                json_object_new_string(guest_pages_names[machine->pages]));
     add_number(json, "vcpus", machine->vcpu_count);

@@ -22,10 +22,7 @@ first_word="$line reboot=t rdinit=/bin/busybox -- echo awake"
 until_awake() {
     on n2 bash -c 'begin=${EPOCHREALTIME/.}; timeout 120 "$@" 2>&1 | { grep -q ^awake && echo $(((${EPOCHREALTIME/.} - begin) / 1000)) && cat > /dev/null; }' bash "$@"
 }
-# QEMU has transparent huge pages by itself.
-boot_lunvm() { boot_with thp; }
-boot_4k() { boot_with 4k; }
-boot_with() { until_awake lunvm run --pages "$1" --no-reset --memory 192M --kernel "$GUEST/vmlinuz" --initrd "$GUEST/initramfs" --append "$first_word"; }
+boot_lunvm() { until_awake lunvm run --no-reset --memory 192M --kernel "$GUEST/vmlinuz" --initrd "$GUEST/initramfs" --append "$first_word"; }
 boot_microvm() { until_awake "${qemu[@]}" -machine microvm,rtc=on -serial stdio -append "$first_word"; }
 boot_q35() { until_awake "${qemu[@]}" -machine q35 -serial stdio -append "$first_word"; }
 
@@ -43,7 +40,7 @@ monitor() { on "$1" sh -c 'printf "%s\n" "$@" | socat -t 600 - UNIX-CONNECT:/run
 both_boot() {
     local host
     for host in n1 n2; do on "$host" lunfs export create "$VOLUME/root.raw" --read-only --socket /run/disk; done
-    guest_create n1 1 --pages thp
+    guest_create n1 1
     guest_start n1 1
     qemu_start n1
     wait_until 300 "QEMU's guest to answer" in_guest 2 true
@@ -81,7 +78,7 @@ both_end() {
     for host in n1 n2; do on "$host" sh -c 'pkill --pidfile /run/qemu.pid 2> /dev/null; lunfs export delete "$1/root.raw"' sh "$VOLUME"; done
 }
 
-[[ ${BESIDE:-boot} != *boot* ]] || step "boot" compare "ms to the first process" boot_lunvm boot_microvm boot_q35 boot_4k
+[[ ${BESIDE:-boot} != *boot* ]] || step "boot" compare "ms to the first process" boot_lunvm boot_microvm boot_q35
 [[ ${BESIDE:-} != boot ]] || return 0
 step "both guests boot" both_boot
 [[ ${BESIDE:-disk} != *disk* ]] || step "disk" compare_disks

@@ -3,7 +3,7 @@
 # A guest at work goes from host to host, and outlives the one that it is on. HOPS=...: 1 without it.
 
 boots() {
-    guest_create n3 1 --vcpus 2 --pages thp
+    guest_create n3 1 --vcpus 2
     guest_start n1 1
     expect_equal "processors" "$(in_guest 1 nproc)" 2
     guest_writes 1

@@ -5,8 +5,7 @@
 
 #include "fs/base/memory.h"
 
-// Whether `block` is in the range; `*count` is cut to the blocks of which the same is true.
-static bool is_inside(uint64_t block, uint64_t *count, uint64_t first, uint64_t length)
+bool lun_range_has(uint64_t first, uint64_t length, uint64_t block, uint64_t *count)
 {
     uint64_t border = block < first ? first : first + length;
     if (block<border && * count> border - block)
@@ -130,7 +129,7 @@ static const struct lun_piece *search(const struct lun_table *table, enum order 
 uint64_t lun_table_find(const struct lun_table *table, uint64_t offset, uint64_t *count)
 {
     const struct lun_piece *piece = search(table, BY_OFFSET, offset);
-    if (piece == NULL || !is_inside(offset, count, piece->offset, piece->count))
+    if (piece == NULL || !lun_range_has(piece->offset, piece->count, offset, count))
         return 0;
     return piece->place == 0 ? 0 : piece->place + (offset - piece->offset);
 }
@@ -150,7 +149,7 @@ static const struct lun_table *table_of(const struct lun_tables *tables, uint64_
 {
     for (unsigned i = 0; i < LUN_COUNT_MAX; i++) {
         const struct lun_table *table = tables->of[i];
-        if (table != NULL && is_inside(block, count, table->first_block, table->block_count))
+        if (table != NULL && lun_range_has(table->first_block, table->block_count, block, count))
             return table;
     }
     return NULL;
@@ -177,8 +176,8 @@ uint64_t lun_tables_aside_run(const struct lun_tables *tables, uint64_t block, u
         if (table == NULL)
             continue;
         const struct lun_piece *piece = search(table, BY_ASIDE, block);
-        *is_aside = is_inside(block, &count, table->own_block, table->own_count) ||
-                    (piece != NULL && is_inside(block, &count, piece->aside, piece->count));
+        *is_aside = lun_range_has(table->own_block, table->own_count, block, &count) ||
+                    (piece != NULL && lun_range_has(piece->aside, piece->count, block, &count));
     }
     return count;
 }

@@ -19,6 +19,10 @@
 
 enum { LUN_COUNT_MAX = 13 };
 
+// Whether `block` is in the range; `*count` is cut to the blocks from there on of which the same is
+// true.
+bool lun_range_has(uint64_t first, uint64_t length, uint64_t block, uint64_t *count);
+
 struct lun_piece {
     uint64_t offset; // from the LUN's first block
     uint64_t count;

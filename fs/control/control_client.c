@@ -45,11 +45,11 @@ static char *receive_line(int descriptor)
     char *line = NULL;
     while (length < CONTROL_ANSWER_BYTES_MAX) {
         if (length + CHUNK_BYTES > capacity) {
-            char *larger = realloc(line, capacity + 4 * CHUNK_BYTES);
+            char *larger = realloc(line, 2 * capacity + CHUNK_BYTES);
             if (larger == NULL)
                 break;
             line = larger;
-            capacity += 4 * CHUNK_BYTES;
+            capacity = 2 * capacity + CHUNK_BYTES;
         }
         ssize_t got = recv(descriptor, line + length, CHUNK_BYTES, 0);
         if (got <= 0) {

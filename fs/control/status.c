@@ -27,9 +27,11 @@
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
+#include "fs/structures/cache.h"
 #include "fs/volume/damage.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/volume.h"
+#include "journal/journal.h"
 
 enum {
     LOCKS_MAX = 5000,    // in one answer: the core must not be held up
@@ -57,6 +59,18 @@ static const char *state_text(struct volume *volume)
     return states[atomic_load(&volume->gate->state)];
 }
 
+static void add_metadata_counters(struct volume *volume, struct json_object *counters)
+{
+    struct cache_status cache = {0};
+    struct journal_status journal = {0};
+    if (volume->cache != NULL)
+        cache_status_get(volume->cache, &cache);
+    if (volume->journal != NULL)
+        journal_status_get(volume->journal, &journal);
+    status_add_number(counters, "metadata_reads", cache.miss_count);
+    status_add_number(counters, "metadata_writes", journal.image_count + journal.write_back_count);
+}
+
 static void add_counters(struct status_source *source, struct json_object *result)
 {
     struct json_object *counters = json_object_new_object();
@@ -80,6 +94,7 @@ static void add_counters(struct status_source *source, struct json_object *resul
     status_add_number(counters, "loans", fuse.loans);
     status_add_number(counters, "recalls", fuse.recalls);
     status_add_number(counters, "epochs", fuse.epochs);
+    add_metadata_counters(source->volume, counters);
     status_add_number(counters, "core_turns", atomic_load(&core->turns));
     status_add_number(counters, "core_slice_us_max", atomic_load(&core->core_slice_us_max));
     status_add_number(counters, "log_lines_dropped", log_daemon_dropped(source->log));

@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "fs/base/descriptors.h"
 #include "fs/base/log.h"
 #include "fs/base/sanitizer.h"
 #include "fs/daemon/guard.h"
@@ -112,6 +113,8 @@ static _Noreturn void become_helper(const struct guard_processes *processes,
 static int confine_worker(const struct guard_processes *processes,
                           const struct guard_config *config, int report)
 {
+    enum { DESCRIPTORS = 16384 }; // an exported disk takes a few, and two for each queue
+    descriptors_reserve(DESCRIPTORS);
     int result = sandbox_enter(SANDBOX_WORKER, config->options->port,
                                &processes->page->refused[SANDBOX_WORKER]);
     if (result != 0)

@@ -260,7 +260,8 @@ static bool stripes_are_sound(const struct geometry *g)
     if ((g->feature_incompat & FEATURE_INCOMPAT_STRIPES) == 0)
         return count == 0 && width == 0;
     if (count < 2 || count > 1 + geometry_used_lun_count(g) || width == 0 ||
-        first < g->ag_base_block + width || (g->moving_lun != 0 && g->moving_lun < count))
+        first < g->ag_base_block + width ||
+        (geometry_indirect_target(g) != 0 && g->moving_lun < count))
         return false;
     for (uint32_t i = 1; i + 1 < count; i++) {
         if (g->further_luns[i].start_block != first + i * width)

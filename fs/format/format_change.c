@@ -178,22 +178,22 @@ int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *w
                  (unsigned long long)lun_id);
         return -EINVAL;
     }
-    if (i + 1 < geometry->stripe_lun_count) {
-        text_add(why,
-                 "the volume is striped over this LUN: only those that were added later can leave");
-        return -EINVAL;
-    }
     CHECK(used < geometry->further_lun_count);
     geometry->moving_lun = (uint16_t)(i + 1);
     geometry->feature_incompat |= FEATURE_INCOMPAT_LUN_MOVES;
     return (int)i + 1;
 }
 
-void geometry_make_target_indirect(struct geometry *geometry)
+int geometry_make_target_indirect(struct geometry *geometry, struct text *why)
 {
     CHECK(geometry->moving_lun != 0);
+    if (geometry->moving_lun < geometry->stripe_lun_count) {
+        text_add(why, "the volume is striped over this LUN: name one that takes its place");
+        return -EINVAL;
+    }
     geometry->indirect_luns |= (uint64_t)1 << (geometry->further_lun_count - 1);
     geometry->feature_incompat |= FEATURE_INCOMPAT_INDIRECT;
+    return 0;
 }
 
 void geometry_exchange_lun(struct geometry *geometry)

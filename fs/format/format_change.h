@@ -33,8 +33,9 @@ void geometry_forget_lun(struct geometry *geometry);
 // The data of the LUN with this id moves to the one that was just named. Its number, from 1; or
 // -EINVAL with the reason in `why`.
 int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *why);
-// ... which is no device, but a table (fs/base/lun_table.h).
-void geometry_make_target_indirect(struct geometry *geometry);
+// ... which is no device, but a table (fs/base/lun_table.h). 0, or -EINVAL with the reason in
+// `why`.
+int geometry_make_target_indirect(struct geometry *geometry, struct text *why);
 // All of it has: they change places, and the old one holds nothing.
 void geometry_exchange_lun(struct geometry *geometry);
 // Where the blocks of a further LUN end, numbered from 0.

@@ -11,17 +11,34 @@
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
 
-enum { BOUNCE_BYTES = LANE_TRANSFER_BYTES_MAX + 2 * LANE_ALIGNMENT };
+// One huge page: the kernel pins it in one step, and a transfer is one segment for the LUN's
+// adapter.
+enum { BOUNCE_BYTES = 2 << 20 };
+_Static_assert(BOUNCE_BYTES >= LANE_TRANSFER_BYTES_MAX + 2 * LANE_ALIGNMENT, "a transfer fits");
 
 // How stale the noted time of a read may be: readers of one file would else share a cache line that
 // each of them writes.
 static const uint64_t access_grain_ns = 1000000000;
 
+// Of small pages if the host has no huge one. NULL: of none.
+static uint8_t *map_bounce(void)
+{
+    uint8_t *twice = mmap(NULL, 2 * (size_t)BOUNCE_BYTES, PROT_READ | PROT_WRITE,
+                          MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (twice == MAP_FAILED)
+        return NULL;
+    size_t before = -(uintptr_t)twice % BOUNCE_BYTES;
+    if (before > 0)
+        munmap(twice, before);
+    munmap(twice + before + BOUNCE_BYTES, BOUNCE_BYTES - before);
+    madvise(twice + before, BOUNCE_BYTES, MADV_HUGEPAGE);
+    return memset(twice + before, 0, BOUNCE_BYTES);
+}
+
 int lane_init(struct lane *lane, const struct lane_volume *volume)
 {
-    void *bounce = mmap(NULL, BOUNCE_BYTES, PROT_READ | PROT_WRITE,
-                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
-    if (bounce == MAP_FAILED)
+    uint8_t *bounce = map_bounce();
+    if (bounce == NULL)
         return -ENOMEM;
     // A fork would make the kernel copy a page that a DMA is writing to (rule 17).
     if (madvise(bounce, BOUNCE_BYTES, MADV_DONTFORK) != 0) {

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
+#include "fs/base/descriptors.h"
 #include "fs/base/memory.h"
 #include "fs/base/text.h"
 #include "fs/control/clone_request.h"
@@ -224,16 +224,6 @@ static void close_parts(struct tree_clone *clone)
     free(clone->parts);
 }
 
-// Two descriptors a file.
-static void raise_limit(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 // --- all of it ----------------------------------------------------------------------------------
 
 static int remove_entry(const char *path, const struct stat *found, int type, struct FTW *walk)
@@ -303,7 +293,7 @@ bool tool_clone_tree(const char *source, const char *only, const char *target, u
     }
     if (!tool_clone_remove(partial.bytes, why))
         return false;
-    raise_limit();
+    descriptors_reserve(1); // for the limit: it takes two a file
     bool is_good = fill(&clone, source, only, partial.bytes);
     close_parts(&clone);
     if (is_good && renameat2(AT_FDCWD, partial.bytes, AT_FDCWD, target, RENAME_NOREPLACE) != 0)

@@ -32,7 +32,7 @@ struct lun_copier {
 struct piece {
     struct volume *volume;
     struct lun_move_range move; // as it was when the copy began
-    uint64_t block, count;
+    uint64_t block, count, target;
 };
 
 static bool is_over(const struct piece *piece)
@@ -45,8 +45,7 @@ static bool is_over(const struct piece *piece)
 static int transfer(const struct piece *piece, bool is_write, bool is_there, uint8_t *buffer)
 {
     struct volume *volume = piece->volume;
-    uint64_t block =
-        piece->block + (is_there ? piece->move.target_block - piece->move.first_block : 0);
+    uint64_t block = is_there ? piece->target : piece->block;
     uint64_t offset = block * BLOCK_BYTES, length = piece->count * BLOCK_BYTES;
     if (is_over(piece))
         return -ESTALE;
@@ -95,19 +94,29 @@ static int check_named(const struct piece *piece)
                                                                                   : result;
 }
 
-// Cuts the piece where the other LUN has a seam.
+// Cuts the piece where either side has a seam.
 static int copy_if_wanted(struct piece *piece)
 {
-    if (!lun_copier_has_place(piece->volume, piece->block, &piece->count))
+    piece->target = lun_copier_target(piece->volume, piece->block, &piece->count);
+    if (piece->target == 0)
         return 0;
     int result = piece->volume->move_table != NULL ? check_named(piece) : 0;
     return result != 0 ? result : copy_piece(piece);
 }
 
-bool lun_copier_has_place(const struct volume *volume, uint64_t block, uint64_t *count)
+uint64_t lun_copier_target(const struct volume *volume, uint64_t block, uint64_t *count)
 {
-    const struct lun_table *table = volume->move_table;
-    return table == NULL || lun_table_find(table, block - table->first_block, count) != 0;
+    const struct lun_move_range *move = &volume->move;
+    const struct stripes stripes = geometry_stripes(&volume->geometry);
+    uint64_t run = *count * BLOCK_BYTES;
+    block = stripes_to_linear(&stripes, block * BLOCK_BYTES, &run) / BLOCK_BYTES;
+    *count = run / BLOCK_BYTES;
+    if (!lun_range_has(move->first_block, move->end_block - move->first_block, block, count))
+        return 0;
+    block -= move->first_block;
+    bool is_hole =
+        volume->move_table != NULL && lun_table_find(volume->move_table, block, count) == 0;
+    return is_hole ? 0 : move->target_block + block;
 }
 
 static void fail(struct lun_copier *copier, int error)
@@ -127,8 +136,8 @@ int lun_copier_copy(struct lun_copier *copier, uint64_t block, uint64_t count)
 {
     struct piece piece = {.volume = copier->volume, .move = copier->volume->move, .block = block};
     int result = 0;
-    if (block < piece.move.first_block || block + count > piece.move.end_block)
-        return -ESTALE; // of another move
+    if (piece.move.end_block == 0)
+        return -ESTALE;
     copier->copy_count++;
     while (count > 0 && result == 0 && !is_over(&piece)) {
         piece.count = count < PIECE_BLOCKS ? count : PIECE_BLOCKS;
@@ -151,17 +160,14 @@ static bool goes_on(const struct lun_copier *copier)
            volume_check(copier->volume) == 0;
 }
 
-// What of it stands on the LUN that leaves.
+// What is written to an indirect LUN lands on another one.
 static void copy_written(struct lun_copier *copier, uint64_t block, uint64_t end)
 {
-    const struct lun_move_range *move = &copier->volume->move;
     for (uint64_t count; block < end && goes_on(copier); block += count) {
         count = end - block;
         uint64_t place = lun_tables_resolve(&copier->volume->lun_tables, block, &count);
-        uint64_t from = place > move->first_block ? place : move->first_block;
-        uint64_t to = place + count < move->end_block ? place + count : move->end_block;
-        if (place != 0 && from < to)
-            lun_copier_copy(copier, from, to - from);
+        if (place != 0)
+            lun_copier_copy(copier, place, count);
     }
 }
 

@@ -20,11 +20,12 @@
 struct lun_copier;
 struct volume;
 
-// Where the data of the LUN that leaves stands, and where it is copied to: blocks of the volume,
-// the latter behind its end. In struct volume; all 0: no LUN leaves.
+// Where the data of the LUN that leaves stands, and where it is copied to. In struct volume; all 0:
+// no LUN leaves.
 struct lun_move_range {
-    uint64_t first_block, end_block;
-    uint64_t target_block, target_id;
+    uint64_t first_block, end_block; // of the LUN; linear addresses (fs/base/stripes.h)
+    uint64_t span_first, span_end;   // the volume's addresses among which its are: more, if striped
+    uint64_t target_block, target_id; // behind the volume's end
 };
 
 struct lun_copier *lun_copier_new(struct volume *volume);
@@ -33,12 +34,12 @@ void lun_copier_free(struct lun_copier *copier);
 // volume->move was set: copies what is noted until it is not any more. Does not wait.
 void lun_copier_start(struct lun_copier *copier);
 
-// Copies blocks that may differ, whoever wrote them. 0; -ESTALE: no LUN leaves on which they stand;
-// or an error. Waits.
+// Copies blocks that may differ, whoever wrote them. 0; -ESTALE: the move is over; or an error.
+// Waits.
 int lun_copier_copy(struct lun_copier *copier, uint64_t block, uint64_t count);
-// Whether the other LUN has a place for `block`: an indirect one has holes. `*count` is cut to the
-// blocks of which the same is true.
-bool lun_copier_has_place(const struct volume *volume, uint64_t block, uint64_t *count);
+// Where the volume's `block` is copied to. 0: it is not, for it stands on another LUN, or falls
+// into a hole of an indirect one. `*count` is cut to the blocks that go with it.
+uint64_t lun_copier_target(const struct volume *volume, uint64_t block, uint64_t *count);
 // volume->move was changed: until no copy of before is under way.
 void lun_copier_wait(struct lun_copier *copier);
 // Whether something could not be copied: the other LUN is of no use then, and no beat tells of it

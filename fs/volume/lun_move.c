@@ -22,7 +22,7 @@
 
 static const uint64_t look_again_ns = UINT64_C(50000000);
 static const uint64_t patience_ns = UINT64_C(12000000000); // with nodes that do not have the LUN
-enum { ROUNDS_MAX = 16, PIECE_BLOCKS = 256 };
+enum { ROUNDS_MAX = 16, PIECE_BLOCKS = 256, STEPS_BEFORE_PAUSE = 1024 };
 
 struct move {
     struct volume *volume;
@@ -133,7 +133,7 @@ static int copy_some(struct move *move, uint64_t block, uint64_t *count)
     bool has;
     if (volume->move.target_id != move->onto_id)
         return -ESTALE;
-    if (!lun_copier_has_place(volume, block, count))
+    if (lun_copier_target(volume, block, count) == 0)
         return 0;
     int result = has_content(volume, block, count, &has);
     if (result != 0 || !has)
@@ -151,15 +151,17 @@ static int copy_some(struct move *move, uint64_t block, uint64_t *count)
 static int copy_all(struct move *move)
 {
     const struct lun_move_range range = move->volume->move;
-    uint64_t block = range.first_block;
-    int result = range.end_block == 0 ? -ESTALE : 0;
+    uint64_t block = range.span_first, steps = 0;
+    int result = range.span_end == 0 ? -ESTALE : 0;
     move->progress->round++;
-    move->progress->all_blocks = range.end_block - range.first_block;
-    while (block < range.end_block && result == 0) {
-        uint64_t count = range.end_block - block;
+    move->progress->all_blocks = range.span_end - range.span_first;
+    while (block < range.span_end && result == 0) {
+        uint64_t count = range.span_end - block;
         result = copy_some(move, block, &count);
         block += count;
-        move->progress->copied_blocks = block - range.first_block;
+        if (++steps % STEPS_BEFORE_PAUSE == 0) // those with nothing to copy do not wait
+            coroutine_pause(move->volume->scheduler);
+        move->progress->copied_blocks = block - range.span_first;
         if (result == 0)
             result = must_stop(move);
     }

@@ -80,9 +80,7 @@ static int note_taken(struct making *making, struct block_run run)
     while (run.block_count > 0) {
         struct lun_piece piece = {.aside = run.start_block, .count = run.block_count};
         piece.place = lun_tables_resolve(&making->volume->lun_tables, piece.aside, &piece.count);
-        uint64_t border = making->first + (piece.place < making->first ? 0 : making->count);
-        if (piece.place < border && piece.count > border - piece.place)
-            piece.count = border - piece.place;
+        lun_range_has(making->first, making->count, piece.place, &piece.count);
         if (piece.place == 0)
             return -ERROR_CORRUPT_FREE_SPACE;
         if (making->taken_count == making->taken_max)

@@ -38,7 +38,7 @@ static void end_move(struct volume *volume)
 // What is written to an indirect LUN may land on the one that leaves.
 static void note_writes(struct volume *volume)
 {
-    uint64_t first = volume->move.first_block, end = volume->move.end_block;
+    uint64_t first = volume->move.span_first, end = volume->move.span_end;
     for (unsigned i = 0; i < LUN_COUNT_MAX; i++) {
         const struct lun_table *table = volume->lun_tables.of[i];
         if (table != NULL && table->first_block < first)
@@ -61,9 +61,16 @@ static void begin_move(struct volume *volume, const struct geometry *geometry, u
         return;
     }
     uint32_t lun = geometry->moving_lun - 1u;
-    volume->move =
-        (struct lun_move_range){geometry->further_luns[lun].start_block,
-                                geometry_lun_end(geometry, lun), target->start_block, target->id};
+    bool is_striped = geometry->moving_lun < geometry->stripe_lun_count;
+    uint64_t first = geometry->further_luns[lun].start_block;
+    volume->move = (struct lun_move_range){
+        .first_block = first,
+        .end_block = geometry_lun_end(geometry, lun),
+        .span_first = is_striped ? geometry_head_blocks(geometry) : first,
+        .span_end = geometry_lun_end(geometry, is_striped ? geometry->stripe_lun_count - 2 : lun),
+        .target_block = target->start_block,
+        .target_id = target->id,
+    };
     note_writes(volume);
     lun_copier_start(volume->lun_copier);
 }

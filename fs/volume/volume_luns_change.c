@@ -53,7 +53,7 @@ static int name_lun(const struct name_change *name, struct geometry *geometry)
     if (result == 0 && name->leaving_id != 0)
         result = geometry_move_lun(geometry, name->leaving_id, name->why);
     if (result >= 0 && name->is_indirect)
-        geometry_make_target_indirect(geometry);
+        result = geometry_make_target_indirect(geometry, name->why);
     return result < 0 ? result : 0;
 }
 

@@ -9,10 +9,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/base/descriptors.h"
 #include "fs/base/text.h"
 #include "hypervisor/machine/machine.h"
 
-enum { WHY_BYTES = 1024 };
+enum { WHY_BYTES = 1024, DESCRIPTORS = 2048 };
 
 // The parent may have kept its signals for a descriptor.
 static void begin_as_new(void)
@@ -52,6 +53,7 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
         _exit(EXIT_FAILURE);
     const int kept[] = {files->channel, files->locks[0], files->locks[1]};
     close_others(kept, 3);
+    descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, files->channel, &why);
     if (end == MACHINE_FAILED)
         fprintf(stderr, "lunvm: %s\n", why.bytes);

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/base/descriptors.h"
+
+#include <fcntl.h>
+#include <sys/resource.h>
+
+#include "fs/base/cleanup.h"
+
+void descriptors_reserve(int count)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);
+    CLEANUP_CLOSE int any = open("/", O_PATH | O_CLOEXEC);
+    if ((rlim_t)count > limit.rlim_max)
+        count = (int)limit.rlim_max;
+    int last = any >= 0 ? fcntl(any, F_DUPFD_CLOEXEC, count - 1) : -1;
+    if (last >= 0)
+        close(last);
+}

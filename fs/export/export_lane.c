@@ -18,7 +18,7 @@
 
 enum {
     TRANSFERS_MAX = 1024, // in flight
-    BATCH_MAX = 128,      // for one io_submit
+    BATCH_MAX = 128,      // of one turn of the loop
     EVENTS_MAX = 64,
     RING_MAGIC = 0xa10a10a1,
 };
@@ -72,13 +72,22 @@ static void complete(struct export_lane *lane, struct iocb *iocb, long result)
     transfer->complete(transfer, result);
 }
 
+// The kernel holds requests back until it has prepared all of a call's. A LUN with little to do
+// gets the first ones soon: else LUN, lane and guest would work one after the other.
+static unsigned portion(const struct export_lane *lane, unsigned left)
+{
+    unsigned most = 4 + (lane->in_flight - left) / 8;
+    return left < most ? left : most;
+}
+
 // The kernel refuses to take more: the rest is tried again when something has completed; if nothing
 // is in flight, it is its answer.
 static void submit_batch(struct export_lane *lane)
 {
     unsigned done = 0;
     while (done < lane->batch_count) {
-        int result = io_submit(lane->aio, lane->batch_count - done, lane->batch + done);
+        int result =
+            io_submit(lane->aio, portion(lane, lane->batch_count - done), lane->batch + done);
         if (result > 0)
             done += (unsigned)result;
         else if (result == -EAGAIN && lane->in_flight > lane->batch_count - done)

@@ -83,7 +83,9 @@ static struct json_object *df_of_device(const struct tool_target *target)
         return NULL;
     }
     struct json_object *result = json_object_new_object();
-    status_add_number(result, "size_bytes", counting.blocks * BLOCK_BYTES);
+    uint64_t removed =
+        target->geometry.block_count * BLOCK_BYTES - geometry_size_bytes(&target->geometry);
+    status_add_number(result, "size_bytes", counting.blocks * BLOCK_BYTES - removed);
     status_add_number(result, "free_bytes", counting.free_blocks * BLOCK_BYTES);
     status_add_number(result, "available_bytes", counting.free_blocks * BLOCK_BYTES);
     status_add_number(result, "bad_groups", counting.bad_groups);

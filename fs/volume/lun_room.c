@@ -18,6 +18,8 @@
 // Long runs first, so that files stay in few pieces on the LUNs, and the table short.
 static const uint64_t run_blocks_least[] = {4096, 256, 4};
 enum { SPARED_ONE_IN = 100 }; // of the volume stays free for those who write meanwhile
+enum { LOOKS_AT_SPACE = 20 };
+static const uint64_t look_again_ns = UINT64_C(250000000);
 
 struct making {
     struct volume *volume;
@@ -162,17 +164,33 @@ static uint64_t part_count(const struct making *making)
 
 // --- all in all --------------------------------------------------------------------------------
 
+// What other nodes have just freed shows here some seconds later.
 static int check_space(const struct making *making, struct text *why)
 {
     struct allocator_summary summary;
     allocator_summary_get(making->volume, &summary);
     uint64_t needed = making->count + making->own.block_count + summary.block_count / SPARED_ONE_IN;
+    for (unsigned i = 0;
+         i < LOOKS_AT_SPACE && summary.available_block_count < needed && !*making->must_stop; i++) {
+        environment_sleep(making->volume->environment, look_again_ns);
+        allocator_summary_get(making->volume, &summary);
+    }
     if (summary.available_block_count >= needed)
         return 0;
     text_add(why, "the other LUNs have no room for what it holds: free ");
     text_add_size(why, (needed - summary.available_block_count) * BLOCK_BYTES);
     text_add(why, ", add a LUN, or name one that takes its place");
     return -ENOSPC;
+}
+
+// It would wait for the thaw, and nobody could cancel it.
+static int check_thawed(const struct volume *volume, struct text *why)
+{
+    struct freeze_status frozen;
+    freeze_status_get(volume->freeze, &frozen);
+    if (frozen.state != FREEZE_NONE)
+        text_add(why, "the volume is frozen: lunfs thaw first");
+    return frozen.state != FREEZE_NONE ? -EBUSY : 0;
 }
 
 static int fill(struct making *making, uint64_t *lun_id, struct text *why)
@@ -199,7 +217,9 @@ int lun_room_make(struct lun_room *room, struct volume *volume, const struct geo
     making.first = geometry_lun_range(geometry, geometry->moving_lun - 1u, &making.count);
     making.missing = making.count;
     making.own.block_count = part_count(&making) * LUN_TABLE_COPIES;
-    int result = check_space(&making, why);
+    int result = check_thawed(volume, why);
+    if (result == 0)
+        result = check_space(&making, why);
     if (result == 0)
         result = operation_create_unnamed(volume, geometry->root_inode, ROOM_FILE_MODE, &root,
                                           O_RDWR, &making.file, &room->file);

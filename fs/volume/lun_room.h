@@ -22,7 +22,7 @@ struct lun_room {
     uint64_t lun_id; // that the superblock is to name
 };
 
-// For geometry->moving_lun; the volume's tables are those of `geometry`. 0; -ENOSPC, with a
+// For geometry->moving_lun; the volume's tables are those of `geometry`. 0; -ENOSPC, -EBUSY, with a
 // sentence in `why`; -ECANCELED once `*must_stop`; other errors, and then nothing is left. Holds no
 // lock. Waits.
 int lun_room_make(struct lun_room *room, struct volume *volume, const struct geometry *geometry,

@@ -267,6 +267,9 @@ static int look_once(struct volume_luns *luns)
     const struct geometry *now = &found.places[found.chosen < 0 ? 0 : found.chosen].geometry;
     if (result != 0 || memcmp(now->format_id, volume->geometry.format_id, 16) != 0)
         return result;
+    // A copy may tell of an end of the move that never came: its writer has died.
+    if (volume->move.end_block != 0 && found.places[0].verified == -EIO)
+        return -EIO;
     if (now->block_count == volume->geometry.block_count)
         adopt_names(&volume->geometry, now);
     result = volume_luns_follow(volume, now, now->further_lun_count, &why);

@@ -33,7 +33,7 @@ struct name_change {
 };
 
 // A name would take the place of the one that is there, and that is for `forget` to do.
-static int check_no_room(const struct geometry *geometry, struct text *why)
+static int check_no_removal(const struct geometry *geometry, struct text *why)
 {
     if (geometry_indirect_target(geometry) == 0)
         return 0;
@@ -47,7 +47,7 @@ static int check_no_room(const struct geometry *geometry, struct text *why)
 // As the next LUN of `geometry`.
 static int name_lun(const struct name_change *name, struct geometry *geometry)
 {
-    int result = check_no_room(geometry, name->why);
+    int result = check_no_removal(geometry, name->why);
     if (result == 0)
         result = geometry_name_lun(geometry, name->lun_id, name->why);
     if (result == 0 && name->leaving_id != 0)
@@ -120,7 +120,7 @@ static int open_and_name(struct volume *volume, struct name_change *name)
     struct format_superblock_finding found;
     int result = format_superblock_find(volume->device, volume->scheduler, &found);
     if (result == 0)
-        result = check_no_room(&found.places[found.chosen].geometry, name->why);
+        result = check_no_removal(&found.places[found.chosen].geometry, name->why);
     if (result != 0)
         return result;
     struct geometry named = found.places[found.chosen].geometry;

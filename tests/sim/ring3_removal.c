@@ -197,5 +197,5 @@ int ring3_removal_run(struct ring3_life *life)
     ring3->mover = NULL;
     ring3_trace(ring3, "life %u has removed a LUN: %s %s%s", life->number, error_text(result),
                 why.bytes, laggard.node_name);
-    return result == -ENOSPC ? -EAGAIN : result; // what was freed shows a little later
+    return result;
 }

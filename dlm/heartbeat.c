@@ -126,6 +126,7 @@ static void tell_end(struct heartbeat *heartbeat)
     heartbeat->config.ended_now(heartbeat->config.context,
                                 heartbeat_end_error(heartbeat->machine.end));
     signal_send(&heartbeat->end);
+    pthread_cond_broadcast(&heartbeat->changed);
 }
 
 static void take_completion(struct heartbeat *heartbeat, enum heartbeat_io_type type, int result,
@@ -294,7 +295,8 @@ static int wait_for_state(struct heartbeat *heartbeat, enum heartbeat_state stat
     clock_gettime(CLOCK_MONOTONIC, &until);
     until.tv_sec += (time_t)(heartbeat->config.heartbeat.lease.lease_ns / 1000000000u) + 1;
     while (heartbeat->machine.state_durable != state) {
-        if (pthread_cond_timedwait(&heartbeat->changed, &heartbeat->lock, &until) == ETIMEDOUT)
+        if (heartbeat_machine_has_lost_slot(&heartbeat->machine) ||
+            pthread_cond_timedwait(&heartbeat->changed, &heartbeat->lock, &until) == ETIMEDOUT)
             return -ERROR_HEARTBEAT_FAILED;
     }
     return 0;

@@ -67,6 +67,11 @@ void heartbeat_machine_end(struct heartbeat_machine *machine, enum heartbeat_end
     lease_end(&machine->lease);
 }
 
+bool heartbeat_machine_has_lost_slot(const struct heartbeat_machine *machine)
+{
+    return machine->end == HEARTBEAT_END_SLOT || machine->end == HEARTBEAT_END_SHUT_OUT;
+}
+
 // Whether this node may still write to the slots at all. Before the first lease: for as long as one
 // would have lasted, because a slot that was assigned long ago may have been taken back.
 static bool may_write(const struct heartbeat_machine *machine, uint64_t now_ns)
@@ -258,8 +263,8 @@ static uint64_t failed_may_land_ns(const struct heartbeat_machine *machine)
 //   109.9 n2 wakes, looks into the mailbox, ends ── 'stopped' would show its life in slot 1 again
 static const struct heartbeat_io *next_last_word(struct heartbeat_machine *machine, uint64_t now_ns)
 {
-    bool is_wanted = machine->state == HEARTBEAT_STOPPED && machine->end != HEARTBEAT_END_SLOT &&
-                     machine->end != HEARTBEAT_END_SHUT_OUT && machine->beat > 0;
+    bool is_wanted = machine->state == HEARTBEAT_STOPPED &&
+                     !heartbeat_machine_has_lost_slot(machine) && machine->beat > 0;
     if (!is_wanted || !may_write(machine, now_ns))
         return NULL;
     if (now_ns < failed_may_land_ns(machine))

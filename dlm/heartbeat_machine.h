@@ -158,3 +158,7 @@ void heartbeat_machine_end(struct heartbeat_machine *machine, enum heartbeat_end
                            const char *reason);
 // The negative error of an end; 0 while alive.
 int heartbeat_end_error(enum heartbeat_end end);
+
+// It is another's, or the LUN refuses this node: no last word will stand there, and none is waited
+// for.
+bool heartbeat_machine_has_lost_slot(const struct heartbeat_machine *machine);

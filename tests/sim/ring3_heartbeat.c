@@ -198,7 +198,7 @@ int heartbeat_stop(struct heartbeat *heartbeat, enum heartbeat_state state)
         ring3_heartbeat_poke(heartbeat);
     }
     while (heartbeat->machine.state_durable != state && now_ns(heartbeat) < until_ns &&
-           !life->is_killed)
+           !heartbeat_machine_has_lost_slot(&heartbeat->machine) && !life->is_killed)
         environment_sleep(environment, 5 * RING3_MS);
     int result = heartbeat->machine.state_durable == state ? 0 : -ERROR_HEARTBEAT_FAILED;
     heartbeat->is_ending = true;

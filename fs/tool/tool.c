@@ -114,8 +114,7 @@ static const struct tool_verb verbs[] = {
      "  lunfs device add /dev/mapper/lun0 /dev/mapper/lun1\n"
      "  lunfs device remove /vm /dev/mapper/lun1    its data moves to the others\n"
      "  lunfs device remove /vm /dev/mapper/lun1 /dev/mapper/lun2   lun2 takes its place\n"
-     "  lunfs device cancel /vm                  ends a removal, also one that nobody goes on "
-     "with\n",
+     "  lunfs device cancel /vm                  ends a removal\n",
      tool_device},
     {"slots", "add COUNT MOUNT", "lets more nodes mount the volume at once",
      "  lunfs slots add 4 /vm        while it is mounted, on all nodes\n", tool_slots},

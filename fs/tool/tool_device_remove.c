@@ -13,7 +13,7 @@
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_lun.h"
 
-enum { LOOK_EVERY_MS = 200 };
+enum { LOOK_EVERY_MS = 200, LOOKS_MAX = 25 };
 
 // --- the one that leaves -------------------------------------------------------------------------
 
@@ -101,6 +101,23 @@ static int blame(const struct tool_target *target, const char *path, const char 
 
 // --- the verb ------------------------------------------------------------------------------------
 
+// Another node may have let the volume have it just before: then its label must stay.
+static bool is_forgotten(const struct tool_target *target, struct tool_lun *lun)
+{
+    const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
+    bool is_named = true;
+    for (unsigned i = 0; i < LOOKS_MAX && is_named; i++) {
+        nanosleep(&pause, NULL);
+        struct json_object *state = tool_target_ask(target, "device-list", NULL);
+        if (state == NULL)
+            return false;
+        is_named = find_lun(state, lun->path, &lun->label) != NULL;
+        json_object_put(state);
+    }
+    return !is_named || tool_fail(0, "%s: %s has joined the volume just now: repeat this",
+                                  target->name, lun->path);
+}
+
 // One that was to take a LUN's place, or had just left its own, when the node that saw to it died.
 static bool take_back(const struct tool_target *target, struct json_object *state, const char *onto)
 {
@@ -112,6 +129,8 @@ static bool take_back(const struct tool_target *target, struct json_object *stat
     if (answer == NULL)
         return false;
     json_object_put(answer);
+    if (!is_forgotten(target, &lun))
+        return false;
     tool_lun_give_back(&lun);
     return true;
 }

@@ -10,6 +10,7 @@ machine_PURE  := $(addprefix hypervisor/boot/,acpi.c acpi_devices.c aml.c fw_cfg
 machine_SHELL := $(filter-out $(machine_PURE),$(wildcard $(addprefix hypervisor/,boot/*.c devices/*.c machine/*.c)))
 
 PROGRAMS += lunvm
-lunvm_SOURCES   := $(filter-out $(machine_PURE),$(wildcard $(addprefix hypervisor/,vm/*.c moving/*.c storage/*.c memory/*.c keeper/*.c tool/*.c)))
+lunvm_SOURCES   := $(filter-out $(machine_PURE),$(wildcard $(addprefix hypervisor/,vm/*.c moving/*.c storage/*.c memory/*.c keeper/*.c tool/*.c))) \
+                   fs/control/control_client.c
 lunvm_LIBRARIES := machine vhd base
 lunvm_LDLIBS    := -lseccomp -ljson-c -levent_core -lcpg -lcmap -lssl -lcrypto -lzstd

@@ -16,6 +16,7 @@ enum {
     CONTROL_DEPTH_MAX = 8,     // of nesting in a request
     CONTROL_PATIENCE_MS = 900, // the daemon answers within it, if only that it cannot
     CONTROL_CLIENTS_MAX = 16,
+    CONTROL_BATCH_MAX = 64, // requests: control_batch.h
 };
 
 #define CONTROL_SOCKET_SUFFIX ".sock"

@@ -24,6 +24,7 @@
 #include "fs/base/log.h"
 #include "fs/base/memory.h"
 #include "fs/base/text.h"
+#include "fs/control/control_batch.h"
 #include "fs/control/control_request.h"
 
 // Who owns a query: the core until it stores DONE; whoever of the two stores second frees it.
@@ -82,8 +83,12 @@ static void run_query(void *argument)
     struct query *query = argument;
     struct control_server *server = query->server;
     const struct control_server_config *config = &server->config;
-    query->error = config->handle(config->context, query->request.verb, query->request.arguments,
-                                  query->result, &query->why);
+    if (strcmp(query->request.verb, "batch") == 0)
+        query->error =
+            control_batch_run(config, query->request.arguments, query->result, &query->why);
+    else
+        query->error = config->handle(config->context, query->request.verb,
+                                      query->request.arguments, query->result, &query->why);
     if (atomic_exchange(&query->state, QUERY_DONE) == QUERY_ABANDONED)
         query_free(query);
     else

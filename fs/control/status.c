@@ -493,6 +493,7 @@ static int handle_scrub(struct status_source *source, struct json_object *argume
     }
 EXPORT_HANDLER(create)
 EXPORT_HANDLER(offer)
+EXPORT_HANDLER(expect)
 EXPORT_HANDLER(delete)
 EXPORT_HANDLER(resize)
 EXPORT_HANDLER(list)
@@ -605,7 +606,9 @@ static const struct {
     {"freeze-state", handle_freeze_state, true},
     {"scrub", handle_scrub, true},
     {"export-create", handle_export_create, true},
+    {"export-foreign", handle_export_create, true},
     {"export-offer", handle_export_offer, true},
+    {"export-expect", handle_export_expect, true},
     {"export-delete", handle_export_delete, true},
     {"export-resize", handle_export_resize, true},
     {"export-list", handle_export_list, true},

@@ -19,6 +19,8 @@ void status_export_add_options(struct json_object *object, const struct export_o
     status_add_text(object, "format", export_format_name(options->format));
     status_add_number(object, "folder", options->folder);
     status_add_text(object, "socket", options->path);
+    if (options->changes[0] != '\0')
+        status_add_text(object, "changes", options->changes);
     status_add_number(object, "queues", options->queues);
     status_add_flag(object, "read_only", options->is_read_only);
     status_add_text(object, "serial", options->serial);
@@ -125,6 +127,7 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
     *why = "a name is too long: a socket's path has at most 107 bytes, a serial number 20";
     return take_text(arguments, "file", options->file, sizeof(options->file)) &&
            take_text(arguments, "socket", options->path, sizeof(options->path)) &&
+           take_text(arguments, "changes", options->changes, sizeof(options->changes)) &&
            take_text(arguments, "serial", options->serial, sizeof(options->serial)) &&
            take_format(arguments, options, why);
 }
@@ -161,6 +164,17 @@ int status_export_offer(struct exports *exports, struct json_object *arguments,
     return error;
 }
 
+int status_export_expect(struct exports *exports, struct json_object *arguments,
+                         struct json_object *result, const char **why)
+{
+    uint64_t inode;
+    (void)result;
+    if (!take_inode(arguments, &inode, why))
+        return -EINVAL;
+    exports_expect(exports, inode);
+    return 0;
+}
+
 int status_export_delete(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why)
 {
@@ -189,7 +203,7 @@ int status_export_resize(struct exports *exports, struct json_object *arguments,
     else if (error == -EINVAL)
         *why = "a machine's disk does not get smaller";
     else if (error == -EOPNOTSUPP)
-        *why = "the disk is an image: lunvhd resize, while no machine has it";
+        *why = "the disk is an image, or on other storage: lunvhd resize, while no machine has it";
     else if (error == -ENOSPC && (inode & EXPORT_DEVICE) != 0)
         *why = "the device is not so large";
     return error;

@@ -11,9 +11,10 @@
 //   export-list                                               "exports": one object each
 //
 // In the place of "inode" may stand "device", the number of a block device whose path is "file".
-// Creating answers with the object that export-list shows. export-offer has "inode" and
-// "generation"; with "generation" and "ticket" export-create takes that offer, or answers {"taken":
-// true}.
+// export-foreign is export-create with "changes": a verb of its own, for an older daemon would
+// serve the stand-in. Creating answers with the object that export-list shows. export-offer has
+// "inode" and "generation"; with "generation" and "ticket" export-create takes that offer, or
+// answers {"taken": true}. export-expect has "inode": its offer will be taken soon.
 #pragma once
 
 #include <stdbool.h>
@@ -32,6 +33,8 @@ int status_export_create(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);
 int status_export_offer(struct exports *exports, struct json_object *arguments,
                         struct json_object *result, const char **why);
+int status_export_expect(struct exports *exports, struct json_object *arguments,
+                         struct json_object *result, const char **why);
 int status_export_delete(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);
 int status_export_resize(struct exports *exports, struct json_object *arguments,

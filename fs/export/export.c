@@ -127,6 +127,11 @@ static struct export *find(const struct exports *exports, uint64_t inode)
     return NULL;
 }
 
+static bool is_foreign(const struct export_options *options)
+{
+    return options->changes[0] != '\0';
+}
+
 // 0, or why it has not been offered.
 static int export_free(struct export *export)
 {
@@ -135,6 +140,8 @@ static int export_free(struct export *export)
         if (export->queues[i] != NULL)
             export_queue_free(export->queues[i]);
     }
+    if (export->served.device != NULL) // before its claim ends
+        export_device_close(export->served.device);
     int result = export_image_close(export->served.core.image);
     if (result < 0)
         log_error(volume->log, 0, "%s: what was written last may be lost: %s", export->options.file,
@@ -152,8 +159,6 @@ static int export_free(struct export *export)
         operation_release(volume, export->served.core.file);
     }
     export_state_unmap_receipts(export->receipts);
-    if (export->served.device != NULL)
-        export_device_close(export->served.device);
     free(export);
     return result;
 }
@@ -180,7 +185,8 @@ static int claim(struct export *export, bool resumes, const char **why)
         .is_forced = export->options.is_forced,
         .after = export->options.after,
         .receipts = export->receipts,
-        .is_gone = config->is_gone,
+        // No fence of ours reaches other storage.
+        .is_gone = is_foreign(&export->options) ? NULL : config->is_gone,
         .context = config->context,
     };
     if (!resumes) {
@@ -191,7 +197,10 @@ static int claim(struct export *export, bool resumes, const char **why)
     if (result == -EBUSY)
         log_error(config->volume->log, 0, "%s: it is the disk of a machine on node %u",
                   export->options.file, wish.claim.node_id);
-    if (result == -EBUSY)
+    if (result == -EBUSY && is_foreign(&export->options))
+        *why = "another node has the disk, and no fence reaches other storage: if the machine is "
+               "off there for good, remove the disk's stand-in";
+    else if (result == -EBUSY)
         *why = "another node has the file as a machine's disk: `lunfs stat` says which; if that "
                "machine is off for good, --force takes it over";
     else if (result == -ETXTBSY)
@@ -226,6 +235,17 @@ static int open_image(struct export *export, const char **why)
     return result;
 }
 
+static int open_foreign(struct export *export, bool resumes, const char **why)
+{
+    const struct export_device_wish wish = {
+        .path = export->options.file,
+        .is_resumed = resumes,
+        .changes = export->options.changes,
+        .format = export->options.format,
+    };
+    return export_device_open(&export->served.core, &wish, &export->served.device, why);
+}
+
 // A writer that maps nothing: the kernel gives up pages of the file that it keeps for readers on
 // this node, so that lanes may write.
 static int open_file(struct export *export, bool resumes, const char **why)
@@ -251,6 +271,8 @@ static int open_file(struct export *export, bool resumes, const char **why)
     if (export->options.serial[0] == '\0')
         snprintf(export->options.serial, sizeof(export->options.serial), "%llx.%llx",
                  (unsigned long long)found.inode, (unsigned long long)found.generation & 0xffffff);
+    if (result == 0 && is_foreign(&export->options))
+        return open_foreign(export, resumes, why);
     return result == 0 && export->options.format != EXPORT_RAW ? open_image(export, why) : result;
 }
 
@@ -290,7 +312,7 @@ static void make_disk(struct export *export)
     struct export_disk *disk = &export->served.disk;
     disk->volume = &exports->lane_volume;
     disk->buffers = exports->buffers;
-    if (is_device(export)) {
+    if (export->served.device != NULL) {
         export_device_serve(export->served.device, disk);
     } else {
         disk->pass = open_file_pass(export->served.core.file);
@@ -379,9 +401,10 @@ static int check_options(const struct exports *exports, const struct export_opti
         *why = "a device is a raw disk";
         return -EINVAL;
     }
-    if (options->after != 0 && ((options->inode & EXPORT_DEVICE) != 0 || options->is_read_only ||
-                                exports->volume->options.read_only)) {
-        *why = "only a file that is written has a claim that can be taken over";
+    bool has_claim = (options->inode & EXPORT_DEVICE) == 0 && !options->is_read_only &&
+                     !exports->volume->options.read_only;
+    if (!has_claim && (options->after != 0 || is_foreign(options))) {
+        *why = "this takes a claim, which only a file has that is written";
         return -EINVAL;
     }
     if (find(exports, options->inode) != NULL) {
@@ -432,6 +455,12 @@ static int create(struct exports *exports, const struct export_options *options,
     return result;
 }
 
+void exports_expect(struct exports *exports, uint64_t inode)
+{
+    if ((inode & EXPORT_DEVICE) == 0)
+        operation_expect_claim(exports->volume, inode);
+}
+
 // Who takes a disk back need not know how far its offer came, nor his own last try.
 int exports_create(struct exports *exports, const struct export_options *options,
                    struct export_status *status, const char **why)
@@ -439,6 +468,7 @@ int exports_create(struct exports *exports, const struct export_options *options
     uint8_t id[16];
     if (options->after == 0)
         return create(exports, options, NULL, status, why);
+    exports_expect(exports, options->inode);
     int result = exports_offer(exports, options->inode, options->after);
     if (result != 0 && result != -ENOENT)
         return result;
@@ -551,7 +581,7 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
     struct attributes wanted = {.stat = {.st_size = (off_t)size_bytes}}, out;
     if (export == NULL || export->server == NULL || export->is_ending)
         return -ENOENT;
-    if (export->served.core.image != NULL)
+    if (export->served.core.image != NULL || is_foreign(&export->options))
         return -EOPNOTSUPP;
     struct virtio_block_disk *disk = &export->served.disk.block;
     if (size_bytes < disk->size_bytes)

@@ -43,7 +43,10 @@ struct export_options {
     uint64_t folder;              // the directory that an image's parents are looked for from
     char file[PATH_MAX];          // as it was named: for people, and where a device is opened
     char path[EXPORT_PATH_BYTES]; // of the socket; "": one in RUN_DIRECTORY
-    unsigned queues;              // at most; the front end chooses
+    // Not "": `file` is a foreign disk (export_foreign.h), this is its change map, and `inode` is a
+    // stand-in that has nothing but the claim.
+    char changes[EXPORT_PATH_BYTES];
+    unsigned queues; // at most; the front end chooses
     bool is_read_only;
     uint64_t requests_per_s, bytes_per_s; // 0: no limit
     uint64_t burst_ms;                    // of time that was not used; 0: a second
@@ -82,6 +85,8 @@ int exports_delete(struct exports *exports, uint64_t inode);
 // until it is exported again, here or elsewhere. All of it is durable then. -ENOENT; after other
 // errors it may be offered or not. Waits.
 int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation);
+// Its offer is about to be taken here. Does not wait.
+void exports_expect(struct exports *exports, uint64_t inode);
 // The file and the disk grow to `size_bytes`; a guest that is connected hears of it. -ENOENT;
 // -EINVAL: a disk does not get smaller; -ENOSPC: its device is not so large. Waits.
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes);

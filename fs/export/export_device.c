@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "fs/base/block_device_file.h"
@@ -16,6 +17,7 @@
 #include "fs/base/lun_map.h"
 #include "fs/base/memory.h"
 #include "fs/export/export_core.h"
+#include "fs/export/export_foreign.h"
 #include "fs/format/format_find.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
@@ -36,7 +38,8 @@ enum { HELPER_FLUSHES, HELPER_DISCARDS, HELPERS };
 struct export_device {
     const struct export_core *core;
     struct block_device_opened opened;
-    struct lun_map luns; // the device alone
+    struct export_foreign *foreign; // NULL: it is none
+    struct lun_map luns;            // the device alone
     struct lane_volume lane_volume;
     struct gate gate; // always open
     struct pass pass;
@@ -64,6 +67,8 @@ static int64_t run(const struct export_device *device, const struct export_reque
     const struct virtio_block_request *block = &request->block;
     uint64_t offset = block->offset + request->done;
     int fd = device->opened.fd, result = 0;
+    if (device->foreign != NULL)
+        return export_foreign_run(device->foreign, request);
     if (block->kind == VIRTIO_BLOCK_READ)
         result = block_device_pread(fd, request->buffer, request->step_bytes, offset);
     else if (block->kind == VIRTIO_BLOCK_WRITE)
@@ -105,10 +110,11 @@ static void *help(void *argument)
 static void forward(struct export_request *request)
 {
     struct export_served *served = (struct export_served *)request->disk;
-    bool is_flush_or_data =
-        request->block.kind != VIRTIO_BLOCK_DISCARD && request->block.kind != VIRTIO_BLOCK_ZERO;
+    struct export_device *device = served->device;
+    bool is_slow =
+        request->block.kind == VIRTIO_BLOCK_DISCARD || request->block.kind == VIRTIO_BLOCK_ZERO;
     struct helper *helper =
-        &served->device->helpers[is_flush_or_data ? HELPER_FLUSHES : HELPER_DISCARDS];
+        &device->helpers[is_slow && device->foreign == NULL ? HELPER_DISCARDS : HELPER_FLUSHES];
     atomic_fetch_add_explicit(&served->core.requests, 1, memory_order_relaxed);
     pthread_mutex_lock(&helper->mutex);
     TAILQ_INSERT_TAIL(&helper->queued, request, waiting);
@@ -168,9 +174,8 @@ struct opening {
     const char *why;
 };
 
-static int open_now(void *argument)
+static int hold_device(struct opening *opening)
 {
-    struct opening *opening = argument;
     const struct export_device_wish *wish = opening->wish;
     struct block_device_opened *opened = &opening->device->opened;
     unsigned flags = BLOCK_DEVICE_EXCLUSIVE | (wish->is_read_only ? BLOCK_DEVICE_READ_ONLY : 0);
@@ -179,9 +184,34 @@ static int open_now(void *argument)
         opening->why = "the device is mounted, or in use otherwise";
     else if (result == 0 && !wish->is_resumed)
         result = check_content(wish->path, &opening->why);
-    else if (result == 0 && opened->disk_sequence != wish->sequence)
-        result = -ESTALE;
     return result;
+}
+
+static int open_own(void *argument)
+{
+    struct opening *opening = argument;
+    int result = hold_device(opening);
+    bool is_another = opening->device->opened.disk_sequence != opening->wish->sequence;
+    return result == 0 && opening->wish->is_resumed && is_another ? -ESTALE : result;
+}
+
+static int open_foreign(void *argument)
+{
+    struct opening *opening = argument;
+    struct export_device *device = opening->device;
+    struct stat found = {0};
+    bool is_device = stat(opening->wish->path, &found) == 0 && S_ISBLK(found.st_mode);
+    int result = is_device ? hold_device(opening) : 0;
+    if (result != 0)
+        return result;
+    if (device->opened.sector_bytes > 512) {
+        opening->why =
+            "the device has sectors of 4096 bytes, which a raw disk on the volume has not";
+        return -EINVAL;
+    }
+    return export_foreign_open(opening->wish,
+                               is_device ? device->opened.disk_sequence : found.st_ino,
+                               &device->foreign, &opening->why);
 }
 
 static int close_now(void *argument)
@@ -191,6 +221,10 @@ static int close_now(void *argument)
         if (device->helpers[i].is_started)
             stop_helper(&device->helpers[i]);
     }
+    int result = export_foreign_close(device->foreign);
+    if (result != 0)
+        log_error(device->core->volume->log, 0, "%s: what was written last may be lost: %s",
+                  device->core->name, error_text(result));
     if (device->opened.fd >= 0)
         close(device->opened.fd);
     return 0;
@@ -226,7 +260,8 @@ int export_device_open(const struct export_core *core, const struct export_devic
     pass_init(&device->pass, drained, NULL);
     atomic_store(&device->gate.state, GATE_RUNNING);
     atomic_store(&device->gate.lease_until_ns, UINT64_MAX);
-    int result = errand_run(core->volume->environment, open_now, &opening);
+    int result = errand_run(core->volume->environment,
+                            wish->changes != NULL ? open_foreign : open_own, &opening);
     if (result == 0)
         result = start_helpers(device);
     if (result != 0) {
@@ -234,7 +269,8 @@ int export_device_open(const struct export_core *core, const struct export_devic
         export_device_close(device);
         return result;
     }
-    publish(device);
+    if (device->foreign == NULL)
+        publish(device);
     *out = device;
     return 0;
 }
@@ -267,6 +303,10 @@ void export_device_serve(struct export_device *device, struct export_disk *disk)
     disk->pass = &device->pass;
     disk->forward = forward;
     disk->space.is_of_lun = true;
+    if (device->foreign != NULL) {
+        export_foreign_describe(device->foreign, &disk->block);
+        return;
+    }
     disk->block.size_bytes = opened->size_bytes;
     disk->block.sector_bytes = opened->sector_bytes;
     disk->block.lacks_discards = opened->is_block_device && !opened->takes_discards;

@@ -8,11 +8,13 @@
 //        ─ discards, zeros ────────────────► thread 1 ─► lane
 //
 // It has no claim and no gate: other nodes are kept off by whoever zones the LUN, and a node that
-// is cut off from the volume still has it.
+// is cut off from the volume still has it. Of a foreign disk thread 0 has every request.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "fs/export/export_format.h"
 
 struct export_core;
 struct export_device;
@@ -21,8 +23,10 @@ struct export_disk;
 struct export_device_wish {
     const char *path;
     bool is_read_only;
-    bool is_resumed;   // a machine has it already, and may have put anything there
-    uint64_t sequence; // ... of this disk, not of another one that has got its name
+    bool is_resumed;     // a machine has it already, and may have put anything there
+    uint64_t sequence;   // ... of this disk, not of another one that has got its name
+    const char *changes; // not NULL: it is a foreign disk (export_foreign.h), and this its map
+    enum export_format format; // of that
 };
 
 // Opens it, for this process alone. 0; -EBUSY: it is mounted or in use, or holds a lunfs volume;

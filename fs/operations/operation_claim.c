@@ -190,6 +190,16 @@ static int acquire_or_refuse(struct open_inode *open, struct claim_wish *wish)
     }
 }
 
+// Not the owner's: no callback would get it away from somebody who does not come after all.
+void operation_expect_claim(struct volume *volume, uint64_t number)
+{
+    const struct lock_name inode = lock_name_inode(number), open = lock_name_open(number);
+    if (transaction_check_writable(volume) != 0)
+        return;
+    cluster_lock_prefetch(volume->locks, &inode, 1, LOCK_EXCLUSIVE, 0);
+    cluster_lock_prefetch(volume->locks, &open, 1, LOCK_SHARED, LOCK_TRY);
+}
+
 int operation_claim(struct volume *volume, struct open_file *file, struct claim_wish *wish)
 {
     struct open_inode *open = file->inode;

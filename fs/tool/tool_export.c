@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/mount_type.h"
 #include "fs/base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
@@ -19,10 +19,9 @@
 struct request {
     const char *action, *what; // what: a file, or for `list` and with a device a mount
     const char *device;        // of --device; NULL: the disk is a file
+    const char *foreign;       // of --foreign; NULL: the file is the disk, and no stand-in
     struct json_object *arguments;
     bool json;
-    bool waits_for_cue; // all is looked up; the daemon is asked when a byte comes
-    int cue;            // that byte
 };
 
 // --- the command line ----------------------------------------------------------------------------
@@ -37,6 +36,7 @@ static const struct {
     {"--bandwidth", "bytes_per_s", true}, {"--burst-ms", "burst_ms", true},
     {"--size", "size_bytes", true},       {"--format", "format", false},
     {"--generation", "generation", true}, {"--ticket", "ticket", true},
+    {"--changes", "changes", false},
 };
 
 static bool take_no_space(struct request *request, const char *value)
@@ -72,14 +72,14 @@ static bool parse(struct request *request, int argc, char **argv)
         bool has_value = i + 1 < argc;
         if (strcmp(argv[i], "--json") == 0)
             request->json = true;
-        else if (strcmp(argv[i], "--on-cue") == 0)
-            request->waits_for_cue = true;
         else if (strcmp(argv[i], "--read-only") == 0)
             status_add_flag(request->arguments, "read_only", true);
         else if (strcmp(argv[i], "--force") == 0)
             status_add_flag(request->arguments, "force", true);
         else if (strcmp(argv[i], "--device") == 0 && has_value)
             request->device = argv[++i];
+        else if (strcmp(argv[i], "--foreign") == 0 && has_value)
+            request->foreign = argv[++i];
         else if (argv[i][0] == '-' && has_value && take_value(request, argv[i], argv[i + 1]))
             i++;
         else if (argv[i][0] == '-' || request->what != NULL)
@@ -89,7 +89,9 @@ static bool parse(struct request *request, int argc, char **argv)
         else
             request->what = argv[i];
     }
-    return request->action != NULL;
+    return request->action != NULL &&
+           (request->foreign != NULL) ==
+               json_object_object_get_ex(request->arguments, "changes", NULL);
 }
 
 // --- asking --------------------------------------------------------------------------------------
@@ -109,11 +111,8 @@ static bool find_target(const struct request *request, struct tool_target *targe
 static struct json_object *ask(struct request *request, const char *verb)
 {
     struct tool_target target;
-    if (!find_target(request, &target) ||
-        (request->waits_for_cue && (request->cue = getchar()) == EOF))
-        return NULL;
-    request->waits_for_cue = false;
-    return tool_target_ask(&target, verb, request->arguments);
+    return find_target(request, &target) ? tool_target_ask(&target, verb, request->arguments)
+                                         : NULL;
 }
 
 // By the name that it was given, if that is absolute: links of udev stay true when the kernel
@@ -176,9 +175,26 @@ static bool name_image(struct request *request)
     return true;
 }
 
+// A file of a volume would be served past its claim.
+static struct json_object *ask_for_foreign(struct request *request)
+{
+    if (*request->foreign != '/' || *tool_text(request->arguments, "changes") != '/' ||
+        !mount_type_is_foreign(request->foreign)) {
+        tool_fail(
+            0, "%s: --foreign takes a disk that is on no lunfs volume, and both paths are absolute",
+            request->foreign);
+        return NULL;
+    }
+    status_add_text(request->arguments, "file", request->foreign);
+    return ask(request, "export-foreign");
+}
+
 static int create(struct request *request)
 {
-    struct json_object *result = name_image(request) ? ask(request, "export-create") : NULL;
+    if (!name_image(request))
+        return TOOL_EXIT_FAILURE;
+    struct json_object *result =
+        request->foreign != NULL ? ask_for_foreign(request) : ask(request, "export-create");
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
     if (tool_flag(result, "taken")) {
@@ -191,6 +207,18 @@ static int create(struct request *request)
     puts(tool_text(result, "socket"));
     json_object_put(result);
     return TOOL_EXIT_OK;
+}
+
+// For a program that has no time to run this one when it needs the answer.
+static int resolve(struct request *request)
+{
+    struct tool_target target;
+    if (!name_image(request) || !find_target(request, &target))
+        return TOOL_EXIT_FAILURE;
+    struct json_object *result = json_object_new_object();
+    status_add_text(result, "daemon", target.socket);
+    json_object_object_add(result, "arguments", json_object_get(request->arguments));
+    return tool_print_json(result);
 }
 
 // A file that was removed has no name any more: its socket, which `list` shows, tells which it is.
@@ -282,8 +310,8 @@ static const struct {
     int (*run)(struct request *request);
     bool needs_file;
 } actions[] = {
-    {"create", create, true}, {"delete", delete, true}, {"resize", resize, true},
-    {"offer", offer, true},   {"list", list, false},
+    {"create", create, true}, {"delete", delete, true},   {"resize", resize, true},
+    {"offer", offer, true},   {"resolve", resolve, true}, {"list", list, false},
 };
 
 int tool_export(const struct tool_verb *verb, int argc, char **argv)
@@ -296,9 +324,6 @@ int tool_export(const struct tool_verb *verb, int argc, char **argv)
             (request.what != NULL || request.device != NULL || !actions[i].needs_file))
             exit_code = actions[i].run(&request);
     }
-    // Who gave this cue has no time for a process to end.
-    if (request.cue == '?' && send(STDIN_FILENO, &(char){(char)exit_code}, 1, MSG_NOSIGNAL) == 1)
-        getchar();
     json_object_put(request.arguments);
     bool asks_help = argc > 1 && strcmp(argv[argc - 1], "--help") == 0;
     return exit_code == TOOL_EXIT_USAGE ? tool_usage(verb, asks_help) : exit_code;

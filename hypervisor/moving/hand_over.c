@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/moving/hand_over.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <json-c/json.h>
-#include <sys/socket.h>
-#include <unistd.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "fs/base/text.h"
+#include "fs/control/control_client.h"
 #include "hypervisor/moving/step.h"
 #include "hypervisor/vm/program.h"
 
-enum { STATUS_GONE = 3 }; // lunfs(8)
+enum { REQUEST_BYTES_BUT_FILE = 512, JSON_BYTES_A_BYTE_MAX = 6 };
 
 bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations, struct text *why)
 {
@@ -20,11 +20,13 @@ bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations
         bool waits = json_object_get_int(json_object_object_get(row, "waiting_for_space")) > 0;
         generations[i] = json_object_get_uint64(json_object_object_get(row, "generation"));
         json_object_put(row);
-        if (generations[i] != 0 && !waits)
+        if (generations[i] != 0 && !waits && !exports->is_foreign[i])
             continue;
         text_add(why, "%s: %s", exports->vm->disks[i],
-                 waits ? "the guest waits for space there: make some first"
-                       : "nobody serves this disk just now");
+                 exports->is_foreign[i]
+                     ? "it is on no lunfs volume: `lunvm move-storage` brings it in"
+                 : waits ? "the guest waits for space there: make some first"
+                         : "nobody serves this disk just now");
         return false;
     }
     return true;
@@ -35,63 +37,105 @@ void hand_over_init(struct hand_over *hand_over, const struct disk_exports *expo
 {
     TEXT(ticket_text, 24);
     text_add(&ticket_text, "%" PRIu64, ticket);
-    hand_over->count = exports->count;
+    *hand_over = (struct hand_over){.count = exports->count, .takes = ticket != 0};
     for (unsigned i = 0; i < exports->count; i++) {
         TEXT(generation, 24);
-        int pair[2] = {-1, -1};
         text_add(&generation, "%" PRIu64, generations[i]);
-        const char *const arguments[] = {"lunfs",
-                                         "export",
-                                         ticket != 0 ? "create" : "offer",
-                                         exports->vm->disks[i],
-                                         "--socket",
-                                         exports->used[i],
-                                         "--generation",
-                                         generation.bytes,
-                                         "--ticket",
-                                         ticket_text.bytes,
-                                         "--on-cue",
-                                         NULL};
-        bool has_cue = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0;
-        hand_over->children[i] = has_cue ? program_begin(arguments, pair[1]) : -1;
-        hand_over->cues[i] = pair[0];
-        close(pair[1]);
+        hand_over->disks[i] = program_ask((const char *const[]){
+            "lunfs", "export", "resolve", exports->vm->disks[i], "--socket", exports->used[i],
+            "--generation", generation.bytes, "--ticket", ticket_text.bytes, NULL});
     }
 }
 
 void hand_over_deinit(struct hand_over *hand_over)
 {
-    for (unsigned i = 0; i < hand_over->count; i++) {
-        close(hand_over->cues[i]);
-        program_wait(hand_over->children[i]);
-    }
-    hand_over->count = 0;
+    while (hand_over->count > 0)
+        json_object_put(hand_over->disks[--hand_over->count]);
 }
 
-static int hear_status(struct hand_over *hand_over, unsigned index)
+// "": there is none.
+static const char *text_of(struct json_object *object, const char *name)
 {
-    uint8_t said;
-    if (TEMP_FAILURE_RETRY(read(hand_over->cues[index], &said, 1)) == 1)
-        return said;
-    int status = program_wait(hand_over->children[index]);
-    hand_over->children[index] = -1;
-    return status;
+    const char *text = json_object_get_string(json_object_object_get(object, name));
+    return text != NULL ? text : "";
 }
 
-// For the disks [first, end) at once: they share commits.
+static struct json_object *arguments_of(const struct hand_over *hand_over, unsigned index)
+{
+    return json_object_object_get(hand_over->disks[index], "arguments");
+}
+
+// The disks from `first` to there are of one daemon, and fit into one request.
+static unsigned find_batch_end(const struct hand_over *hand_over, unsigned first)
+{
+    const char *daemon = text_of(hand_over->disks[first], "daemon");
+    size_t bytes = 0;
+    for (unsigned i = first; i < hand_over->count; i++) {
+        bytes += REQUEST_BYTES_BUT_FILE +
+                 JSON_BYTES_A_BYTE_MAX * strlen(text_of(arguments_of(hand_over, i), "file"));
+        if (i > first && (bytes >= CONTROL_REQUEST_BYTES_MAX ||
+                          strcmp(text_of(hand_over->disks[i], "daemon"), daemon) != 0))
+            return i;
+    }
+    return hand_over->count;
+}
+
+// Those from `end` on are next: their locks come with the others'.
+static struct json_object *make_batch(const struct hand_over *hand_over, unsigned first,
+                                      unsigned end)
+{
+    struct json_object *batch = json_object_new_object(), *requests = json_object_new_array();
+    const char *verb = hand_over->takes ? "export-create" : "export-offer";
+    json_object_object_add(batch, "requests", requests);
+    for (unsigned i = first, batch_end = find_batch_end(hand_over, first); i < batch_end; i++) {
+        struct json_object *request = json_object_new_object();
+        json_object_object_add(request, "verb",
+                               json_object_new_string(i < end ? verb : "export-expect"));
+        json_object_object_add(request, "arguments", json_object_get(arguments_of(hand_over, i)));
+        json_object_array_add(requests, request);
+    }
+    return batch;
+}
+
+// `result` NULL: the daemon has not answered, for `why`.
+static enum hand_over_outcome judge(const char *file, struct json_object *result, const char *why)
+{
+    if (result != NULL && !json_object_object_get_ex(result, "error", NULL))
+        return json_object_object_get_ex(result, "taken", NULL) ? HAND_OVER_LOST : HAND_OVER_OURS;
+    fprintf(stderr, "lunvm: %s: %s\n", file, result != NULL ? text_of(result, "error") : why);
+    return HAND_OVER_OPEN;
+}
+
+static enum hand_over_outcome ask_daemon(const struct hand_over *hand_over, unsigned first,
+                                         unsigned end)
+{
+    if (hand_over->disks[first] == NULL) // lunfs has said why
+        return HAND_OVER_OPEN;
+    struct json_object *batch = make_batch(hand_over, first, end), *answer = NULL;
+    enum hand_over_outcome outcome = HAND_OVER_OURS;
+    TEXT(why, 512);
+    control_client_call(text_of(hand_over->disks[first], "daemon"), "batch", batch, &answer, &why);
+    struct json_object *results = json_object_object_get(answer, "results");
+    for (unsigned i = first; i < end; i++) {
+        struct json_object *result =
+            results != NULL ? json_object_array_get_idx(results, i - first) : NULL;
+        outcome = hand_over_combine(
+            outcome, judge(text_of(arguments_of(hand_over, i), "file"), result, why.bytes));
+    }
+    json_object_put(answer);
+    json_object_put(batch);
+    return outcome;
+}
+
 static enum hand_over_outcome ask(void *context, unsigned first, unsigned end)
 {
-    struct hand_over *hand_over = context;
+    const struct hand_over *hand_over = context;
     enum hand_over_outcome outcome = HAND_OVER_OURS;
     if (first > 0)
         move_step_reach(MOVE_has_first_disk);
-    for (unsigned i = first; i < end; i++)
-        send(hand_over->cues[i], "?", 1, MSG_NOSIGNAL);
-    for (unsigned i = first; i < end; i++) {
-        int status = hear_status(hand_over, i);
-        if (status != 0)
-            outcome =
-                hand_over_combine(outcome, status == STATUS_GONE ? HAND_OVER_LOST : HAND_OVER_OPEN);
+    for (unsigned next; first < end; first = next) {
+        next = find_batch_end(hand_over, first);
+        outcome = hand_over_combine(outcome, ask_daemon(hand_over, first, next < end ? next : end));
     }
     return outcome;
 }

@@ -11,21 +11,19 @@
 // destination, at any later time.
 #pragma once
 
-#include <sys/types.h>
-
 #include "hypervisor/moving/hand_over_rule.h"
 #include "hypervisor/vm/disk_exports.h"
 
 // The generations of the disks, in their order. False with one sentence in `why`: not all are
-// served, or one waits for space.
+// served, or one is foreign or waits for space.
 bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations, struct text *why);
 
-// For each disk a `lunfs export` that has looked everything up and waits for its cue: no frozen
-// guest waits for a program to be loaded, or to end.
+// All is looked up beforehand (`lunfs export resolve`), and a daemon is asked for all its disks at
+// once: no frozen guest waits for a program.
 struct hand_over {
     unsigned count;
-    pid_t children[MACHINE_DISKS_MAX]; // -1: has ended
-    int cues[MACHINE_DISKS_MAX];
+    bool takes;
+    struct json_object *disks[MACHINE_DISKS_MAX]; // NULL: it was not found
 };
 
 // For one offer, with `ticket` 0; or for one take, with a number that nobody else has.

@@ -4,9 +4,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/base/mount_type.h"
 #include "hypervisor/storage/mirror.h"
+#include "hypervisor/vm/foreign_disk.h"
 
-static bool serve(const struct disk_exports *exports, unsigned index, struct text *why)
+static bool serve(struct disk_exports *exports, unsigned index, struct text *why)
 {
     return exports == NULL || disk_exports_resume(exports, index, why);
 }
@@ -27,7 +29,10 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, co
                  struct text *why)
 {
     struct mirror mirror = {.source = vm->disks[index], .target = target, .why = why};
-    mirror.is_foreign = exports == NULL && disk_exports_is_foreign(mirror.source);
+    struct foreign_disk foreign;
+    foreign_disk_name(&foreign, vm, mirror.source);
+    mirror.is_foreign = mount_type_is_foreign(mirror.source);
+    mirror.changes = mirror.is_foreign && exports != NULL ? foreign.changes : NULL;
     if (exports != NULL && !disk_exports_suspend(exports, index, why))
         return false;
     if (!mirror_complete(&mirror)) {
@@ -36,6 +41,7 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, co
     }
     vm->disks[index] = vm_keep(vm, target);
     if (vm_save(vm, vm->directory, why)) {
+        foreign_disk_remove(vm, mirror.source);
         vm_forget(vm, mirror.source);
         return serve(exports, index, why);
     }

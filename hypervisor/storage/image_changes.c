@@ -44,9 +44,22 @@ static int copy_data(struct image_changes *changes, uint64_t offset, size_t leng
                : vhd_image_write(changes->target, offset, changes->buffer, length);
 }
 
+static int copy_stamped(struct image_changes *changes, uint64_t offset, uint64_t *length)
+{
+    uint64_t step = *length < IMAGE_CHANGES_STEP_BYTES ? *length : IMAGE_CHANGES_STEP_BYTES;
+    // What is skipped is looked at in one go; the guest may change it between both looks.
+    if (!change_map_has_changed(changes->map, changes->epoch, offset, &step) &&
+        !change_map_has_changed(changes->map, changes->epoch, offset, length))
+        return 0;
+    *length = step;
+    return copy_data(changes, offset, step);
+}
+
 int image_changes_copy(struct image_changes *changes, uint64_t offset, uint64_t *length)
 {
     struct place before, after;
+    if (changes->map != NULL)
+        return copy_stamped(changes, offset, length);
     int result = locate(changes->before, offset, length, &before);
     if (result == 0)
         result = locate(changes->after, offset, length, &after);

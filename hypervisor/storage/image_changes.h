@@ -3,6 +3,7 @@
 // clones of one image, so what its guest has written in between is found without reading the rest.
 #pragma once
 
+#include "fs/base/change_map.h"
 #include "hypervisor/storage/changes.h"
 #include "vhd/vhd.h"
 
@@ -12,7 +13,10 @@ struct image_changes {
     struct vhd_image *before; // NULL: it was all zeroes
     struct vhd_image *after, *target;
     struct changes files; // of `before` and `after`
-    uint8_t *buffer;      // of IMAGE_CHANGES_STEP_BYTES
+    // Not NULL: in the place of clones. What it has since that epoch is copied, from a disk in use.
+    const struct change_map *map;
+    uint32_t epoch;
+    uint8_t *buffer; // of IMAGE_CHANGES_STEP_BYTES
     uint64_t copied_bytes;
 };
 

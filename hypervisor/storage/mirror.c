@@ -28,9 +28,16 @@ enum { MARK_EVERY_BYTES = 64 << 20, PATH_BYTES = PATH_MAX + 16 };
 
 // A clone is known by when it was made: a move to another target may have used its name since.
 struct mark_disk {
-    le64_t round;      // from 1 on; its clone is the one of round % 2
-    le64_t offset;     // UINT64_MAX: the round is over
-    le64_t born_ns[2]; // of both clones; of a foreign source its inode, and its last change
+    le64_t round;  // from 1 on; its clone is the one of round % 2
+    le64_t offset; // UINT64_MAX: the round is over
+    union {
+        le64_t born_ns[2]; // of both clones; of a foreign source at rest its inode, and its last
+                           // change
+        struct {           // of one that is served
+            le64_t map_id;
+            le32_t epochs[2]; // that the round has begun, at round % 2, and the one before
+        };
+    };
 };
 
 struct round {
@@ -40,6 +47,7 @@ struct round {
     int file; // the partial one
     struct mark_disk mark;
     struct image_changes changes;
+    struct change_map map; // closed, unless the source has one
 };
 
 // --- files ---------------------------------------------------------------------------------------
@@ -82,7 +90,7 @@ static bool open_image(const struct round *r, const char *path, struct vhd_image
 {
     struct vhd_posix_opener opener;
     bool is_target = path == r->partial;
-    vhd_posix_opener_init(&opener, 0);
+    vhd_posix_opener_init(&opener, !is_target && r->map.shared != NULL ? VHD_POSIX_NO_LOCK : 0);
     return check(r, path,
                  vhd_chain_open(&opener.opener, path,
                                 format_of(is_target ? r->mirror->target : r->mirror->source),
@@ -143,27 +151,52 @@ static bool copy(struct round *r, uint64_t size)
     return set_mark(r, UINT64_MAX);
 }
 
+// Its tables are read while nobody changes them. Blocks stay where they are then.
+static bool open_served(struct round *r, uint64_t round)
+{
+    if (!check(r, r->mirror->changes, change_map_lock(&r->map)))
+        return false;
+    if (le32_get(r->mark.epochs[round % 2]) == 0)
+        r->mark.epochs[round % 2] = le32_make(change_map_begin_epoch(&r->map));
+    bool is_open = open_image(r, r->mirror->source, &r->changes.after);
+    change_map_unlock(&r->map);
+    if (is_open && round == 1)
+        changes_init_foreign(&r->changes.files, r->source);
+    r->changes.map = round > 1 ? &r->map : NULL;
+    r->changes.epoch = le32_get(r->mark.epochs[1 - round % 2]);
+    return is_open;
+}
+
+static bool open_source(struct round *r, uint64_t round)
+{
+    struct image_changes *changes = &r->changes;
+    if (r->map.shared != NULL)
+        return open_served(r, round);
+    if (r->mirror->is_foreign) {
+        changes_init_foreign(&changes->files, r->source);
+        return open_image(r, r->mirror->source, &changes->after);
+    }
+    const char *after = r->clones[round % 2], *before = round > 1 ? r->clones[1 - round % 2] : NULL;
+    return open_image(r, after, &changes->after) &&
+           (before == NULL || open_image(r, before, &changes->before)) &&
+           changes_init(&changes->files, before, after, r->mirror->why);
+}
+
 static bool open_and_copy(struct round *r)
 {
     struct image_changes *changes = &r->changes;
     struct vhd_information source, target;
     uint64_t round = le64_get(r->mark.round);
-    const char *after = r->mirror->is_foreign ? r->mirror->source : r->clones[round % 2],
-               *before = round > 1 ? r->clones[1 - round % 2] : NULL;
-    if (!open_image(r, after, &changes->after) ||
-        (before != NULL && !open_image(r, before, &changes->before)))
+    if (!open_source(r, round))
         return false;
     vhd_image_information(changes->after, &source);
     if ((round == 1 && le64_get(r->mark.offset) == 0 && !make_target(r, &source)) ||
         !open_image(r, r->partial, &changes->target))
         return false;
     vhd_image_information(changes->target, &target);
-    if (r->mirror->is_foreign)
-        changes_init_foreign(&changes->files, r->source);
-    if (source.size_bytes == target.size_bytes && source.sector_bytes == target.sector_bytes)
-        return (r->mirror->is_foreign ||
-                changes_init(&changes->files, before, after, r->mirror->why)) &&
-               copy(r, source.size_bytes);
+    if (source.size_bytes == target.size_bytes && source.sector_bytes == target.sector_bytes &&
+        (r->map.shared == NULL || r->map.shared->disk_bytes == source.size_bytes))
+        return copy(r, source.size_bytes);
     text_add(r->mirror->why, "%s would have another size, or other sectors, than the guest knows",
              r->mirror->target);
     mirror_clear(r->mirror); // it may have been resized
@@ -186,14 +219,19 @@ static bool finish_round(struct round *r)
 static bool begin_round(struct round *r)
 {
     uint64_t round = le64_get(r->mark.round) + 1;
+    r->mark.round = le64_make(round);
+    r->mark.offset = le64_make(0);
+    if (r->map.shared != NULL) {
+        r->mark.map_id = le64_make(r->map.shared->id);
+        r->mark.epochs[round % 2] = le32_make(0);
+        return true;
+    }
     const char *clone = r->clones[round % 2];
     unlink(clone);
     if (!program_run_quietly(
             (const char *const[]){"lunfs", "clone", r->mirror->source, clone, NULL},
             r->mirror->why))
         return false;
-    r->mark.round = le64_make(round);
-    r->mark.offset = le64_make(0);
     r->mark.born_ns[round % 2] = le64_make(born_ns(clone));
     return true;
 }
@@ -205,23 +243,26 @@ static bool has_clone(const struct round *r, uint64_t round)
     return round == 0 || born_ns(r->clones[round % 2]) == le64_get(r->mark.born_ns[round % 2]);
 }
 
-// Without the clones that the mark speaks of all begins anew.
+// Without the clones, or the map, that the mark speaks of all begins anew.
 static bool resume(struct round *r)
 {
     bool has_mark = fgetxattr(r->file, MARK, &r->mark, sizeof(r->mark)) == sizeof(r->mark);
     uint64_t round = le64_get(r->mark.round);
     bool is_over = le64_get(r->mark.offset) == UINT64_MAX;
-    if (has_mark && has_clone(r, round) && (is_over || has_clone(r, round - 1)))
+    bool holds = r->map.shared != NULL
+                     ? r->map.shared->id == le64_get(r->mark.map_id)
+                     : has_clone(r, round) && (is_over || has_clone(r, round - 1));
+    if (has_mark && holds)
         return is_over || finish_round(r);
     r->mark.round = le64_make(0);
     return true;
 }
 
-static bool copy_foreign(struct round *r)
+static bool copy_resting(struct round *r)
 {
     struct stat found;
-    if (fstat(r->source, &found) != 0 || !S_ISREG(found.st_mode))
-        return check(r, r->mirror->source, -EINVAL);
+    if (fstat(r->source, &found) != 0)
+        return check(r, r->mirror->source, -errno);
     const struct mark_disk first = {
         .round = le64_make(1),
         .born_ns = {
@@ -242,19 +283,25 @@ static bool publish(const struct round *r)
     return check(r, r->mirror->target, is_there ? 0 : -errno);
 }
 
-// Nobody else moves this source, or to this target, meanwhile.
+// Nobody else clones this source, or moves to this target, meanwhile.
 static bool run(struct mirror *mirror, bool publishes)
 {
     struct round r = {.mirror = mirror};
     name_files(&r, mirror);
-    CLEANUP_CLOSE int source = r.source = open(mirror->source, O_RDONLY | O_CLOEXEC);
-    if (source < 0 || flock(source, LOCK_EX | LOCK_NB) != 0)
+    bool rests = mirror->is_foreign && mirror->changes == NULL;
+    int flags =
+        O_RDONLY | O_CLOEXEC | O_NONBLOCK | (rests ? O_EXCL : 0); // no device that is mounted
+    CLEANUP_CLOSE int source = r.source = open(mirror->source, flags);
+    if (source < 0 || (!mirror->is_foreign && flock(source, LOCK_EX | LOCK_NB) != 0))
         return check(&r, mirror->source, errno == EAGAIN ? -EALREADY : -errno);
     CLEANUP_CLOSE int file = r.file = open(r.partial, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (file < 0 || flock(file, LOCK_EX | LOCK_NB) != 0)
         return check(&r, mirror->target, errno == EAGAIN ? -EALREADY : -errno);
-    bool is_copied =
-        mirror->is_foreign ? copy_foreign(&r) : resume(&r) && begin_round(&r) && finish_round(&r);
+    if (mirror->changes != NULL &&
+        !check(&r, mirror->changes, change_map_open(&r.map, mirror->changes)))
+        return false;
+    bool is_copied = rests ? copy_resting(&r) : resume(&r) && begin_round(&r) && finish_round(&r);
+    change_map_close(&r.map);
     return is_copied && (!publishes || publish(&r));
 }
 

@@ -8,7 +8,8 @@
 //
 // Round and offset stand in an attribute of the partial file, written when the data before them is
 // durable: whoever comes after a crash goes on there. A source that is on no lunfs volume has no
-// guest and no clones: it takes one round, which begins anew if it has changed.
+// clones. While it is served its change map says what a round copies, and all begins anew with
+// another map; else it takes one round, which begins anew if its time of change is another.
 //
 // What returns false has put one sentence into `why`.
 #pragma once
@@ -21,6 +22,7 @@ struct mirror {
     struct text *why;
     uint64_t copied_bytes; // in the last round
     bool is_foreign;       // the source
+    const char *changes;   // its change map; NULL: nobody serves it
 };
 
 // The partial file has what the source had at some moment during this call.

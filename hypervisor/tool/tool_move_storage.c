@@ -6,8 +6,10 @@
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/mount_type.h"
 #include "fs/base/progress.h"
 #include "fs/base/stop_request.h"
 #include "hypervisor/keeper/control_call.h"
@@ -15,6 +17,7 @@
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/storage/mirror.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/vm_parts.h"
 
 enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
@@ -26,6 +29,8 @@ struct moving {
     struct vm *vm;
     const struct tool_options *options;
     char folder[PATH_MAX];
+    struct vm_runner runner;
+    struct foreign_disk foreign;
 };
 
 static bool report(struct vhd_progress *progress, uint64_t done_bytes, uint64_t total_bytes)
@@ -70,19 +75,29 @@ static bool switch_over(struct vm *vm, unsigned index, const struct mirror *mirr
     return is_done;
 }
 
+// False: it is served on another node.
+static bool prepare_foreign(struct moving *moving, struct mirror *mirror)
+{
+    struct stat found;
+    mirror->is_foreign = true;
+    if (moving->runner.is_running) {
+        foreign_disk_name(&moving->foreign, moving->vm, mirror->source);
+        mirror->changes = moving->foreign.changes;
+        return access(mirror->changes, F_OK) == 0;
+    }
+    if (stat(mirror->source, &found) == 0 && S_ISBLK(found.st_mode))
+        mirror_clear(mirror); // nothing tells what was written to it since the last try
+    return true;
+}
+
 // A file outside of its directory may be another machine's, too.
 static int move_disk(struct moving *moving, unsigned index)
 {
     TEXT(source, PATH_MAX);
     TEXT(target, PATH_MAX);
     TEXT(why, 2 * PATH_MAX);
-    struct mirror mirror = {source.bytes,
-                            target.bytes,
-                            &moving->progress,
-                            &why,
-                            0,
-                            moving->vm->lock >= 0 &&
-                                disk_exports_is_foreign(moving->vm->disks[index])};
+    struct mirror mirror = {
+        .source = source.bytes, .target = target.bytes, .progress = &moving->progress, .why = &why};
     text_add(&source, "%s", moving->vm->disks[index]);
     const char *name = strrchr(source.bytes, '/') + 1, *dot = strrchr(name, '.'),
                *format = moving->options->format;
@@ -99,6 +114,10 @@ static int move_disk(struct moving *moving, unsigned index)
         mirror_clear(&mirror);
         return TOOL_EXIT_OK;
     }
+    if (mount_type_is_foreign(source.bytes) && !prepare_foreign(moving, &mirror))
+        return tool_fail(
+            "%s is on no lunfs volume: give this command on %s, where the machine runs",
+            source.bytes, moving->runner.node);
     if (!converge(moving, &mirror) || !switch_over(moving->vm, index, &mirror))
         return tool_fail("%s; the same command goes on from there, or gives it up with --abandon",
                          why.bytes);
@@ -112,16 +131,16 @@ static int move_disk(struct moving *moving, unsigned index)
 static int move_disks(struct vm *vm, const struct tool_options *options)
 {
     struct moving moving = {.progress = {report}, .vm = vm, .options = options};
-    struct vm_runner runner;
     TEXT(why, PATH_MAX + 200);
     if (realpath(options->second, moving.folder) == NULL)
         return tool_fail("%s: %s", options->second, strerror(errno));
-    vm_find_runner(vm, &runner);
-    if (!disk_exports_can_serve(moving.folder, &why) || (!runner.is_running && !vm_take(vm, &why)))
+    vm_find_runner(vm, &moving.runner);
+    if (!disk_exports_can_serve(moving.folder, &why) ||
+        (!moving.runner.is_running && !vm_take(vm, &why)))
         return tool_fail("%s", why.bytes);
     if (vm_is_saved(vm))
         return tool_fail("%s: the machine is saved with these disks: restore it first", vm->name);
-    if (!runner.is_running && !disk_exports_prove_idle(vm, &why))
+    if (!moving.runner.is_running && !disk_exports_prove_idle(vm, &why))
         return tool_fail("%s", why.bytes);
     progress_init(&moving.bar);
     stop_request_init(&moving.stop);

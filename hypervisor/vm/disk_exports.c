@@ -4,19 +4,23 @@
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/mount_type.h"
 #include "fs/base/text.h"
+#include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/program.h"
 
 // The one at our socket, whoever else has the file. `file` stands on the same volume.
-static void end_export(const char *file, const char *socket)
+static bool end_export(const char *file, const char *socket)
 {
     const char *const arguments[] = {"lunfs", "export", "delete", file, "--socket", socket, NULL};
     TEXT(why, 500);
-    if (!program_run_quietly(arguments, &why) &&
-        access(socket, F_OK) == 0) // else it was handed over
+    bool is_done = program_run_quietly(arguments, &why);
+    if (!is_done && access(socket, F_OK) == 0) // else it was handed over
         fprintf(stderr, "%s\n", why.bytes);
+    return is_done;
 }
 
 // A keeper that was killed has left its exports, and which disk was at which socket is forgotten.
@@ -52,27 +56,52 @@ static const char *choose_socket(struct disk_exports *exports)
     return exports->sockets[exports->last];
 }
 
-static bool ask_lunfs(const struct disk_exports *exports, const char *action, unsigned index,
-                      struct text *why)
+// Something on the volume whose daemon serves the disk.
+static const char *volume_of(const struct disk_exports *exports, unsigned index)
 {
-    const char *file = exports->vm->disks[index];
-    const char *const arguments[] = {
-        "lunfs", "export", action, file, "--socket", exports->used[index], NULL};
+    return exports->is_foreign[index] ? exports->vm->directory : exports->vm->disks[index];
+}
+
+static bool ask_lunfs(const char *disk, const char *const *arguments, struct text *why)
+{
     TEXT(problem, 500);
     bool is_done = program_run_quietly(arguments, &problem);
     if (!is_done)
-        text_add(why, "%s%s: %s", why->length > 0 ? "; " : "", file, problem.bytes);
+        text_add(why, "%s%s: %s", why->length > 0 ? "; " : "", disk, problem.bytes);
     return is_done;
 }
 
 bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, struct text *why)
 {
-    return ask_lunfs(exports, "delete", index, why);
+    const char *const arguments[] = {
+        "lunfs", "export", "delete", volume_of(exports, index), "--socket", exports->used[index],
+        NULL};
+    return ask_lunfs(exports->vm->disks[index], arguments, why);
 }
 
-bool disk_exports_resume(const struct disk_exports *exports, unsigned index, struct text *why)
+static bool serve_foreign(const struct vm *vm, const char *disk, const char *socket,
+                          struct text *why)
 {
-    return ask_lunfs(exports, "create", index, why);
+    struct foreign_disk foreign;
+    foreign_disk_name(&foreign, vm, disk);
+    const char *const arguments[] = {"lunfs",     "export",        "create",    foreign.stand_in,
+                                     "--socket",  socket,          "--foreign", disk,
+                                     "--changes", foreign.changes, NULL};
+    mknod(foreign.stand_in, S_IFREG | 0600, 0); // lunfs says so if it is not there
+    if (ask_lunfs(disk, arguments, why))
+        return true;
+    if (disk_exports_find_claim(foreign.stand_in) != 0)
+        text_add(why, " (%s)", foreign.stand_in);
+    return false;
+}
+
+bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct text *why)
+{
+    const char *disk = exports->vm->disks[index], *socket = exports->used[index];
+    const char *const arguments[] = {"lunfs", "export", "create", disk, "--socket", socket, NULL};
+    exports->is_foreign[index] = mount_type_is_foreign(disk);
+    return exports->is_foreign[index] ? serve_foreign(exports->vm, disk, socket, why)
+                                      : ask_lunfs(disk, arguments, why);
 }
 
 bool disk_exports_add(struct disk_exports *exports, struct text *why)
@@ -83,16 +112,16 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
     return is_done;
 }
 
-bool disk_exports_is_foreign(const char *path)
+static bool has_daemon(const char *path)
 {
     const char *const arguments[] = {"lunfs", "export", "list", path, NULL};
     TEXT(ignored, 100);
-    return !program_run_quietly(arguments, &ignored);
+    return program_run_quietly(arguments, &ignored);
 }
 
 bool disk_exports_can_serve(const char *path, struct text *why)
 {
-    bool can = access(path, W_OK) == 0 && !disk_exports_is_foreign(path);
+    bool can = access(path, W_OK) == 0 && !mount_type_is_foreign(path) && has_daemon(path);
     if (!can)
         text_add(why, "%s is on no lunfs volume that this node has mounted for writing", path);
     return can;
@@ -134,7 +163,7 @@ bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struc
 uint64_t disk_exports_find_claim(const char *file)
 {
     const char *const arguments[] = {"lunfs", "stat", file, "--json", NULL};
-    struct json_object *answer = disk_exports_is_foreign(file) ? NULL : program_ask(arguments);
+    struct json_object *answer = has_daemon(file) ? program_ask(arguments) : NULL;
     bool is_claimed = json_object_get_int64(json_object_object_get(answer, "disk_of_node")) != 0;
     uint64_t generation = json_object_get_uint64(json_object_object_get(answer, "disk_generation"));
     json_object_put(answer);
@@ -160,7 +189,10 @@ static bool take_and_leave(struct vm *vm, unsigned index, struct text *why)
 bool disk_exports_prove_idle(struct vm *vm, struct text *why)
 {
     for (unsigned i = 0; i < vm->disk_count; i++) {
-        if (disk_exports_find_claim(vm->disks[i]) != 0 && !take_and_leave(vm, i, why))
+        struct foreign_disk foreign;
+        foreign_disk_name(&foreign, vm, vm->disks[i]);
+        const char *claimed = access(foreign.stand_in, F_OK) == 0 ? foreign.stand_in : vm->disks[i];
+        if (disk_exports_find_claim(claimed) != 0 && !take_and_leave(vm, i, why))
             return false;
     }
     return true;
@@ -179,10 +211,12 @@ void disk_exports_name(const struct disk_exports *exports, struct machine_option
 
 void disk_exports_remove(struct disk_exports *exports, unsigned index)
 {
-    end_export(exports->vm->disks[index], exports->used[index]);
-    exports->count--;
-    memmove(exports->used + index, exports->used + index + 1,
-            (exports->count - index) * sizeof(exports->used[0]));
+    if (end_export(volume_of(exports, index), exports->used[index]) && exports->is_foreign[index])
+        foreign_disk_remove(exports->vm, exports->vm->disks[index]);
+    for (exports->count--; index < exports->count; index++) {
+        exports->used[index] = exports->used[index + 1];
+        exports->is_foreign[index] = exports->is_foreign[index + 1];
+    }
 }
 
 void disk_exports_end(struct disk_exports *exports)
@@ -232,7 +266,7 @@ struct json_object *disk_exports_count(const struct disk_exports *exports)
 
 struct json_object *disk_exports_find(const struct disk_exports *exports, unsigned index)
 {
-    const char *const arguments[] = {"lunfs",  "export", "list", exports->vm->disks[index],
+    const char *const arguments[] = {"lunfs",  "export", "list", volume_of(exports, index),
                                      "--json", NULL};
     struct json_object *rows, *found = NULL, *answer = program_ask(arguments);
     size_t count =

@@ -15,6 +15,7 @@ struct disk_exports {
     const struct vm *vm;
     char sockets[MACHINE_DISKS_MAX][VM_RUN_PATH_BYTES];
     const char *used[MACHINE_DISKS_MAX]; // of these, for each of vm->disks in their order
+    bool is_foreign[MACHINE_DISKS_MAX];  // the same: hypervisor/vm/foreign_disk.h
     unsigned count;
     unsigned last; // socket that was chosen
 };
@@ -30,9 +31,7 @@ void disk_exports_end(struct disk_exports *exports);
 bool disk_exports_add(struct disk_exports *exports, struct text *why);
 // Nobody serves the disk in between, and vm->disks[index] may become another file. The same.
 bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, struct text *why);
-bool disk_exports_resume(const struct disk_exports *exports, unsigned index, struct text *why);
-// No daemon of this node answers for that file or directory.
-bool disk_exports_is_foreign(const char *path);
+bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct text *why);
 // Whether this node could export that file, or one in that directory; else `why` says so.
 bool disk_exports_can_serve(const char *path, struct text *why);
 // The generation under which a file is served or offered; 0: it is not. UINT64_MAX: the daemon is

@@ -62,7 +62,8 @@ bool disk_import(const char *directory, const char *wish, char name[PATH_MAX], s
 {
     char file[PATH_MAX];
     struct stat found, here;
-    if (realpath(wish, file) == NULL || stat(file, &found) != 0 || stat(directory, &here) != 0) {
+    if (!machine_disk_resolve(wish, file) || stat(file, &found) != 0 ||
+        stat(directory, &here) != 0) {
         text_add(why, "%s: %s", wish, strerror(errno));
         return false;
     }

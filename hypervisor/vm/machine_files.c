@@ -166,11 +166,20 @@ static int create_numbered(const char *directory, char name[PATH_MAX])
     return file;
 }
 
+bool machine_disk_resolve(const char *wish, char name[PATH_MAX])
+{
+    struct stat found;
+    if (*wish != '/' || stat(wish, &found) != 0 || !S_ISBLK(found.st_mode))
+        return realpath(wish, name) != NULL;
+    text_copy(name, PATH_MAX, wish);
+    return true;
+}
+
 bool machine_disk_find(const char *directory, const char *wish, char name[PATH_MAX])
 {
     TEXT(path, 2 * PATH_MAX);
     text_add(&path, "%s/%s", directory, wish);
-    return realpath(wish, name) != NULL ||
+    return machine_disk_resolve(wish, name) ||
            (strchr(wish, '/') == NULL && realpath(path.bytes, name) != NULL);
 }
 

@@ -21,6 +21,8 @@ bool machine_file_remove(const char *path);
 // So that every node has it: a copy of `from`, in the place of what had that name.
 bool machine_file_take_in(const char *directory, const char *from, const char *name,
                           struct text *why);
+// As realpath(3), but a device keeps its link: the kernel's name is another disk's after a boot.
+bool machine_disk_resolve(const char *wish, char name[PATH_MAX]);
 // A file that is there: what was detached is named as it was when it was the machine's. False with
 // errno.
 bool machine_disk_find(const char *directory, const char *wish, char name[PATH_MAX]);

@@ -13,7 +13,7 @@
 int vm_find_disk(const struct vm *vm, const char *wish)
 {
     char path[PATH_MAX];
-    const char *whole = realpath(wish, path) != NULL ? path : wish;
+    const char *whole = machine_disk_resolve(wish, path) ? path : wish;
     for (unsigned i = 0; i < vm->disk_count; i++) {
         const char *name = strrchr(vm->disks[i], '/');
         if (strcmp(vm->disks[i], whole) == 0 || strcmp(name != NULL ? name + 1 : "", wish) == 0)

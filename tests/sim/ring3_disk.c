@@ -81,6 +81,15 @@ static int offer(struct ring3_disk *disk, struct ring3_life *life)
     return result;
 }
 
+void ring3_disk_expect(struct ring3_disk *disk)
+{
+    struct ring3_life *life = ask(disk);
+    if (life == NULL)
+        return;
+    operation_expect_claim(life->volume, disk->inode);
+    ring3_life_end(life);
+}
+
 int ring3_disk_take(struct ring3_disk *disk, uint64_t after, uint64_t ticket)
 {
     struct claim_wish wish = {

@@ -19,6 +19,7 @@ bool ring3_disk_has_power(const struct ring3_disk *disk);
 // `after`, `ticket`: as for exports_create; `after` 0 takes it by force. -ESTALE: another one has
 // it.
 int ring3_disk_take(struct ring3_disk *disk, uint64_t after, uint64_t ticket);
+void ring3_disk_expect(struct ring3_disk *disk);
 int ring3_disk_offer(struct ring3_disk *disk);
 // A block that says a number. -EBUSY: it is not served any more, for good.
 int ring3_disk_write(struct ring3_disk *disk, uint64_t block, uint64_t number);

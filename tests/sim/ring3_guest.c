@@ -66,6 +66,8 @@ static enum hand_over_outcome take(void *context, unsigned first, unsigned end)
     struct copy *copy = context;
     enum hand_over_outcome outcome = HAND_OVER_OURS;
     bool is_reversed = one_in(copy->guest, 2);
+    for (unsigned i = first; i < DISKS; i++)
+        ring3_disk_expect(&copy->disks[i]);
     for (unsigned i = first; i < end; i++) {
         unsigned disk = is_reversed ? first + end - 1 - i : i;
         int result = ring3_disk_take(&copy->disks[disk], copy->after[disk], copy->ticket);

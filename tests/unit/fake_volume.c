@@ -468,6 +468,11 @@ int operation_claim(struct volume *volume, struct open_file *file, struct claim_
     return 0;
 }
 
+void operation_expect_claim(struct volume *volume, uint64_t inode)
+{
+    (void)volume, (void)inode;
+}
+
 int operation_offer_claim(struct volume *volume, struct open_file *file)
 {
     (void)volume, (void)file;

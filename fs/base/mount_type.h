@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+// What kind of file system has a file, by the kernel's table: a daemon that is slow or dead changes
+// nothing in the answer.
+#pragma once
+
+#include <stdbool.h>
+
+#define FUSE_MOUNT_TYPE "fuse.lunfs"
+
+// It is there, and certainly on no lunfs volume.
+bool mount_type_is_foreign(const char *path);

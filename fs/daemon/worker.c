@@ -51,6 +51,9 @@ struct log_tap {
     char last_error[200];
 };
 
+// Each request of a deep queue has one, and each lock of those that another node asks for at once.
+enum { STACKS_KEPT = 256 };
+
 struct worker {
     const struct worker_context *context;
     struct log_tap log;
@@ -692,6 +695,7 @@ int worker_run(const struct worker_context *context)
     }
     tap_init(&worker->log, log_daemon_log(context->log));
     worker->scheduler = scheduler_new();
+    scheduler_keep(worker->scheduler, STACKS_KEPT);
     worker->environment = environment_event_new(worker->scheduler);
     wait_queue_init(&worker->moved);
     gate_init(&context->page->gate);

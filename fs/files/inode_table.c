@@ -11,6 +11,7 @@
 #include "fs/base/sabotage.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/inode_table_private.h"
+#include "fs/files/look_ahead.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/reaper.h"
 #include "fs/locks/cluster_lock.h"
@@ -34,6 +35,7 @@ struct inode_table {
     bool flush_is_running;
     bool is_stopping;
     struct wait_queue flush_ended;
+    struct look_ahead_listing listings[LOOK_AHEAD_LISTINGS];
 };
 
 // --- life --------------------------------------------------------------------------------------
@@ -89,6 +91,11 @@ void inode_table_enter(struct inode_table *table, struct open_inode *open)
 void inode_table_leave(struct inode_table *table, struct open_inode *open)
 {
     HASH_DELETE(by_number, table->by_number, open);
+}
+
+struct look_ahead_listing *inode_table_listing(struct volume *volume, uint64_t directory)
+{
+    return &volume->inodes->listings[directory % LOOK_AHEAD_LISTINGS];
 }
 
 struct reaper *inode_table_reaper(struct volume *volume)

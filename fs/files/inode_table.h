@@ -12,6 +12,7 @@
 
 struct cluster_lock;
 struct inode_table;
+struct look_ahead_listing;
 struct open_inode;
 struct reaper;
 struct volume;
@@ -48,6 +49,8 @@ struct open_inode *open_inode_find(struct volume *volume, uint64_t number);
 // The inode was changed in the transaction with this ticket.
 void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket);
 struct reaper *inode_table_reaper(struct volume *volume);
+// The place for the directory's, which others share.
+struct look_ahead_listing *inode_table_listing(struct volume *volume, uint64_t directory);
 // Brings what is only in memory of all open inodes into the journal: for syncfs. 0 or the first
 // error. Waits.
 int inode_table_flush_all(struct inode_table *table);

@@ -5,21 +5,27 @@
 
 #include "fs/base/block_device.h"
 #include "fs/base/check.h"
+#include "fs/base/cleanup.h"
+#include "fs/files/inode_table.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/cache.h"
 #include "fs/volume/volume.h"
 
 enum {
-    SPAN_BLOCKS = 64, // of one read
-    GAP_BLOCKS = 8,   // that are read for nothing rather than begin another one
+    SPAN_BLOCKS = 64,           // of one read
+    GAP_BLOCKS = 8,             // that are read for nothing rather than begin another one
+    BATCH_INODES = SPAN_BLOCKS, // two are asked for at a time: more were no faster
 };
+
+static const uint64_t remembered_ns = 5000000000, patience_ns = 250000000;
 
 // Inodes that stand close together, each with its lock held.
 struct span {
     struct cluster_lock *locks[SPAN_BLOCKS];
     uint64_t inodes[SPAN_BLOCKS];
     size_t count;
+    uint8_t *buffer; // of SPAN_BLOCKS
 };
 
 static struct cache_identity identity_of(uint64_t inode)
@@ -40,6 +46,43 @@ static bool is_in_cache(struct volume *volume, uint64_t inode)
         cache_put(block);
     return block != NULL || cache_contradicts(volume->cache, &identity);
 }
+
+// --- when ----------------------------------------------------------------------------------------
+
+static struct look_ahead_listing *find_listing(struct volume *volume, uint64_t directory)
+{
+    struct look_ahead_listing *listing = inode_table_listing(volume, directory);
+    bool is_there = listing->directory == directory &&
+                    environment_boot_ns(volume->environment) < listing->until_ns;
+    return is_there ? listing : NULL;
+}
+
+void look_ahead_note_listing(struct volume *volume, uint64_t directory, uint64_t cursor)
+{
+    struct look_ahead_listing *listing = inode_table_listing(volume, directory);
+    if (cursor == 0 || listing->directory != directory)
+        *listing = (struct look_ahead_listing){.directory = directory, .cursor = cursor};
+    listing->until_ns = environment_boot_ns(volume->environment) + remembered_ns;
+}
+
+void look_ahead_note_look(struct volume *volume, uint64_t directory, uint64_t inode)
+{
+    struct look_ahead_listing *listing = find_listing(volume, directory);
+    if (listing != NULL && !is_in_cache(volume, inode))
+        listing->miss_count++;
+}
+
+struct look_ahead_listing *look_ahead_take_due(struct volume *volume, uint64_t directory)
+{
+    struct look_ahead_listing *listing = find_listing(volume, directory);
+    if (listing == NULL || listing->miss_count < LOOK_AHEAD_MISSES)
+        return NULL;
+    listing->miss_count = 0;
+    listing->until_ns = environment_boot_ns(volume->environment) + remembered_ns;
+    return listing;
+}
+
+// --- how -----------------------------------------------------------------------------------------
 
 // The lock, held, if it is here and the block is not; else NULL.
 static struct cluster_lock *hold(struct volume *volume, uint64_t inode)
@@ -66,13 +109,12 @@ static void read_span(struct volume *volume, const struct span *span)
 {
     uint64_t first = span->inodes[0];
     size_t bytes = (size_t)(span->inodes[span->count - 1] - first + 1) * BLOCK_BYTES;
-    uint8_t *buffer = block_buffer_new(bytes);
+    uint8_t *buffer = span->buffer;
     int result =
         block_device_read(volume->device, volume->scheduler, first * BLOCK_BYTES, buffer, bytes);
     for (size_t i = 0; i < span->count && result == 0; i++)
         take(volume, span->inodes[i],
              (const void *)(buffer + (span->inodes[i] - first) * BLOCK_BYTES));
-    free(buffer);
 }
 
 // A single one is read as fast by whoever looks at it.
@@ -93,9 +135,10 @@ static bool is_behind(const struct span *span, uint64_t inode)
                                inode - span->inodes[span->count - 1] > GAP_BLOCKS);
 }
 
-static void read_those_here(struct volume *volume, const uint64_t *inodes, size_t count)
+static void read_those_here(struct volume *volume, const uint64_t *inodes, size_t count,
+                            uint8_t *buffer)
 {
-    struct span span = {.count = 0};
+    struct span span = {.buffer = buffer};
     for (size_t i = 0; i < count; i++) {
         if (is_behind(&span, inodes[i]))
             end_span(volume, &span);
@@ -126,12 +169,29 @@ static size_t without_doubles(uint64_t *inodes, size_t count)
 
 static void ask(struct volume *volume, const uint64_t *inodes, size_t count)
 {
-    struct lock_name *names = calloc(count, sizeof(*names));
-    CHECK(names != NULL);
+    struct lock_name names[BATCH_INODES];
     for (size_t i = 0; i < count; i++)
         names[i] = lock_name_inode(inodes[i]);
     cluster_lock_prefetch(volume->locks, names, count, LOCK_SHARED, 0);
-    free(names);
+}
+
+static void wait_for_lock(struct volume *volume, uint64_t inode, uint64_t until_ns)
+{
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_inode(inode));
+    int result = 0;
+    while (result == 0 && cluster_lock_is_coming(lock)) {
+        uint64_t now_ns = environment_boot_ns(volume->environment);
+        if (now_ns >= until_ns)
+            break;
+        result = lock_table_wait_change(volume->locks, lock_table_changes(volume->locks),
+                                        until_ns - now_ns, 0);
+    }
+    cluster_lock_put(lock);
+}
+
+static size_t batch_of(size_t count)
+{
+    return count < BATCH_INODES ? count : BATCH_INODES;
 }
 
 void look_ahead(struct volume *volume, uint64_t *inodes, size_t count)
@@ -141,6 +201,13 @@ void look_ahead(struct volume *volume, uint64_t *inodes, size_t count)
         return;
     qsort(inodes, count, sizeof(*inodes), compare);
     count = without_doubles(inodes, count);
-    ask(volume, inodes, count);
-    read_those_here(volume, inodes, count);
+    uint64_t until_ns = environment_boot_ns(volume->environment) + patience_ns;
+    CLEANUP_FREE uint8_t *buffer = block_buffer_new(SPAN_BLOCKS * BLOCK_BYTES);
+    ask(volume, inodes, batch_of(count));
+    for (size_t batch; (batch = batch_of(count)) > 0; inodes += batch, count -= batch) {
+        ask(volume, inodes + batch, batch_of(count - batch));
+        for (size_t i = 0; i < batch; i++)
+            wait_for_lock(volume, inodes[i], until_ns);
+        read_those_here(volume, inodes, batch, buffer);
+    }
 }

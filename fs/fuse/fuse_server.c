@@ -30,14 +30,14 @@ enum {
 };
 
 // What is asked of the kernel, where it can: reads and direct I/O side by side, directories looked
-// up side by side, attributes with directory entries (they fetch the locks ahead), truncation as
-// part of open, all locks, ACLs, and the umask told to us (a directory's default list takes its
-// place). What is not: caching writes or symlinks (other nodes change them), splice (no faster, see
+// up side by side, truncation as part of open, all locks, ACLs, and the umask told to us (a
+// directory's default list takes its place). What is not: caching writes or symlinks (other nodes
+// change them), attributes with directory entries (they cannot be lent), splice (no faster, see
 // docs/daemon.md), export by NFS.
 static const unsigned features_wanted =
-    FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_READDIRPLUS |
-    FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_POSIX_LOCKS |
-    FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_IOCTL_DIR;
+    FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_ATOMIC_O_TRUNC |
+    FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK |
+    FUSE_CAP_IOCTL_DIR;
 
 // --- threads ---------------------------------------------------------------------------------
 

@@ -16,31 +16,14 @@ struct filler {
     size_t size, used;
 };
 
-static size_t add_plain(struct filler *filler, const struct directory_entry *entry)
-{
-    struct stat stat = {.st_ino = entry->inode, .st_mode = DTTOIF(entry->type)};
-    return fuse_add_direntry(filler->request->fuse, filler->buffer + filler->used,
-                             filler->size - filler->used, entry->name, &stat, (off_t)entry->cursor);
-}
-
-// Node id 0: not looked up.
-static size_t add_with_attributes(struct filler *filler, const struct directory_entry *entry)
-{
-    struct fuse_entry_param param = {
-        .attr = {.st_ino = entry->inode, .st_mode = DTTOIF(entry->type)},
-    };
-    return fuse_add_direntry_plus(filler->request->fuse, filler->buffer + filler->used,
-                                  filler->size - filler->used, entry->name, &param,
-                                  (off_t)entry->cursor);
-}
-
-// Both adders return the room that the entry needs, and write it only if it is there.
+// libfuse says what room the entry needs, and writes it only if that is there.
 static bool emit(void *context, const struct directory_entry *entry)
 {
     struct filler *filler = context;
-    size_t bytes = filler->request->in.directory.with_attributes
-                       ? add_with_attributes(filler, entry)
-                       : add_plain(filler, entry);
+    struct stat stat = {.st_ino = entry->inode, .st_mode = DTTOIF(entry->type)};
+    size_t bytes =
+        fuse_add_direntry(filler->request->fuse, filler->buffer + filler->used,
+                          filler->size - filler->used, entry->name, &stat, (off_t)entry->cursor);
     if (bytes > filler->size - filler->used)
         return false;
     filler->used += bytes;
@@ -57,17 +40,6 @@ static int check_node(struct fuse_request *request)
     return fuse_node_check(request->server, request->node, result, &now);
 }
 
-// Whoever lists a directory to look at its files asks for them name by name, whatever comes with
-// the names: an entry may not lend its attributes, and would end what lent them before. So it gets
-// names alone, and the locks of their inodes are asked for ahead. The kernel asks for attributes
-// with the first names of a directory, and with more as long as it meets files that are new to it;
-// that it looks at others, too, is seen here.
-static enum directory_listing kind_of(struct fuse_request *request)
-{
-    bool is_looked_at = fuse_server_forget_look(request->server, fuse_request_inode(request));
-    return is_looked_at || request->in.directory.with_attributes ? LIST_NAMES_AHEAD : LIST_NAMES;
-}
-
 static int run_read(struct fuse_request *request)
 {
     struct filler filler = {request, request->buffer, request->in.directory.size, 0};
@@ -76,7 +48,7 @@ static int run_read(struct fuse_request *request)
         return result;
     result =
         operation_read_directory(request->server->volume, fuse_request_inode(request),
-                                 request->in.directory.cursor, kind_of(request), emit, &filler);
+                                 request->in.directory.cursor, LIST_NAMES_AHEAD, emit, &filler);
     request->out.bytes = filler.used;
     return result;
 }
@@ -104,9 +76,10 @@ static void handle_releasedir(fuse_req_t fuse, fuse_ino_t node, struct fuse_file
     fuse_reply_err(fuse, 0);
 }
 
-static void forward_read(fuse_req_t fuse, fuse_ino_t node, size_t size, off_t cursor,
-                         bool with_attributes)
+static void handle_readdir(fuse_req_t fuse, fuse_ino_t node, size_t size, off_t cursor,
+                           struct fuse_file_info *info)
 {
+    (void)info;
     if (size > DIRECTORY_BYTES_MAX)
         size = DIRECTORY_BYTES_MAX;
     struct fuse_request *request = fuse_request_new_buffered(fuse, &read_type, node, NULL, size);
@@ -114,22 +87,7 @@ static void forward_read(fuse_req_t fuse, fuse_ino_t node, size_t size, off_t cu
         return;
     request->in.directory.cursor = (uint64_t)cursor;
     request->in.directory.size = size;
-    request->in.directory.with_attributes = with_attributes;
     fuse_request_forward(request);
-}
-
-static void handle_readdir(fuse_req_t fuse, fuse_ino_t node, size_t size, off_t cursor,
-                           struct fuse_file_info *info)
-{
-    (void)info;
-    forward_read(fuse, node, size, cursor, false);
-}
-
-static void handle_readdirplus(fuse_req_t fuse, fuse_ino_t node, size_t size, off_t cursor,
-                               struct fuse_file_info *info)
-{
-    (void)info;
-    forward_read(fuse, node, size, cursor, true);
 }
 
 static void handle_fsyncdir(fuse_req_t fuse, fuse_ino_t node, int data_only,
@@ -146,6 +104,5 @@ void fuse_server_add_directories(struct fuse_lowlevel_ops *operations)
     operations->opendir = handle_opendir;
     operations->releasedir = handle_releasedir;
     operations->readdir = handle_readdir;
-    operations->readdirplus = handle_readdirplus;
     operations->fsyncdir = handle_fsyncdir;
 }

@@ -9,24 +9,8 @@
 
 // --- run: in a coroutine of the core ---------------------------------------------------------
 
-static uint64_t *look_of(struct fuse_server *server, uint64_t directory)
-{
-    return &server->looked_in[directory % (sizeof(server->looked_in) / sizeof(uint64_t))];
-}
-
-bool fuse_server_forget_look(struct fuse_server *server, uint64_t directory)
-{
-    uint64_t *look = look_of(server, directory);
-    bool was_looked_in = *look == directory;
-    if (was_looked_in)
-        *look = 0;
-    return was_looked_in;
-}
-
 static int run_lookup(struct fuse_request *request)
 {
-    uint64_t directory = fuse_request_inode(request);
-    *look_of(request->server, directory) = directory;
     int result = operation_lookup(request->server->volume, fuse_request_inode(request),
                                   request->name, &request->out.attributes);
     if (result == 0)

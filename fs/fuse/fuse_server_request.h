@@ -124,7 +124,6 @@ struct fuse_request {
         struct {
             uint64_t cursor;
             size_t size;
-            bool with_attributes;
         } directory;
         struct {
             struct range_lock lock;
@@ -186,8 +185,6 @@ struct fuse_server {
     struct wait_queue idle_waiters; // the end, for the last request
     bool is_stopping;
     struct lock_waiters *lock_waiters;
-
-    uint64_t looked_in[64]; // directories of which names were looked up lately, by hash
 
     // Loans (fuse_server_recall.c). Lists: last in, first out.
     bool keeps_pages; // data may be lent; from the start on
@@ -285,8 +282,6 @@ void fuse_handle_note_opened(struct fuse_server *server, struct fuse_handle *han
                              const struct attributes *opened);
 // Core, in a coroutine: takes both away before the file's data is changed, as its writer must.
 int fuse_request_drop_privileges(struct fuse_request *request);
-// Core: whether names were looked up in the directory since this was asked last, or long ago.
-bool fuse_server_forget_look(struct fuse_server *server, uint64_t directory);
 // Core: makes all that wait for range locks give up.
 void fuse_server_cancel_locks(struct fuse_server *server);
 // Whether no range lock request is in the hands of the range locks.

@@ -77,6 +77,8 @@ bool cluster_lock_may_write_data(const struct cluster_lock *lock);
 bool cluster_lock_is_held(const struct cluster_lock *lock, enum lock_mode mode);
 // Whether the right is being given up.
 bool cluster_lock_is_going(const struct cluster_lock *lock);
+// A right was asked for, and there is no answer yet.
+bool cluster_lock_is_coming(const struct cluster_lock *lock);
 
 // A pointer of the lock's user that lives as long as the right is cached (for LOCK_INODE the
 // in-memory inode, for LOCK_AG the group's state); the type's `forget` frees it.

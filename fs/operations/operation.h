@@ -100,7 +100,7 @@ struct directory_entry {
 };
 enum directory_listing {
     LIST_NAMES,
-    LIST_NAMES_AHEAD, // what a look at the files needs is got ahead (fs/files/look_ahead.h)
+    LIST_NAMES_AHEAD, // if looks follow, what they need is got ahead (fs/files/look_ahead.h)
 };
 // Entries behind `cursor` (0: from the start, "." and ".." first) until `emit` returns false (the
 // entry it refused is not consumed).

@@ -5,6 +5,7 @@
 
 #include "fs/base/error.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/look_ahead.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 
@@ -119,6 +120,8 @@ static int look_up_once(struct volume *volume, uint64_t parent, const char *name
     if (result != 0)
         return result;
     result = directory_lookup(&directory, name, &item);
+    if (result == 0)
+        look_ahead_note_look(volume, parent, item.inode);
     // Locks of inodes are taken in the order of their numbers.
     bool is_behind = result == 0 && item.inode > parent;
     if (is_behind)
@@ -148,6 +151,7 @@ int operation_lookup(struct volume *volume, uint64_t parent, const char *name,
 {
     if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
         return look_up_dots(volume, parent, name[1] == '.', out);
+    operation_look_ahead(volume, parent);
     int result;
     do {
         result = look_up_once(volume, parent, name, out);

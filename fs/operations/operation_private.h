@@ -67,3 +67,7 @@ int operation_step_file(struct volume *volume, uint64_t number, operation_step *
 // As operation_read, under LOCK_INODE, the inode loaded.
 ssize_t operation_read_locked(struct open_inode *open, struct inode *inode, uint64_t offset,
                               void *buffer, size_t length);
+
+// Before a look into the directory, with no lock held: gets its next files if that is due
+// (fs/files/look_ahead.h). Waits.
+void operation_look_ahead(struct volume *volume, uint64_t number);

@@ -4,13 +4,14 @@
 #include <stdlib.h>
 
 #include "fs/base/check.h"
+#include "fs/base/cleanup.h"
 #include "fs/base/memory.h"
 #include "fs/files/look_ahead.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 
-enum { BATCH_ENTRIES = 64, LOOKS_AT_FIRST = 256 };
+enum { BATCH_ENTRIES = 64 };
 
 struct batch {
     struct directory_item items[BATCH_ENTRIES];
@@ -50,37 +51,38 @@ static int fill_batch(const struct listing *listing, struct batch *batch)
 
 struct numbers {
     uint64_t inodes[LOOK_AHEAD_MAX];
-    size_t count, count_max;
+    size_t count;
+    uint64_t cursor; // of the last one
 };
 
 static bool collect_number(void *context, const struct directory_item *item)
 {
     struct numbers *numbers = context;
-    if (numbers->count == numbers->count_max)
+    if (numbers->count == LOOK_AHEAD_MAX)
         return false;
+    numbers->cursor = item->cursor;
     if (item->cursor > DIRECTORY_CURSOR_DOTDOT)
         numbers->inodes[numbers->count++] = item->inode;
     return true;
 }
 
-// For what this call lists and what the next ones will. Who begins a listing may want no more than
-// the names.
-static int look_behind_cursor(const struct listing *listing)
+// What goes wrong here is found again by whoever it concerns.
+void operation_look_ahead(struct volume *volume, uint64_t number)
 {
     struct inode directory;
     LOCK_SET(set);
-    int result = operation_acquire_directory(&directory, &set, listing->volume, listing->directory,
-                                             LOCK_SHARED);
-    if (result != 0)
-        return result;
-    struct numbers *numbers = memory_new(sizeof(*numbers));
-    numbers->count_max = listing->cursor == 0 ? LOOKS_AT_FIRST : LOOK_AHEAD_MAX;
-    result = directory_iterate(&directory, listing->cursor, collect_number, numbers);
+    struct look_ahead_listing *listing = look_ahead_take_due(volume, number);
+    if (listing == NULL)
+        return;
+    CLEANUP_FREE struct numbers *numbers = memory_new(sizeof(*numbers));
+    numbers->cursor = listing->cursor;
+    if (operation_acquire_directory(&directory, &set, volume, number, LOCK_SHARED) != 0)
+        return;
+    directory_iterate(&directory, numbers->cursor, collect_number, numbers);
     live_inode_release(&directory, &set);
-    if (result == 0)
-        look_ahead(listing->volume, numbers->inodes, numbers->count);
-    free(numbers);
-    return result == -ENOENT ? 0 : result;
+    if (listing->directory == number)
+        listing->cursor = numbers->cursor;
+    look_ahead(volume, numbers->inodes, numbers->count);
 }
 
 // Whether it was taken.
@@ -120,9 +122,9 @@ int operation_read_directory(struct volume *volume, uint64_t number, uint64_t cu
     struct listing listing = {volume, number, cursor, emit, context};
     struct batch *batch = malloc(sizeof(*batch));
     CHECK(batch != NULL);
-    int result = kind == LIST_NAMES_AHEAD ? look_behind_cursor(&listing) : 0;
-    if (result == 0)
-        result = list(&listing, batch);
+    if (kind == LIST_NAMES_AHEAD)
+        look_ahead_note_listing(volume, number, cursor);
+    int result = list(&listing, batch);
     free(batch);
     return result;
 }

@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 
 #include "fs/files/live_inode.h"
+#include "fs/files/look_ahead.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
@@ -524,7 +525,7 @@ static void look_at_names(void *argument)
 
 static void look_ahead_of_looks(void *argument)
 {
-    assert_int_equal(reads_of_looks(argument, LIST_NAMES_AHEAD), 0);
+    assert_int_equal(reads_of_looks(argument, LIST_NAMES_AHEAD), LOOK_AHEAD_MISSES);
 }
 
 static void test_looking_ahead(void **state)

@@ -63,6 +63,11 @@ $(BUILD)/$(1): $(call objects,$($(1)_SOURCES)) $(patsubst %,$(BUILD)/lib%.a,$($(
 endef
 $(foreach program,$(PROGRAMS) $(TEST_PROGRAMS),$(eval $(call program_rule,$(program))))
 
+# What runs once for a command is made small, not fast: all programs together are to stay under 2 MB.
+ifeq ($(origin OPTIMISE)$(SAN),file)
+$(foreach cold,fs/tool/ fs/control/ vhd/tool hypervisor/tool/ hypervisor/vm/ hypervisor/keeper/,$(BUILD)/$(cold)%.o): CFLAGS += -Os
+endif
+
 $(BUILD)/%.o: %.c
 	@mkdir -p $(@D)
 	@echo "  CC      $<"

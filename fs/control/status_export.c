@@ -21,6 +21,8 @@ void status_export_add_options(struct json_object *object, const struct export_o
     status_add_text(object, "socket", options->path);
     if (options->changes[0] != '\0')
         status_add_text(object, "changes", options->changes);
+    if (options->lock[0] != '\0')
+        status_add_text(object, "while_locked", options->lock);
     status_add_number(object, "queues", options->queues);
     status_add_flag(object, "read_only", options->is_read_only);
     status_add_text(object, "serial", options->serial);
@@ -128,6 +130,7 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
     return take_text(arguments, "file", options->file, sizeof(options->file)) &&
            take_text(arguments, "socket", options->path, sizeof(options->path)) &&
            take_text(arguments, "changes", options->changes, sizeof(options->changes)) &&
+           take_text(arguments, "while_locked", options->lock, sizeof(options->lock)) &&
            take_text(arguments, "serial", options->serial, sizeof(options->serial)) &&
            take_format(arguments, options, why);
 }

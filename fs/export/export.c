@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/export.h"
+#include "fs/export/export_private.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,11 +12,9 @@
 #include "fs/base/check.h"
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
-#include "fs/base/text.h"
 #include "fs/daemon/run_lock.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_device.h"
-#include "fs/export/export_image.h"
 #include "fs/export/export_queue.h"
 #include "fs/export/export_state.h"
 #include "fs/export/guest_fault.h"
@@ -26,39 +24,7 @@
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 
-enum { LANES_MAX = 8, BURST_MS_DEFAULT = 1000 };
-
-struct export
-{
-    struct export_served served; // first: a disk is its export
-    LIST_ENTRY(export) link;
-    struct exports *exports;
-    struct export_options options;
-    struct vhost_server *server;
-    struct export_queue *queues[EXPORT_QUEUES_MAX];
-    struct disk_claim claim;   // of node 0: a read-only disk has none
-    struct receipts *receipts; // nor these
-    struct environment_post ended_post;
-    bool is_noted; // its file, as open
-    bool has_ended, is_ending;
-    bool keeps;  // the claim, and the file of its state, over its end
-    bool offers; // the claim, at its end
-};
-
-struct exports {
-    struct exports_config config;
-    struct volume *volume;
-    uint8_t run_id[16]; // in names below RUN_DIRECTORY: the UUID, as it was at the start
-    struct lane_volume lane_volume;
-    struct io_buffers *buffers;
-    struct export_lane *lanes[LANES_MAX]; // started with the first export
-    unsigned lane_count, next_lane;
-    LIST_HEAD(, export) all;
-    struct wait_queue ended;
-    struct environment_post shut_out_post;
-    atomic_bool is_shut_out;
-    char why[512]; // the last image was refused
-};
+enum { BURST_MS_DEFAULT = 1000 };
 
 // --- from lanes and servers ----------------------------------------------------------------------
 
@@ -88,16 +54,33 @@ static void tell_of_space(struct export_disk *disk)
     vhost_server_tell_change(((struct export *)disk)->server);
 }
 
+static int end(struct export *export);
+
+static void end_abandoned(void *argument)
+{
+    struct export *export = argument;
+    struct volume *volume = export->exports->volume;
+    log_notice(volume->log, "export %s: its hypervisor is gone, and so it ends",
+               export->options.path);
+    export->keeps = volume_check(volume) != 0;
+    end(export);
+}
+
 static void on_ended(struct environment_post *post)
 {
     struct export *export = (struct export *)((char *)post - offsetof(struct export, ended_post));
     export->has_ended = true;
+    if (export->is_abandoned && !export->is_ending) {
+        export->is_ending = true;
+        coroutine_start(export->exports->volume->scheduler, "export", end_abandoned, export);
+    }
     wait_queue_wake_all(export->exports->volume->scheduler, &export->exports->ended);
 }
 
-static void server_ended(void *context)
+static void server_ended(void *context, bool is_abandoned)
 {
     struct export *export = context;
+    export->is_abandoned = is_abandoned;
     environment_event_post(export->exports->volume->environment, &export->ended_post);
 }
 
@@ -106,7 +89,7 @@ static void server_ended(void *context)
 static int start_lanes(struct exports *exports)
 {
     long cpus = sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned wanted = cpus < 1 ? 1 : cpus > LANES_MAX ? LANES_MAX : (unsigned)cpus;
+    unsigned wanted = cpus < 1 ? 1 : cpus > EXPORT_LANES_MAX ? EXPORT_LANES_MAX : (unsigned)cpus;
     int result = guest_fault_catch();
     while (result == 0 && exports->lane_count < wanted) {
         result = export_lane_new(exports->lane_count, &exports->lanes[exports->lane_count]);
@@ -127,183 +110,19 @@ static struct export *find(const struct exports *exports, uint64_t inode)
     return NULL;
 }
 
-static bool is_foreign(const struct export_options *options)
-{
-    return options->changes[0] != '\0';
-}
-
-// 0, or why it has not been offered.
+// 0, or why it has not been offered. Until it is closed nobody else begins with its file.
 static int export_free(struct export *export)
 {
-    struct volume *volume = export->exports->volume;
+    struct exports *exports = export->exports;
     for (unsigned i = 0; i < export->options.queues; i++) {
         if (export->queues[i] != NULL)
             export_queue_free(export->queues[i]);
     }
-    if (export->served.device != NULL) // before its claim ends
-        export_device_close(export->served.device);
-    int result = export_image_close(export->served.core.image);
-    if (result < 0)
-        log_error(volume->log, 0, "%s: what was written last may be lost: %s", export->options.file,
-                  error_text(result));
-    if (export->offers && result == 0)
-        result = operation_offer_claim(volume, export->served.core.file);
-    if (export->offers && result != 0) // the next worker finds out which it is
-        export->keeps = true;
-    if (export->is_noted)
-        operation_note_closed(volume, export->served.core.file, false);
-    if (!export->keeps)
-        export_state_remove(export->exports->run_id, export->options.inode);
-    if (export->served.core.file != NULL) {
-        operation_end_claim(export->served.core.file, export->keeps || export->offers);
-        operation_release(volume, export->served.core.file);
-    }
-    export_state_unmap_receipts(export->receipts);
+    int result = export_close(export);
+    LIST_REMOVE(export, link);
     free(export);
+    wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
     return result;
-}
-
-// Never all 0.
-static void choose_id(const struct exports *exports, const struct export_options *options,
-                      uint8_t id[16])
-{
-    struct environment *environment = exports->volume->environment;
-    uint64_t words[2] = {options->ticket, options->after};
-    if (options->after == 0 || options->ticket == 0) {
-        words[0] = environment_random_u64(environment);
-        words[1] = environment_random_u64(environment) | 1;
-    }
-    memcpy(id, words, sizeof(words));
-}
-
-static int claim(struct export *export, bool resumes, const char **why)
-{
-    const struct exports_config *config = &export->exports->config;
-    struct claim_wish wish = {
-        .claim = export->claim,
-        .resumes = resumes,
-        .is_forced = export->options.is_forced,
-        .after = export->options.after,
-        .receipts = export->receipts,
-        // No fence of ours reaches other storage.
-        .is_gone = is_foreign(&export->options) ? NULL : config->is_gone,
-        .context = config->context,
-    };
-    if (!resumes) {
-        choose_id(export->exports, &export->options, wish.claim.export_id);
-        wish.claim.node_id = config->node_id;
-    }
-    int result = operation_claim(config->volume, export->served.core.file, &wish);
-    if (result == -EBUSY)
-        log_error(config->volume->log, 0, "%s: it is the disk of a machine on node %u",
-                  export->options.file, wish.claim.node_id);
-    if (result == -EBUSY && is_foreign(&export->options))
-        *why = "another node has the disk, and no fence reaches other storage: if the machine is "
-               "off there for good, remove the disk's stand-in";
-    else if (result == -EBUSY)
-        *why = "another node has the file as a machine's disk: `lunfs stat` says which; if that "
-               "machine is off for good, --force takes it over";
-    else if (result == -ETXTBSY)
-        *why = "the file is open for writing on this node";
-    export->claim = wish.claim;
-    return result;
-}
-
-static int open_image(struct export *export, const char **why)
-{
-    struct exports *exports = export->exports;
-    const struct export_options *options = &export->options;
-    struct text sentence;
-    struct export_image_config config = {
-        .volume = exports->volume,
-        .range_locks = exports->config.range_locks,
-        .buffers = exports->buffers,
-        .disk = &export->served.disk,
-        .format = options->format,
-        .opened = {.file = export->served.core.file,
-                   .inode = options->inode,
-                   .folder = options->folder,
-                   .name = options->file,
-                   .is_writable = !options->is_read_only},
-    };
-    text_init(&sentence, exports->why, sizeof(exports->why));
-    int result = export_image_open(&config, &export->served.core.image, &sentence);
-    if (result == -ETXTBSY)
-        *why = "another program uses the image, or one that was made from it";
-    else if (result < 0 && sentence.length > 0)
-        *why = exports->why;
-    return result;
-}
-
-static int open_foreign(struct export *export, bool resumes, const char **why)
-{
-    const struct export_device_wish wish = {
-        .path = export->options.file,
-        .is_resumed = resumes,
-        .changes = export->options.changes,
-        .format = export->options.format,
-    };
-    return export_device_open(&export->served.core, &wish, &export->served.device, why);
-}
-
-// A writer that maps nothing: the kernel gives up pages of the file that it keeps for readers on
-// this node, so that lanes may write.
-static int open_file(struct export *export, bool resumes, const char **why)
-{
-    struct volume *volume = export->exports->volume;
-    struct attributes found;
-    struct open_file **file = &export->served.core.file;
-    int result = operation_open(volume, export->options.inode, O_RDONLY, file);
-    if (result == 0 && !export->options.is_read_only) {
-        result = export_state_map_receipts(export->exports->run_id, export->options.inode,
-                                           &export->receipts);
-        if (result == 0)
-            result = claim(export, resumes, why);
-        if (result == 0)
-            open_file_set_flags(*file, O_WRONLY);
-    }
-    if (result != 0)
-        return result;
-    operation_note_opened(volume, *file, false);
-    export->is_noted = true;
-    result = operation_get_attributes(volume, export->options.inode, &found);
-    export->served.disk.block.size_bytes = (uint64_t)found.stat.st_size;
-    if (export->options.serial[0] == '\0')
-        snprintf(export->options.serial, sizeof(export->options.serial), "%llx.%llx",
-                 (unsigned long long)found.inode, (unsigned long long)found.generation & 0xffffff);
-    if (result == 0 && is_foreign(&export->options))
-        return open_foreign(export, resumes, why);
-    return result == 0 && export->options.format != EXPORT_RAW ? open_image(export, why) : result;
-}
-
-static bool is_device(const struct export *export)
-{
-    return (export->options.inode & EXPORT_DEVICE) != 0;
-}
-
-// Its claim is nobody's, and remembers which disk it was.
-static int open_device(struct export *export, bool resumes, const char **why)
-{
-    struct export_options *options = &export->options;
-    struct export_device_wish wish = {
-        .path = options->file,
-        .is_read_only = options->is_read_only,
-        .is_resumed = resumes,
-        .sequence = export->claim.generation,
-    };
-    struct export_device **device = &export->served.device;
-    int result = export_device_open(&export->served.core, &wish, device, why);
-    if (result != 0)
-        return result;
-    export->claim.generation = export_device_sequence(*device);
-    size_t length = strlen(options->file), most = sizeof(options->serial) - 1;
-    const char *name = strrchr(options->file, '/');
-    name = name != NULL ? name + 1 : options->file;
-    if (strlen(name) > most) // names of LUNs differ at their end
-        name = options->file + length - most;
-    if (options->serial[0] == '\0')
-        text_copy(options->serial, sizeof(options->serial), name);
-    return 0;
 }
 
 static void make_disk(struct export *export)
@@ -341,6 +160,7 @@ static int start_server(struct export *export)
         .queues = export->queues,
         .queue_count = export->options.queues,
         .path = export->options.path,
+        .lock = export->options.lock,
         .log = export->exports->volume->log,
         .ended = server_ended,
         .context = export,
@@ -397,13 +217,13 @@ static int check_options(const struct exports *exports, const struct export_opti
         *why = "a disk has 1 to 64 queues";
         return -EINVAL;
     }
-    if ((options->inode & EXPORT_DEVICE) != 0 && options->format != EXPORT_RAW) {
+    if (export_is_device(options) && options->format != EXPORT_RAW) {
         *why = "a device is a raw disk";
         return -EINVAL;
     }
-    bool has_claim = (options->inode & EXPORT_DEVICE) == 0 && !options->is_read_only &&
-                     !exports->volume->options.read_only;
-    if (!has_claim && (options->after != 0 || is_foreign(options))) {
+    bool has_claim =
+        !export_is_device(options) && !options->is_read_only && !exports->volume->options.read_only;
+    if (!has_claim && (options->after != 0 || export_is_foreign(options))) {
         *why = "this takes a claim, which only a file has that is written";
         return -EINVAL;
     }
@@ -434,8 +254,7 @@ static int create(struct exports *exports, const struct export_options *options,
     if (resumed != NULL)
         export->claim = *resumed;
     LIST_INSERT_HEAD(&exports->all, export, link); // nobody else begins with the file meanwhile
-    result = is_device(export) ? open_device(export, resumed != NULL, why)
-                               : open_file(export, resumed != NULL, why);
+    result = export_open(export, resumed != NULL, why);
     if (result == 0) {
         make_disk(export);
         result = export_state_save(exports->run_id, &export->options, &export->claim);
@@ -449,9 +268,7 @@ static int create(struct exports *exports, const struct export_options *options,
     // A wish for an offer is repeated: what it has taken stays, and so does what an earlier one
     // left.
     export->keeps = resumed != NULL ? !is_lost(result) : options->after != 0 && result != -ESTALE;
-    LIST_REMOVE(export, link);
     export_free(export);
-    wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
     return result;
 }
 
@@ -466,16 +283,19 @@ int exports_create(struct exports *exports, const struct export_options *options
                    struct export_status *status, const char **why)
 {
     uint8_t id[16];
+    const struct export *export;
+    while ((export = find(exports, options->inode)) != NULL && export->is_ending)
+        wait_queue_wait(exports->volume->scheduler, &exports->ended);
     if (options->after == 0)
         return create(exports, options, NULL, status, why);
     exports_expect(exports, options->inode);
     int result = exports_offer(exports, options->inode, options->after);
     if (result != 0 && result != -ENOENT)
         return result;
-    const struct export *export = find(exports, options->inode);
+    export = find(exports, options->inode);
     if (export == NULL || export->server == NULL || export->is_ending)
         return create(exports, options, NULL, status, why);
-    choose_id(exports, options, id);
+    export_choose_id(exports, options, id);
     status_of(export, status);
     return memcmp(id, export->claim.export_id, sizeof(id)) == 0 ? 0 : -ESTALE;
 }
@@ -513,10 +333,8 @@ static int end(struct export *export)
     while (!export->has_ended)
         wait_queue_wait(exports->volume->scheduler, &exports->ended);
     vhost_server_free(export->server);
-    LIST_REMOVE(export, link);
-    int result = export_free(export);
-    wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
-    return result;
+    export->server = NULL;
+    return export_free(export);
 }
 
 int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation)
@@ -581,17 +399,17 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
     struct attributes wanted = {.stat = {.st_size = (off_t)size_bytes}}, out;
     if (export == NULL || export->server == NULL || export->is_ending)
         return -ENOENT;
-    if (export->served.core.image != NULL || is_foreign(&export->options))
+    if (export->served.core.image != NULL || export_is_foreign(&export->options))
         return -EOPNOTSUPP;
     struct virtio_block_disk *disk = &export->served.disk.block;
     if (size_bytes < disk->size_bytes)
         return -EINVAL;
-    int result = is_device(export)
+    int result = export_is_device(&export->options)
                      ? export_device_grow(export->served.device, size_bytes)
                      : operation_set_attributes(exports->volume, inode, &wanted, SET_SIZE, &out);
     if (result != 0 || find(exports, inode) != export) // deleted while we waited
         return result;
-    if (!is_device(export))
+    if (!export_is_device(&export->options))
         result = settle_size(exports, inode);
     if (result != 0 || find(exports, inode) != export)
         return result;

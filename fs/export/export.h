@@ -43,6 +43,7 @@ struct export_options {
     uint64_t folder;              // the directory that an image's parents are looked for from
     char file[PATH_MAX];          // as it was named: for people, and where a device is opened
     char path[EXPORT_PATH_BYTES]; // of the socket; "": one in RUN_DIRECTORY
+    char lock[EXPORT_PATH_BYTES]; // not "": it is deleted when nobody has this file's flock(2)
     // Not "": `file` is a foreign disk (export_foreign.h), this is its change map, and `inode` is a
     // stand-in that has nothing but the claim.
     char changes[EXPORT_PATH_BYTES];

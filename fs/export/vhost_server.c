@@ -2,6 +2,7 @@
 #include "fs/export/vhost_server.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -9,16 +10,19 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
 #include "fs/base/local_socket.h"
 #include "fs/base/log.h"
 #include "fs/export/vhost_session.h"
 
 // A front end that begins a message and does not end it keeps nobody but itself waiting.
 enum { MESSAGE_PATIENCE_S = 10 };
+enum { LOCK_LOOK_MS = 250 };
 
 struct vhost_server {
     struct vhost_server_config config;
@@ -180,16 +184,26 @@ static void serve(struct vhost_server *server, int socket)
         log_notice(config->log, "export %s: the front end has gone", server->path);
 }
 
+// A file that is gone says nothing of who had it.
+static bool is_unlocked(const char *path)
+{
+    CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    return file >= 0 && flock(file, LOCK_SH | LOCK_NB) == 0;
+}
+
 static void *run(void *argument)
 {
     struct vhost_server *server = argument;
+    bool is_abandoned = false;
     pthread_setname_np(pthread_self(), "lunfs-export");
-    while (!atomic_load(&server->must_end)) {
+    while (!atomic_load(&server->must_end) && !is_abandoned) {
         struct pollfd polled[] = {{.fd = server->listener, .events = POLLIN},
                                   {.fd = server->wake, .events = POLLIN}};
         uint64_t news;
-        if (poll(polled, 2, -1) < 0 && errno != EINTR)
+        int ready = poll(polled, 2, *server->config.lock != '\0' ? LOCK_LOOK_MS : -1);
+        if (ready < 0 && errno != EINTR)
             break;
+        is_abandoned = ready == 0 && is_unlocked(server->config.lock);
         if ((polled[1].revents & POLLIN) != 0 && read(server->wake, &news, sizeof(news)) < 0)
             continue;
         if ((polled[0].revents & POLLIN) == 0)
@@ -199,7 +213,7 @@ static void *run(void *argument)
             serve(server, socket);
     }
     close(server->listener);
-    server->config.ended(server->config.context);
+    server->config.ended(server->config.context, is_abandoned);
     return NULL;
 }
 

@@ -15,9 +15,11 @@ struct vhost_server_config {
     struct export_queue *const *queues;
     unsigned queue_count;
     const char *path; // of the socket, mode 0600; what stands there is removed
+    // Not "": it ends by itself when there is no front end, and nobody has this file's flock(2).
+    const char *lock;
     struct log *log;
     // On the server's thread, its last word: no front end, no request. vhost_server_free may come.
-    void (*ended)(void *context);
+    void (*ended)(void *context, bool is_abandoned);
     void *context;
 };
 

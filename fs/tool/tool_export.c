@@ -36,7 +36,7 @@ static const struct {
     {"--bandwidth", "bytes_per_s", true}, {"--burst-ms", "burst_ms", true},
     {"--size", "size_bytes", true},       {"--format", "format", false},
     {"--generation", "generation", true}, {"--ticket", "ticket", true},
-    {"--changes", "changes", false},
+    {"--changes", "changes", false},      {"--while-locked", "while_locked", false},
 };
 
 static bool take_no_space(struct request *request, const char *value)

@@ -11,7 +11,7 @@
 #include "hypervisor/moving/step.h"
 #include "hypervisor/vm/program.h"
 
-enum { REQUEST_BYTES_BUT_FILE = 512, JSON_BYTES_A_BYTE_MAX = 6 };
+enum { REQUEST_BYTES_BUT_FILE = 640, JSON_BYTES_A_BYTE_MAX = 6 };
 
 bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations, struct text *why)
 {
@@ -41,9 +41,10 @@ void hand_over_init(struct hand_over *hand_over, const struct disk_exports *expo
     for (unsigned i = 0; i < exports->count; i++) {
         TEXT(generation, 24);
         text_add(&generation, "%" PRIu64, generations[i]);
-        hand_over->disks[i] = program_ask((const char *const[]){
-            "lunfs", "export", "resolve", exports->vm->disks[i], "--socket", exports->used[i],
-            "--generation", generation.bytes, "--ticket", ticket_text.bytes, NULL});
+        hand_over->disks[i] = program_ask(
+            (const char *const[]){"lunfs", "export", "resolve", exports->vm->disks[i], "--socket",
+                                  exports->used[i], "--generation", generation.bytes, "--ticket",
+                                  ticket_text.bytes, "--while-locked", exports->folder, NULL});
     }
 }
 

@@ -23,7 +23,8 @@ static bool end_export(const char *file, const char *socket)
     return is_done;
 }
 
-// A keeper that was killed has left its exports, and which disk was at which socket is forgotten.
+// A keeper that was just killed has left its exports, and which disk was at which socket is
+// forgotten.
 static void end_old_export(const struct vm *vm, const char *socket)
 {
     const char *file = vm->directory;
@@ -79,18 +80,21 @@ bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, st
     return ask_lunfs(exports->vm->disks[index], arguments, why);
 }
 
-static bool serve_foreign(const struct vm *vm, const char *disk, const char *socket,
+static bool serve_foreign(const struct disk_exports *exports, const char *disk, const char *socket,
                           struct text *why)
 {
     struct foreign_disk foreign;
-    foreign_disk_name(&foreign, vm, disk);
-    const char *const arguments[] = {"lunfs",     "export",        "create",    foreign.stand_in,
-                                     "--socket",  socket,          "--foreign", disk,
-                                     "--changes", foreign.changes, NULL};
-    mknod(foreign.stand_in, S_IFREG | 0600, 0); // lunfs says so if it is not there
+    foreign_disk_name(&foreign, exports->vm, disk);
+    const char *const arguments[] = {
+        "lunfs",          "export",        "create", foreign.stand_in, "--socket",
+        socket,           "--foreign",     disk,     "--changes",      foreign.changes,
+        "--while-locked", exports->folder, NULL};
+    bool is_new = mknod(foreign.stand_in, S_IFREG | 0600, 0) == 0;
     if (ask_lunfs(disk, arguments, why))
         return true;
-    if (disk_exports_find_claim(foreign.stand_in) != 0)
+    if (is_new)
+        unlink(foreign.stand_in);
+    else if (disk_exports_find_claim(foreign.stand_in) != 0)
         text_add(why, " (%s)", foreign.stand_in);
     return false;
 }
@@ -98,9 +102,11 @@ static bool serve_foreign(const struct vm *vm, const char *disk, const char *soc
 bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct text *why)
 {
     const char *disk = exports->vm->disks[index], *socket = exports->used[index];
-    const char *const arguments[] = {"lunfs", "export", "create", disk, "--socket", socket, NULL};
-    exports->is_foreign[index] = mount_type_is_foreign(disk);
-    return exports->is_foreign[index] ? serve_foreign(exports->vm, disk, socket, why)
+    const char *const arguments[] = {"lunfs", "export",         "create",        disk, "--socket",
+                                     socket,  "--while-locked", exports->folder, NULL};
+    exports->is_foreign[index] =
+        mount_type_is_foreign(disk) && !mount_type_is_foreign(exports->vm->directory);
+    return exports->is_foreign[index] ? serve_foreign(exports, disk, socket, why)
                                       : ask_lunfs(disk, arguments, why);
 }
 
@@ -130,6 +136,7 @@ bool disk_exports_can_serve(const char *path, struct text *why)
 static void prepare(struct disk_exports *exports, const struct vm *vm)
 {
     *exports = (struct disk_exports){.vm = vm, .last = MACHINE_DISKS_MAX - 1};
+    vm_run_path(vm, "", exports->folder);
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
         char name[16];
         snprintf(name, sizeof(name), "disk%u", i);

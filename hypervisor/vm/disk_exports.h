@@ -13,6 +13,7 @@ struct text;
 
 struct disk_exports {
     const struct vm *vm;
+    char folder[VM_RUN_PATH_BYTES]; // they end when nobody has its lock: vm_settle_here
     char sockets[MACHINE_DISKS_MAX][VM_RUN_PATH_BYTES];
     const char *used[MACHINE_DISKS_MAX]; // of these, for each of vm->disks in their order
     bool is_foreign[MACHINE_DISKS_MAX];  // the same: hypervisor/vm/foreign_disk.h

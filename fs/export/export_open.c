@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+// What an export serves is opened and claimed, and given up again: a file, an image, a device, a
+// foreign disk.
+#include "fs/export/export_private.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "fs/base/error.h"
+#include "fs/base/text.h"
+#include "fs/export/export_device.h"
+#include "fs/export/export_image.h"
+#include "fs/export/export_state.h"
+#include "fs/files/open_file.h"
+#include "fs/volume/volume.h"
+
+void export_choose_id(const struct exports *exports, const struct export_options *options,
+                      uint8_t id[16])
+{
+    struct environment *environment = exports->volume->environment;
+    uint64_t words[2] = {options->ticket, options->after};
+    if (options->after == 0 || options->ticket == 0) {
+        words[0] = environment_random_u64(environment);
+        words[1] = environment_random_u64(environment) | 1;
+    }
+    memcpy(id, words, sizeof(words));
+}
+
+static int claim(struct export *export, bool resumes, const char **why)
+{
+    const struct exports_config *config = &export->exports->config;
+    struct claim_wish wish = {
+        .claim = export->claim,
+        .resumes = resumes,
+        .is_forced = export->options.is_forced,
+        .after = export->options.after,
+        .receipts = export->receipts,
+        // No fence of ours reaches other storage.
+        .is_gone = export_is_foreign(&export->options) ? NULL : config->is_gone,
+        .context = config->context,
+    };
+    if (!resumes) {
+        export_choose_id(export->exports, &export->options, wish.claim.export_id);
+        wish.claim.node_id = config->node_id;
+    }
+    int result = operation_claim(config->volume, export->served.core.file, &wish);
+    if (result == -EBUSY)
+        log_error(config->volume->log, 0, "%s: it is the disk of a machine on node %u",
+                  export->options.file, wish.claim.node_id);
+    if (result == -EBUSY && export_is_foreign(&export->options))
+        *why = "another node has the disk, and no fence reaches other storage: if the machine is "
+               "off there for good, remove the disk's stand-in";
+    else if (result == -EBUSY)
+        *why = "another node has the file as a machine's disk: `lunfs stat` says which; if that "
+               "machine is off for good, --force takes it over";
+    else if (result == -ETXTBSY)
+        *why = "the file is open for writing on this node";
+    export->claim = wish.claim;
+    return result;
+}
+
+static int open_image(struct export *export, const char **why)
+{
+    struct exports *exports = export->exports;
+    const struct export_options *options = &export->options;
+    struct text sentence;
+    struct export_image_config config = {
+        .volume = exports->volume,
+        .range_locks = exports->config.range_locks,
+        .buffers = exports->buffers,
+        .disk = &export->served.disk,
+        .format = options->format,
+        .opened = {.file = export->served.core.file,
+                   .inode = options->inode,
+                   .folder = options->folder,
+                   .name = options->file,
+                   .is_writable = !options->is_read_only},
+    };
+    text_init(&sentence, exports->why, sizeof(exports->why));
+    int result = export_image_open(&config, &export->served.core.image, &sentence);
+    if (result == -ETXTBSY)
+        *why = "another program uses the image, or one that was made from it";
+    else if (result < 0 && sentence.length > 0)
+        *why = exports->why;
+    return result;
+}
+
+static int open_foreign(struct export *export, bool resumes, const char **why)
+{
+    const struct export_device_wish wish = {
+        .path = export->options.file,
+        .is_resumed = resumes,
+        .changes = export->options.changes,
+        .format = export->options.format,
+    };
+    return export_device_open(&export->served.core, &wish, &export->served.device, why);
+}
+
+// A writer that maps nothing: the kernel gives up pages of the file that it keeps for readers on
+// this node, so that lanes may write.
+static int open_file(struct export *export, bool resumes, const char **why)
+{
+    struct volume *volume = export->exports->volume;
+    struct attributes found;
+    struct open_file **file = &export->served.core.file;
+    int result = operation_open(volume, export->options.inode, O_RDONLY, file);
+    if (result == 0 && !export->options.is_read_only) {
+        result = export_state_map_receipts(export->exports->run_id, export->options.inode,
+                                           &export->receipts);
+        if (result == 0)
+            result = claim(export, resumes, why);
+        if (result == 0)
+            open_file_set_flags(*file, O_WRONLY);
+    }
+    if (result != 0)
+        return result;
+    operation_note_opened(volume, *file, false);
+    export->is_noted = true;
+    result = operation_get_attributes(volume, export->options.inode, &found);
+    export->served.disk.block.size_bytes = (uint64_t)found.stat.st_size;
+    if (export->options.serial[0] == '\0')
+        snprintf(export->options.serial, sizeof(export->options.serial), "%llx.%llx",
+                 (unsigned long long)found.inode, (unsigned long long)found.generation & 0xffffff);
+    if (result == 0 && export_is_foreign(&export->options))
+        return open_foreign(export, resumes, why);
+    return result == 0 && export->options.format != EXPORT_RAW ? open_image(export, why) : result;
+}
+
+// Its claim is nobody's, and remembers which disk it was.
+static int open_device(struct export *export, bool resumes, const char **why)
+{
+    struct export_options *options = &export->options;
+    struct export_device_wish wish = {
+        .path = options->file,
+        .is_read_only = options->is_read_only,
+        .is_resumed = resumes,
+        .sequence = export->claim.generation,
+    };
+    struct export_device **device = &export->served.device;
+    int result = export_device_open(&export->served.core, &wish, device, why);
+    if (result != 0)
+        return result;
+    export->claim.generation = export_device_sequence(*device);
+    size_t length = strlen(options->file), most = sizeof(options->serial) - 1;
+    const char *name = strrchr(options->file, '/');
+    name = name != NULL ? name + 1 : options->file;
+    if (strlen(name) > most) // names of LUNs differ at their end
+        name = options->file + length - most;
+    if (options->serial[0] == '\0')
+        text_copy(options->serial, sizeof(options->serial), name);
+    return 0;
+}
+
+int export_open(struct export *export, bool resumes, const char **why)
+{
+    return export_is_device(&export->options) ? open_device(export, resumes, why)
+                                              : open_file(export, resumes, why);
+}
+
+int export_close(struct export *export)
+{
+    struct volume *volume = export->exports->volume;
+    if (export->served.device != NULL) // before its claim ends
+        export_device_close(export->served.device);
+    int result = export_image_close(export->served.core.image);
+    if (result < 0)
+        log_error(volume->log, 0, "%s: what was written last may be lost: %s", export->options.file,
+                  error_text(result));
+    if (export->offers && result == 0)
+        result = operation_offer_claim(volume, export->served.core.file);
+    if (export->offers && result != 0) // the next worker finds out which it is
+        export->keeps = true;
+    if (export->is_noted)
+        operation_note_closed(volume, export->served.core.file, false);
+    if (!export->keeps)
+        export_state_remove(export->exports->run_id, export->options.inode);
+    if (export->served.core.file != NULL) {
+        operation_end_claim(export->served.core.file, export->keeps || export->offers);
+        operation_release(volume, export->served.core.file);
+    }
+    export_state_unmap_receipts(export->receipts);
+    return result;
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// What export.c and export_open.c share.
+#pragma once
+
+#include <sys/queue.h>
+
+#include "fs/base/coroutine.h"
+#include "fs/export/export.h"
+#include "fs/export/export_core.h"
+#include "fs/operations/operation.h"
+
+enum { EXPORT_LANES_MAX = 8 };
+
+struct export
+{
+    struct export_served served; // first: a disk is its export
+    LIST_ENTRY(export) link;
+    struct exports *exports;
+    struct export_options options;
+    struct vhost_server *server;
+    struct export_queue *queues[EXPORT_QUEUES_MAX];
+    struct disk_claim claim;   // of node 0: a read-only disk has none
+    struct receipts *receipts; // nor these
+    struct environment_post ended_post;
+    bool is_noted; // its file, as open
+    bool has_ended, is_ending;
+    bool is_abandoned; // by its hypervisor, says its server
+    bool keeps;        // the claim, and the file of its state, over its end
+    bool offers;       // the claim, at its end
+};
+
+struct exports {
+    struct exports_config config;
+    struct volume *volume;
+    uint8_t run_id[16]; // in names below RUN_DIRECTORY: the UUID, as it was at the start
+    struct lane_volume lane_volume;
+    struct io_buffers *buffers;
+    struct export_lane *lanes[EXPORT_LANES_MAX]; // started with the first export
+    unsigned lane_count, next_lane;
+    LIST_HEAD(, export) all;
+    struct wait_queue ended;
+    struct environment_post shut_out_post;
+    atomic_bool is_shut_out;
+    char why[512]; // the last image was refused
+};
+
+static inline bool export_is_device(const struct export_options *options)
+{
+    return (options->inode & EXPORT_DEVICE) != 0;
+}
+
+static inline bool export_is_foreign(const struct export_options *options)
+{
+    return options->changes[0] != '\0';
+}
+
+// Of the claim that these options make: the same for the same ticket, else random. Never all 0.
+void export_choose_id(const struct exports *exports, const struct export_options *options,
+                      uint8_t id[16]);
+// `resumes`: under `export->claim`, an earlier worker's. 0, or an error and perhaps a sentence in
+// *why; export_close follows in any case. Waits.
+int export_open(struct export *export, bool resumes, const char **why);
+// No request is under way. The claim ends, stays or is offered, as `keeps` and `offers` say. 0, or
+// why it has not been offered. Waits.
+int export_close(struct export *export);

@@ -82,7 +82,7 @@ static const struct tool_verb verbs[] = {
      "  lunfs quota set /vm --group kvm --inodes-hard 10000 --inodes-soft none\n"
      "  lunfs quota off /vm                      limits are kept\n",
      tool_quota},
-    {"export", "create|resize|offer|delete|list FILE|MOUNT [OPTIONS]",
+    {"export", "create|resize|offer|resolve|delete|list FILE|MOUNT [OPTIONS]",
      "serves a file as a virtual machine's disk, without the mount in between",
      "  lunfs export create /vm/guest1.img        prints the socket for vhost-user-blk\n"
      "  lunfs export create /vm/guest1.img --socket /run/guest1.sock --queues 4 --read-only\n"

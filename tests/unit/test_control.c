@@ -68,6 +68,10 @@ static int handle(void *context, const char *verb, struct json_object *arguments
         wait_queue_wait(w->scheduler, &w->stalled);
         return 0;
     }
+    if (strcmp(verb, "wake") == 0) {
+        wait_queue_wake_all(w->scheduler, &w->stalled);
+        return 0;
+    }
     if (strcmp(verb, "fail") == 0)
         return -ERROR_QUORUM_LOST;
     *why = "unknown verb";
@@ -222,6 +226,32 @@ static void test_pipelined(void **state)
     run_client(ask_twice_on_one_connection);
 }
 
+#define BATCH(requests) "{\"verb\":\"batch\",\"arguments\":{\"requests\":" requests "}}\n"
+#define REQUEST(verb)   "{\"verb\":\"" verb "\",\"arguments\":{\"value\":7}}"
+
+// The first one ends only if the last runs beside it.
+static void ask_in_batches(void)
+{
+    static const char four[] = BATCH(
+        "[" REQUEST("stall") "," REQUEST("batch") "," REQUEST("echo") "," REQUEST("wake") "]");
+    char line[256];
+    int descriptor = dial();
+    send_bytes(descriptor, four, sizeof(four) - 1);
+    CHECK(receive_line(descriptor, line, sizeof(line)));
+    CHECK(strstr(line, "[{},{\"error\":\"unknown verb\"},{\"value\":7},{}]") != NULL);
+    close(descriptor);
+    expect_error(BATCH("7"), "a batch has");
+    expect_error(BATCH("[" REQUEST("echo") ",null]"), "a batch has");
+    expect_error(BATCH("[{\"verb\":\"echo\"}]"), "a batch has");
+}
+
+static void test_batch(void **state)
+{
+    (void)state;
+    run_client(ask_in_batches);
+    assert_int_equal(world.handled, 4);
+}
+
 static void send_nonsense(void)
 {
     char *deep = malloc(5000), *huge = malloc(CONTROL_REQUEST_BYTES_MAX + 1);
@@ -352,6 +382,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_polite, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_batch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pipelined, setup, teardown),
         cmocka_unit_test_setup_teardown(test_nonsense, setup, teardown),
         cmocka_unit_test_setup_teardown(test_garbage, setup, teardown),

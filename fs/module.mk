@@ -7,7 +7,7 @@ format_PURE  := $(filter-out $(format_SHELL) fs/format/journal_format.c,$(wildca
 
 # Cache, trees, free space, and what stands in inodes: blocks in, blocks out, all through the journal.
 LIBRARIES += fs_structures
-fs_structures_PURE  := fs/quota/quota_charge.c fs/structures/tree_node.c
+fs_structures_PURE  := fs/quota/quota_charge.c fs/structures/packed_block.c fs/structures/tree_node.c
 fs_structures_SHELL := $(filter-out $(fs_structures_PURE),$(wildcard fs/structures/*.c)) \
                        fs/format/journal_format.c fs/volume/volume_look.c
 

@@ -63,6 +63,8 @@ static void end_abandoned(void *argument)
     log_notice(volume->log, "export %s: its hypervisor is gone, and so it ends",
                export->options.path);
     export->keeps = volume_check(volume) != 0;
+    if (!export->keeps && export_is_foreign(&export->options))
+        unlink(export->options.changes);
     end(export);
 }
 
@@ -108,6 +110,13 @@ static struct export *find(const struct exports *exports, uint64_t inode)
             return export;
     }
     return NULL;
+}
+
+// Not one that begins or ends.
+static struct export *find_served(const struct exports *exports, uint64_t inode)
+{
+    struct export *export = find(exports, inode);
+    return export != NULL && export->server != NULL && !export->is_ending ? export : NULL;
 }
 
 // 0, or why it has not been offered. Until it is closed nobody else begins with its file.
@@ -292,8 +301,8 @@ int exports_create(struct exports *exports, const struct export_options *options
     int result = exports_offer(exports, options->inode, options->after);
     if (result != 0 && result != -ENOENT)
         return result;
-    export = find(exports, options->inode);
-    if (export == NULL || export->server == NULL || export->is_ending)
+    export = find_served(exports, options->inode);
+    if (export == NULL)
         return create(exports, options, NULL, status, why);
     export_choose_id(exports, options, id);
     status_of(export, status);
@@ -339,9 +348,8 @@ static int end(struct export *export)
 
 int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation)
 {
-    struct export *export = find(exports, inode);
-    if (export == NULL || export->server == NULL || export->is_ending ||
-        export->claim.node_id == 0 || export->claim.generation != generation)
+    struct export *export = find_served(exports, inode);
+    if (export == NULL || export->claim.node_id == 0 || export->claim.generation != generation)
         return -ENOENT;
     export->offers = true;
     return end(export);
@@ -395,9 +403,9 @@ static int settle_size(struct exports *exports, uint64_t inode)
 
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
 {
-    struct export *export = find(exports, inode);
+    struct export *export = find_served(exports, inode);
     struct attributes wanted = {.stat = {.st_size = (off_t)size_bytes}}, out;
-    if (export == NULL || export->server == NULL || export->is_ending)
+    if (export == NULL)
         return -ENOENT;
     if (export->served.core.image != NULL || export_is_foreign(&export->options))
         return -EOPNOTSUPP;
@@ -407,11 +415,11 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
     int result = export_is_device(&export->options)
                      ? export_device_grow(export->served.device, size_bytes)
                      : operation_set_attributes(exports->volume, inode, &wanted, SET_SIZE, &out);
-    if (result != 0 || find(exports, inode) != export) // deleted while we waited
+    if (result != 0 || find_served(exports, inode) != export) // deleted while we waited
         return result;
     if (!export_is_device(&export->options))
         result = settle_size(exports, inode);
-    if (result != 0 || find(exports, inode) != export)
+    if (result != 0 || find_served(exports, inode) != export)
         return result;
     __atomic_store_n(&disk->size_bytes, size_bytes, __ATOMIC_RELAXED);
     vhost_server_tell_change(export->server);

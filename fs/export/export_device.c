@@ -155,7 +155,8 @@ static int check_content(const char *path, const char **why)
 {
     struct block_device *content;
     struct format_superblock_finding finding;
-    int result = block_device_file_open(path, BLOCK_DEVICE_READ_ONLY, &content);
+    int result = block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
+                                        &content);
     if (result != 0)
         return result;
     result = format_superblock_find(content, NULL, &finding);
@@ -199,9 +200,15 @@ static int open_foreign(void *argument)
 {
     struct opening *opening = argument;
     struct export_device *device = opening->device;
-    struct stat found = {0};
-    bool is_device = stat(opening->wish->path, &found) == 0 && S_ISBLK(found.st_mode);
-    int result = is_device ? hold_device(opening) : 0;
+    struct stat found;
+    int result = stat(opening->wish->path, &found) == 0 ? 0 : -errno;
+    bool is_device = result == 0 && S_ISBLK(found.st_mode);
+    if (is_device)
+        result = hold_device(opening);
+    else if (result == 0 && !S_ISREG(found.st_mode))
+        result = -ENOTBLK;
+    else if (result == 0 && !opening->wish->is_resumed)
+        result = check_content(opening->wish->path, &opening->why);
     if (result != 0)
         return result;
     if (device->opened.sector_bytes > 512) {
@@ -250,6 +257,14 @@ static void publish(struct export_device *device)
     pass_publish(&device->pass, PASS_READ | PASS_WRITE, size, &whole, whole.block_count > 0);
 }
 
+static const char *explain(int result, const char *otherwise)
+{
+    if (result == -EACCES)
+        return "lunfsd has no rights but an owner's: give the disk to root, and let others pass "
+               "the directories above it";
+    return result == -ENOTBLK ? "a disk is a file or a block device" : otherwise;
+}
+
 int export_device_open(const struct export_core *core, const struct export_device_wish *wish,
                        struct export_device **out, const char **why)
 {
@@ -265,7 +280,7 @@ int export_device_open(const struct export_core *core, const struct export_devic
     if (result == 0)
         result = start_helpers(device);
     if (result != 0) {
-        *why = opening.why;
+        *why = explain(result, opening.why);
         export_device_close(device);
         return result;
     }

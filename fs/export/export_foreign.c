@@ -42,9 +42,6 @@ int export_foreign_open(const struct export_device_wish *wish, uint64_t disk_id,
                                 VHD_CHAIN_WRITABLE, &foreign->image, NULL);
     if (result == -EBUSY)
         *why = "another program uses the disk, or an image that was made from it";
-    else if (result == -EACCES)
-        *why = "lunfsd has no rights but an owner's: give the disk to root, and let others pass "
-               "the directories above it";
     if (result == 0) {
         vhd_image_information(foreign->image, &foreign->information);
         result = open_changes(foreign, wish, disk_id);

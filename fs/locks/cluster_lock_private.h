@@ -66,15 +66,19 @@ struct cluster_lock {
     void *object;
 };
 
+struct idle_locks {
+    TAILQ_HEAD(, cluster_lock) list; // oldest first
+    size_t count;
+};
+
 struct lock_table {
     struct lock_service_client client; // first: the service's view of the table
     struct lock_service *service;
     struct volume *volume;
     struct cluster_lock *by_key;
     struct cluster_lock *by_cookie;
-    TAILQ_HEAD(idle_list, cluster_lock) idle; // oldest first
+    struct idle_locks idle, idle_opens; // LOCK_OPEN apart: it is to push no inode out of the cache
     TAILQ_HEAD(interruptible_list, lock_waiter) interruptible;
-    unsigned idle_count;
     uint64_t next_cookie;
     unsigned demoting_count;
     struct demotion_round *round; // still takes locks (lock_demotion.c)

@@ -11,15 +11,21 @@
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/interruptible.h"
 #include "fs/locks/lock_types.h"
+#include "fs/structures/cache.h"
 
-// Idle rights kept before the oldest are given back: at least as many as the cache has blocks, for
+// Idle rights kept before the oldest are given back: so many more than the cache has blocks, for
 // a right that goes takes its blocks along.
 enum { IDLE_LOCKS_MIN = 65536 };
 
-static unsigned idle_max(const struct lock_table *table)
+static size_t idle_max(const struct lock_table *table, const struct idle_locks *idle)
 {
-    uint64_t blocks = table->volume->options.cache_bytes / BLOCK_BYTES;
-    return blocks < IDLE_LOCKS_MIN ? IDLE_LOCKS_MIN : (unsigned)blocks;
+    const struct cache *cache = table->volume->cache;
+    return IDLE_LOCKS_MIN + (idle == &table->idle && cache != NULL ? cache_block_count(cache) : 0);
+}
+
+static struct idle_locks *idle_locks_of(const struct cluster_lock *lock)
+{
+    return lock->key.type == LOCK_OPEN ? &lock->table->idle_opens : &lock->table->idle;
 }
 
 // --- the table -------------------------------------------------------------------------------
@@ -32,7 +38,8 @@ struct lock_table *lock_table_new(struct volume *volume, struct lock_service *se
     table->service = service;
     table->volume = volume;
     table->next_cookie = 1;
-    TAILQ_INIT(&table->idle);
+    TAILQ_INIT(&table->idle.list);
+    TAILQ_INIT(&table->idle_opens.list);
     TAILQ_INIT(&table->interruptible);
     wait_queue_init(&table->demoted);
     wait_queue_init(&table->let_in);
@@ -45,8 +52,8 @@ static void lock_free(struct cluster_lock *lock)
 {
     struct lock_table *table = lock->table;
     if (lock->is_idle_linked) {
-        TAILQ_REMOVE(&table->idle, lock, idle_link);
-        table->idle_count--;
+        TAILQ_REMOVE(&idle_locks_of(lock)->list, lock, idle_link);
+        idle_locks_of(lock)->count--;
     }
     if (lock->cookie != 0)
         HASH_DELETE(by_cookie, table->by_cookie, lock);
@@ -93,11 +100,11 @@ void cluster_lock_settle(struct cluster_lock *lock)
         if (lock->is_missed)
             lock_table_note_change(table);
         lock->is_missed = false;
-        TAILQ_INSERT_TAIL(&table->idle, lock, idle_link);
-        table->idle_count++;
+        TAILQ_INSERT_TAIL(&idle_locks_of(lock)->list, lock, idle_link);
+        idle_locks_of(lock)->count++;
     } else {
-        TAILQ_REMOVE(&table->idle, lock, idle_link);
-        table->idle_count--;
+        TAILQ_REMOVE(&idle_locks_of(lock)->list, lock, idle_link);
+        idle_locks_of(lock)->count--;
     }
 }
 
@@ -135,9 +142,9 @@ void cluster_lock_give_back(struct cluster_lock *lock)
     cluster_lock_settle(lock);
 }
 
-static void give_back_oldest(struct lock_table *table)
+static void give_back_oldest(const struct lock_table *table, struct idle_locks *idle)
 {
-    struct cluster_lock *lock = TAILQ_FIRST(&table->idle);
+    struct cluster_lock *lock = TAILQ_FIRST(&idle->list);
     if (lock == NULL || table->failure != 0)
         return;
     cluster_lock_start_demotion(lock, RIGHT_NONE);
@@ -147,11 +154,12 @@ static void give_back_oldest(struct lock_table *table)
 void cluster_lock_put(struct cluster_lock *lock)
 {
     struct lock_table *table = lock->table;
+    struct idle_locks *idle = idle_locks_of(lock);
     CHECK(lock->references > 0);
     lock->references--;
     cluster_lock_settle(lock);
-    if (table->idle_count > idle_max(table))
-        give_back_oldest(table);
+    if (idle->count > idle_max(table, idle))
+        give_back_oldest(table, idle);
 }
 
 void cluster_lock_set_cookie(struct cluster_lock *lock, uint64_t cookie)

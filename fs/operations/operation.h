@@ -196,7 +196,7 @@ struct claim_wish {
 // 0 with the generation in `wish`, the claim durable. -EBUSY: `wish->claim` says who has it.
 // -ETXTBSY: it is open for writing here. -ESTALE: somebody else came `after`. Waits.
 int operation_claim(struct volume *volume, struct open_file *file, struct claim_wish *wish);
-// The file is about to be opened and claimed: the locks that this takes are asked for now, so that
+// The file is about to be opened and claimed: the locks that this takes are requested, so that
 // whoever has them gives way once, and for many files together. Does not wait, and promises
 // nothing.
 void operation_expect_claim(struct volume *volume, uint64_t inode);

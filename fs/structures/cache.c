@@ -2,7 +2,9 @@
 // What is where: every block that can be found is in `by_address` and in the list of its lock; an
 // unreferenced one is in the LRU list, too. A detached block is in none of them and dies with its
 // last reference, or once the journal is done with it (then `detached` keeps it until somebody
-// looks).
+// looks). Full blocks are packed, too: the pool gives no memory back, so it is kept small.
+//
+//   cache_put ─► lru ─ packed ─► old ─► evicted       whoever finds an old one: back to lru
 #include "fs/structures/cache.h"
 
 #include <stdarg.h>
@@ -16,14 +18,17 @@
 #include "fs/base/lamport.h"
 #include "fs/base/memory.h"
 #include "fs/structures/block_pool.h"
+#include "fs/structures/packed_block.h"
 
 // A version that no clock reaches: whoever wrote it did not mean well, and taking note of it would
 // leave no higher one to give out.
 #define VERSION_MAX ((uint64_t)1 << 62)
 
 enum {
-    EVICTION_TRIES = 16, // of the oldest blocks, to find one that can go
-    LINE_BYTES = 512,    // of a line about damage
+    PACKING_TRIES = 16, // of the oldest blocks, to find one that the journal does not need
+    YOUNG_SHARE = 16,   // a sixteenth of the memory is for blocks that are not packed
+    ENTRY_BYTES = 1024, // about what a block and its lock take beside its bytes
+    LINE_BYTES = 512,   // of a line about damage
 };
 
 TAILQ_HEAD(cache_list, cache_block);
@@ -46,9 +51,11 @@ struct cache {
     struct cache_block *by_address;
     struct cache_lock *locks;
     struct cache_list lru;      // oldest first
+    struct cache_list old;      // the same; none is busy
     struct cache_list detached; // unreferenced, but the journal still needs them
     size_t block_count;         // that can be found
-    size_t block_count_max;
+    size_t old_count;           // of these
+    size_t bytes, bytes_max;    // that they count for
     size_t referenced_count;
     uint64_t hit_count, miss_count, eviction_count, verify_failure_count;
 };
@@ -57,10 +64,10 @@ struct cache *cache_new(const struct cache_config *config)
 {
     struct cache *cache = memory_new(sizeof(*cache));
     cache->config = *config;
-    size_t bytes = config->bytes_max != 0 ? config->bytes_max : CACHE_BYTES_DEFAULT;
-    cache->block_count_max = bytes / BLOCK_BYTES;
+    cache->bytes_max = config->bytes_max != 0 ? config->bytes_max : CACHE_BYTES_DEFAULT;
     block_pool_init(&cache->pool);
     TAILQ_INIT(&cache->lru);
+    TAILQ_INIT(&cache->old);
     TAILQ_INIT(&cache->detached);
     return cache;
 }
@@ -84,8 +91,48 @@ static void block_free(struct cache_block *block)
 {
     CHECK(block->references == 0 && block->is_detached);
     CHECK(wait_queue_is_empty(&block->loaded) && !journal_block_is_busy(&block->journal));
-    block_pool_give(&block->cache->pool, block->bytes);
+    if (block->bytes != NULL)
+        block_pool_give(&block->cache->pool, block->bytes);
+    free(block->packed);
     free(block);
+}
+
+static size_t block_weight(const struct cache_block *block)
+{
+    return ENTRY_BYTES + (block->packed != NULL ? packed_block_bytes(block->packed) : BLOCK_BYTES);
+}
+
+static void block_unlist(struct cache_block *block)
+{
+    struct cache_list *list = block->packed != NULL ? &block->cache->old : &block->cache->lru;
+    TAILQ_REMOVE(list, block, lru_link);
+    block->cache->old_count -= block->packed != NULL;
+}
+
+static void block_pack(struct cache_block *block)
+{
+    struct cache *cache = block->cache;
+    block_unlist(block);
+    cache->bytes -= block_weight(block);
+    block->packed = packed_block_new(block->bytes);
+    block_pool_give(&cache->pool, block->bytes);
+    block->bytes = block->journal.bytes = NULL;
+    cache->bytes += block_weight(block);
+    TAILQ_INSERT_TAIL(&cache->old, block, lru_link);
+    cache->old_count++;
+}
+
+static void block_unpack(struct cache_block *block)
+{
+    struct cache *cache = block->cache;
+    block_unlist(block);
+    cache->bytes -= block_weight(block);
+    block->bytes = block->journal.bytes = block_pool_take(&cache->pool);
+    packed_block_unpack(block->packed, block->bytes);
+    free(block->packed);
+    block->packed = NULL;
+    cache->bytes += block_weight(block);
+    TAILQ_INSERT_TAIL(&cache->lru, block, lru_link);
 }
 
 static struct cache_lock_key lock_key(struct lock_name name)
@@ -123,6 +170,7 @@ static void block_attach(struct cache_block *block)
     block->references = 1;
     cache->referenced_count++;
     cache->block_count++;
+    cache->bytes += block_weight(block);
 }
 
 // The block is not found any more; frees it if nobody needs it.
@@ -139,9 +187,10 @@ static void block_detach(struct cache_block *block)
     }
     block->lock = NULL;
     cache->block_count--;
+    cache->bytes -= block_weight(block);
     if (block->references > 0)
         return;
-    TAILQ_REMOVE(&cache->lru, block, lru_link);
+    block_unlist(block);
     if (journal_block_is_busy(&block->journal))
         TAILQ_INSERT_TAIL(&cache->detached, block, lru_link);
     else
@@ -195,7 +244,8 @@ static bool block_is_revoked(const struct cache_block *block)
 
 static void reference_first(struct cache_block *block)
 {
-    TAILQ_REMOVE(&block->cache->lru, block, lru_link);
+    CHECK(block->packed == NULL);
+    block_unlist(block);
     block->cache->referenced_count++;
 }
 
@@ -207,21 +257,31 @@ struct cache_block *cache_get(struct cache_block *block)
     return block;
 }
 
-static bool evict_one(struct cache *cache)
+static bool pack_one(struct cache *cache)
 {
-    for (int i = 0; i < EVICTION_TRIES; i++) {
+    for (int i = 0; i < PACKING_TRIES; i++) {
         struct cache_block *block = TAILQ_FIRST(&cache->lru);
         if (block == NULL)
             return false;
         if (!journal_block_is_busy(&block->journal)) {
-            block_detach(block);
-            cache->eviction_count++;
+            block_pack(block);
             return true;
         }
         TAILQ_REMOVE(&cache->lru, block, lru_link);
         TAILQ_INSERT_TAIL(&cache->lru, block, lru_link);
     }
     return false;
+}
+
+static void make_room(struct cache *cache)
+{
+    size_t young_max = cache->bytes_max / YOUNG_SHARE / BLOCK_BYTES;
+    while (cache->block_count - cache->old_count > young_max && pack_one(cache))
+        continue;
+    while (cache->bytes > cache->bytes_max && cache->old_count > 0) {
+        block_detach(TAILQ_FIRST(&cache->old));
+        cache->eviction_count++;
+    }
 }
 
 void cache_put(struct cache_block *block)
@@ -241,8 +301,7 @@ void cache_put(struct cache_block *block)
     TAILQ_INSERT_TAIL(&cache->lru, block, lru_link);
     if (block_is_void(block) && !journal_block_is_busy(&block->journal))
         block_detach(block);
-    while (cache->block_count > cache->block_count_max && evict_one(cache))
-        ;
+    make_room(cache);
     if (!TAILQ_EMPTY(&cache->detached))
         free_detached(cache);
 }
@@ -351,6 +410,8 @@ static struct cache_block *find(struct cache *cache, uint64_t address)
 {
     struct cache_block *block;
     HASH_FIND(by_address, cache->by_address, &address, sizeof(address), block);
+    if (block != NULL && block->packed != NULL)
+        block_unpack(block);
     return block;
 }
 
@@ -525,10 +586,16 @@ void cache_status_get(const struct cache *cache, struct cache_status *status)
     *status = (struct cache_status){
         .block_count = cache->block_count,
         .referenced_count = cache->referenced_count,
-        .bytes_max = cache->block_count_max * BLOCK_BYTES,
+        .bytes = cache->bytes,
+        .bytes_max = cache->bytes_max,
         .hit_count = cache->hit_count,
         .miss_count = cache->miss_count,
         .eviction_count = cache->eviction_count,
         .verify_failure_count = cache->verify_failure_count,
     };
+}
+
+size_t cache_block_count(const struct cache *cache)
+{
+    return cache->block_count;
 }

@@ -187,6 +187,9 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     int index = device != NULL ? vm_find_disk(keeper->vm, device) : -1;
     char folder[PATH_MAX];
     struct text text;
+    *why = "the machine has no such disk: has it just been moved?";
+    if (device != NULL && index < 0)
+        return -ENODEV;
     *why = index < 0 || target == NULL || *target != '/'
                ? "the arguments are device, a disk's file, and target, an absolute path"
                : keeper_devices_find_hindrance(keeper);

@@ -33,9 +33,9 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, co
     foreign_disk_name(&foreign, vm, mirror.source);
     mirror.is_foreign = mount_type_is_foreign(mirror.source);
     mirror.changes = mirror.is_foreign && exports != NULL ? foreign.changes : NULL;
-    if (exports != NULL && !disk_exports_suspend(exports, index, why))
-        return false;
-    if (!mirror_complete(&mirror)) {
+    // A daemon that is slow to answer ends the export all the same.
+    if ((exports != NULL && !disk_exports_suspend(exports, index, why)) ||
+        !mirror_complete(&mirror)) {
         serve(exports, index, why);
         return false;
     }

@@ -31,8 +31,7 @@ struct mark_disk {
     le64_t round;  // from 1 on; its clone is the one of round % 2
     le64_t offset; // UINT64_MAX: the round is over
     union {
-        le64_t born_ns[2]; // of both clones; of a foreign source at rest its inode, and its last
-                           // change
+        le64_t born_ns[2]; // of both clones; of a foreign source at rest: inode, ctime
         struct {           // of one that is served
             le64_t map_id;
             le32_t epochs[2]; // that the round has begun, at round % 2, and the one before
@@ -289,8 +288,8 @@ static bool run(struct mirror *mirror, bool publishes)
     struct round r = {.mirror = mirror};
     name_files(&r, mirror);
     bool rests = mirror->is_foreign && mirror->changes == NULL;
-    int flags =
-        O_RDONLY | O_CLOEXEC | O_NONBLOCK | (rests ? O_EXCL : 0); // no device that is mounted
+    // No device that is mounted.
+    int flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | (rests ? O_EXCL : 0);
     CLEANUP_CLOSE int source = r.source = open(mirror->source, flags);
     if (source < 0 || (!mirror->is_foreign && flock(source, LOCK_EX | LOCK_NB) != 0))
         return check(&r, mirror->source, errno == EAGAIN ? -EALREADY : -errno);
@@ -302,6 +301,8 @@ static bool run(struct mirror *mirror, bool publishes)
         return false;
     bool is_copied = rests ? copy_resting(&r) : resume(&r) && begin_round(&r) && finish_round(&r);
     change_map_close(&r.map);
+    if (mirror->changes != NULL) // else its guest waits for that, when the export ends
+        fdatasync(source);
     return is_copied && (!publishes || publish(&r));
 }
 

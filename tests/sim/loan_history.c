@@ -52,6 +52,12 @@ void cache_drop_lock(struct cache *cache, struct lock_name lock)
     (void)cache, (void)lock;
 }
 
+size_t cache_block_count(const struct cache *cache)
+{
+    (void)cache;
+    return 0;
+}
+
 void volume_fail(struct volume *volume, int error, const char *where)
 {
     (void)volume, (void)error, (void)where;

@@ -204,7 +204,9 @@ static int make_volume(struct ring2_node *node)
         .lun_access = &access,
         .log = &node->log.log,
         .gate = &node->gate,
-        .options = {.discards = true, .shown_extents = RING2_SHOWN_EXTENTS},
+        .options = {.discards = true,
+                    .shown_extents = RING2_SHOWN_EXTENTS,
+                    .cache_bytes = RING2_CACHE_BYTES},
     };
     int result =
         volume_read_geometry(node->path, node->world->scheduler, &node->log.log, &config.geometry);

@@ -29,7 +29,8 @@ struct ring2_log {
     char first_error[200];
 };
 
-enum { RING2_SHOWN_EXTENTS = 4 }; // so few that lanes have to ask for more
+enum { RING2_SHOWN_EXTENTS = 4 };     // so few that lanes have to ask for more
+enum { RING2_CACHE_BYTES = 2 << 20 }; // so little that blocks are packed
 
 struct ring2_node {
     struct world_node world_node; // first: its environment

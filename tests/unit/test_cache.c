@@ -15,6 +15,7 @@
 #include "fs/base/error.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/cache.h"
+#include "fs/structures/packed_block.h"
 #include "tests/lib/structure_world.h"
 
 enum { BASE = 20000, BLOCKS = 3000 };
@@ -242,7 +243,8 @@ static void run_eviction(void *argument)
     // Nothing is busy any more: the bound holds, but for the steps in which it is sought.
     for (unsigned i = 0; i < 200; i++)
         cache_put(read_block(BASE + 2000 + i));
-    assert_true(status_of_cache().block_count <= 1 << 8);
+    assert_true(status_of_cache().bytes <= 1 << 20);
+    assert_true(status_of_cache().block_count > 2 << 8); // they are mostly zeroes
 }
 
 static void eviction_spares_what_is_needed(void **state)
@@ -251,6 +253,22 @@ static void eviction_spares_what_is_needed(void **state)
     open_world(1 << 20); // 256 blocks
     structure_world_run(&world, run_eviction, NULL);
     structure_world_close(&world);
+}
+
+static void packing_loses_no_byte(void **state)
+{
+    uint8_t block[BLOCK_BYTES] = {0};
+    struct random random;
+    (void)state;
+    random_init(&random, 5);
+    for (unsigned i = 0; i < 1000; i++) { // from empty to full
+        uint8_t again[BLOCK_BYTES] = {0};
+        struct packed_block *packed = packed_block_new(block);
+        packed_block_unpack(packed, again);
+        free(packed);
+        assert_memory_equal(again, block, BLOCK_BYTES);
+        block[random_below(&random, BLOCK_BYTES)] = (uint8_t)random_u64(&random);
+    }
 }
 
 // --- handles ---------------------------------------------------------------------------------
@@ -466,6 +484,7 @@ int main(void)
         cmocka_unit_test(failures_are_shared_and_not_kept),
         cmocka_unit_test(what_is_wrong_does_not_come_in),
         cmocka_unit_test(addresses_outside_are_refused),
+        cmocka_unit_test(packing_loses_no_byte),
         cmocka_unit_test(eviction_spares_what_is_needed),
         cmocka_unit_test(handles),
         cmocka_unit_test(stale_blocks_are_read_anew),

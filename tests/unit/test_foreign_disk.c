@@ -24,7 +24,7 @@
 #include "vhd/file_posix.h"
 #include "vhd/name.h"
 
-enum { DISK_BYTES = 17 << 20, WRITE_SECTORS_MAX = 300, DISK_ID = 7, SEEDS = 3, ROUNDS = 8 };
+enum { DISK_BYTES = 68 << 20, WRITE_SECTORS_MAX = 300, DISK_ID = 7, SEEDS = 3, ROUNDS = 8 };
 
 static struct {
     char directory[32], source[64], target[64], changes[64];
@@ -90,11 +90,9 @@ static void make_source(const char *ending)
     assert_int_equal(serve(false, DISK_ID), 0);
 }
 
-static void guest_writes(void)
+static void fill(uint64_t offset, uint64_t length, int byte)
 {
-    bool is_zero = random_one_in(&world.random, 4);
-    uint64_t length = (1 + random_below(&world.random, WRITE_SECTORS_MAX)) * (is_zero ? 4096 : 512);
-    uint64_t offset = random_below(&world.random, (DISK_BYTES - length) / 512 + 1) * 512;
+    bool is_zero = byte == 0;
     const struct export_request request = {
         .block = {.kind = is_zero ? VIRTIO_BLOCK_ZERO : VIRTIO_BLOCK_WRITE,
                   .offset = offset,
@@ -102,8 +100,16 @@ static void guest_writes(void)
         .buffer = world.model + offset,
         .step_bytes = length,
     };
-    memset(world.model + offset, is_zero ? 0 : 1 + (int)random_below(&world.random, 255), length);
+    memset(world.model + offset, byte, length);
     assert_int_equal(export_foreign_run(world.served, &request), is_zero ? 0 : length);
+}
+
+static void guest_writes(void)
+{
+    bool is_zero = random_one_in(&world.random, 4);
+    uint64_t length = (1 + random_below(&world.random, WRITE_SECTORS_MAX)) * (is_zero ? 4096 : 512);
+    uint64_t offset = random_below(&world.random, (DISK_BYTES - length) / 512 + 1) * 512;
+    fill(offset, length, is_zero ? 0 : 1 + (int)random_below(&world.random, 255));
 }
 
 static bool meddle(struct vhd_progress *progress, uint64_t done_bytes, uint64_t total_bytes)
@@ -128,17 +134,22 @@ static void verify_target(void)
     free(found);
 }
 
+static struct mirror mirror_to(const char *ending, struct vhd_progress *progress, struct text *why)
+{
+    snprintf(world.target, sizeof(world.target), "%s/target.%s", world.directory, ending);
+    return (struct mirror){.source = world.source,
+                           .target = world.target,
+                           .progress = progress,
+                           .why = why,
+                           .is_foreign = true,
+                           .changes = world.changes};
+}
+
 static void move_in(const char *from, const char *to)
 {
     TEXT(why, 2000);
     struct vhd_progress meddling = {meddle};
-    struct mirror mirror = {.source = world.source,
-                            .target = world.target,
-                            .progress = &meddling,
-                            .why = &why,
-                            .is_foreign = true,
-                            .changes = world.changes};
-    snprintf(world.target, sizeof(world.target), "%s/target.%s", world.directory, to);
+    struct mirror mirror = mirror_to(to, &meddling, &why);
     make_source(from);
     for (unsigned round = 0; round < ROUNDS; round++) {
         guest_writes();
@@ -170,6 +181,30 @@ static void target_has_all_that_was_written(void **state)
         move_in("vhd", "vhdx");
         move_in("vhdx", "raw");
     }
+}
+
+static bool stop_near_the_end(struct vhd_progress *progress, uint64_t done_bytes,
+                              uint64_t total_bytes)
+{
+    (void)progress;
+    return total_bytes - done_bytes > 2 << 20;
+}
+
+static void round_that_goes_on_misses_nothing_before_its_mark(void **state)
+{
+    TEXT(why, 2000);
+    struct vhd_progress stopping = {stop_near_the_end};
+    struct mirror mirror = mirror_to("raw", &stopping, &why);
+    (void)state;
+    make_source("raw");
+    fill(0, DISK_BYTES, 1);
+    assert_false(mirror_catch_up(&mirror));
+    fill(0, 512, 2);
+    stop_serving();
+    mirror.progress = NULL;
+    assert_true(mirror_complete(&mirror));
+    assert_int_equal(mirror.copied_bytes, CHANGE_MAP_CHUNK_BYTES_MIN);
+    verify_target();
 }
 
 static void only_the_same_disk_is_resumed_and_once(void **state)
@@ -209,6 +244,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(target_has_all_that_was_written, setup, teardown),
+        cmocka_unit_test_setup_teardown(round_that_goes_on_misses_nothing_before_its_mark, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(only_the_same_disk_is_resumed_and_once, setup, teardown),
         cmocka_unit_test_setup_teardown(map_reaches_the_end_of_any_disk, setup, teardown),
     };

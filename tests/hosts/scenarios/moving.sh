@@ -9,11 +9,16 @@ boots() {
     guest_writes 1
 }
 
+# A host has one processor. Where the mover gets its fair share of that, a hop takes a minute.
+# shellcheck disable=SC2016 # a script for the host's shell
+favour_mover() { on "$1" sh -c 'renice 10 $(pgrep --lightweight ^vcpu) > /dev/null'; }
+
 # Its promises come over the same connection all the time.
 hops() {
     local hop
     in_guest 1 'ticker > /ticks 2>&1 &'
     for hop in $(seq "${HOPS:-1}"); do
+        favour_mover "n$(((hop - 1) % 3 + 1))"
         guest_move 1 "n$((hop % 3 + 1))"
     done
     in_guest 1 'killall ticker && ! dmesg | grep -E "BUG|Oops|I/O error"'

@@ -185,7 +185,12 @@ int block_reader_read_verified(struct block_reader *reader, enum block_type type
         report_flipped(check, block);
         result = 0;
     }
-    if (result == 0) // what a repair writes must be newer (rule 30)
-        lamport_observe(&check->clock, format_block_version(buffer));
-    return result;
+    if (result != 0)
+        return result;
+    uint64_t version = format_block_version(buffer);
+    lamport_observe(&check->clock, version); // what a repair writes must be newer (rule 30)
+    if (check->online != NULL && check->online->noted != NULL)
+        read_set_add(&check->online->read_set,
+                     (struct read_set_entry){*check->online->noted, block, version});
+    return 0;
 }

@@ -43,6 +43,7 @@
 #include "fsck/overlaps.h"
 #include "fsck/problem.h"
 #include "fsck/quota_sums.h"
+#include "fsck/read_set.h"
 #include "fsck/space.h"
 #include "journal/journal.h"
 
@@ -50,10 +51,12 @@ struct block_reader;
 struct seen_blocks;
 
 // The volume is in use meanwhile (fsck/scrub.h): what is looked at is held by its lock, and only
-// for that long, so no bytes are kept from one object to the next, and no object is compared with
-// another one.
+// for that long, so no bytes are kept from one object to the next.
 struct check_online {
     uint64_t blocks_read;
+    const struct scrub_object *noted; // whose blocks go into `read_set` now; NULL: nobody's
+    struct read_set read_set;
+    struct problems suspicions; // objects that contradict each other: one may have changed
 };
 
 struct block_numbers {
@@ -165,16 +168,25 @@ int pass0_read_tables(struct check *check, struct lun_tables *tables, struct tex
 void pass1_claim(struct check *check);
 void pass1_slot(struct check *check, uint32_t slot); // heartbeat, mailbox, journal header
 void pass1_slot_state(struct check *check, uint32_t slot);
-void pass2_map(struct check *check); // after space_init
+void pass2_map(struct check *check);       // after space_init
+void pass2_set_aside(struct check *check); // the space of added slots and of removed LUNs
 void pass2_group(struct check *check, uint32_t ag);
 // The inode and its tree; what a directory names is put into the table. The table grows: `record`
 // is not valid after it.
 void pass3_inode(struct check *check, struct inode_record *record);
 void pass3_orphan_list(struct check *check, uint32_t slot);
+void pass4_inode(struct check *check, const struct inode_record *record);
+void pass5_feature(struct check *check); // whether the superblock knows that files share blocks
+void pass5_group(struct check *check, uint32_t ag);
 // What each says by itself; a volume that has none is not asked for them.
 void pass6_quota_bucket(struct check *check, uint32_t slot);
 void pass6_quota_ledger(struct check *check, uint32_t slot);
 
+// Where it is reported that an object contradicts one that was looked at before.
+static inline struct problems *check_contradictions(struct check *check)
+{
+    return check->online != NULL ? &check->online->suspicions : &check->problems;
+}
 // Whether what was found so far may be put right.
 bool check_may_repair(const struct check *check);
 // The journal of a slot, for the journal's own functions.

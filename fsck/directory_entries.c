@@ -13,13 +13,20 @@ typedef unsigned long long ull;
 
 enum { COLLISION_MAX = 255 };
 
-static void report(const struct inode_items *items, enum problem problem, uint64_t block,
-                   const struct format_dirent *entry, const char *reason)
+static void report_to(struct problems *problems, const struct inode_items *items,
+                      enum problem problem, uint64_t block, const struct format_dirent *entry,
+                      const char *reason)
 {
     TEXT(name, 4 * FORMAT_NAME_BYTES_MAX + 8);
     format_name_to_text(entry->name, entry->name_length, &name);
-    problem_report(&items->check->problems, problem, block, "directory %llu, entry %s: %s",
-                   (ull)items->number, name.bytes, reason);
+    problem_report(problems, problem, block, "directory %llu, entry %s: %s", (ull)items->number,
+                   name.bytes, reason);
+}
+
+static void report(const struct inode_items *items, enum problem problem, uint64_t block,
+                   const struct format_dirent *entry, const char *reason)
+{
+    report_to(&items->check->problems, items, problem, block, entry, reason);
 }
 
 // --- the name --------------------------------------------------------------------------------
@@ -61,15 +68,15 @@ static bool is_new(const struct inode_record *record)
     return record->links_found == 0 && !(record->seen & (INODE_SEEN_VALID | INODE_SEEN_LISTED));
 }
 
-void directory_promise_compare(struct check *check, const struct directory_promise *promise,
+void directory_promise_compare(struct problems *problems, const struct directory_promise *promise,
                                uint64_t inode, uint8_t type, uint64_t generation)
 {
     if (promise->type != type)
-        problem_report(&check->problems, PROBLEM_DIRENT_TYPE, promise->block,
+        problem_report(problems, PROBLEM_DIRENT_TYPE, promise->block,
                        "inode %llu is of another type than its entry in directory %llu says",
                        (ull)inode, (ull)promise->directory);
     if (promise->generation != generation)
-        problem_report(&check->problems, PROBLEM_DIRENT_GENERATION, promise->block,
+        problem_report(problems, PROBLEM_DIRENT_GENERATION, promise->block,
                        "inode %llu has generation %llu, its entry in directory %llu says %llu",
                        (ull)inode, (ull)generation, (ull)promise->directory,
                        (ull)promise->generation);
@@ -96,18 +103,19 @@ static void take_target(struct inode_items *items, uint64_t block,
     if (is_new(record)) {
         record->generation = entry->generation;
         record->type = entry->type;
-    } else if (check->online == NULL) {
+    } else {
         struct directory_promise promise = {
             .type = entry->type,
             .generation = entry->generation,
             .block = block,
             .directory = items->number,
         };
-        directory_promise_compare(check, &promise, entry->inode, record->type, record->generation);
+        directory_promise_compare(check_contradictions(check), &promise, entry->inode, record->type,
+                                  record->generation);
     }
-    if (entry->type == DT_DIR && check->online == NULL &&
-        (record->links_found > 0 || record->seen & INODE_SEEN_ROOT))
-        report(items, PROBLEM_DIRECTORY_DOUBLE, block, entry, "it is linked elsewhere already");
+    if (entry->type == DT_DIR && (record->links_found > 0 || record->seen & INODE_SEEN_ROOT))
+        report_to(check_contradictions(check), items, PROBLEM_DIRECTORY_DOUBLE, block, entry,
+                  "it is linked elsewhere already");
 }
 
 void directory_entries_take(struct inode_items *items, uint64_t block,

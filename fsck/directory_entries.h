@@ -7,7 +7,7 @@
 
 #include "fs/format/format_decode.h"
 
-struct check;
+struct problems;
 struct inode_items;
 
 // `block`: where the item stands. `items` belongs to the directory.
@@ -21,5 +21,5 @@ struct directory_promise {
     uint64_t block; // where the entry stands
     uint64_t directory;
 };
-void directory_promise_compare(struct check *check, const struct directory_promise *promise,
+void directory_promise_compare(struct problems *problems, const struct directory_promise *promise,
                                uint64_t inode, uint8_t type, uint64_t generation);

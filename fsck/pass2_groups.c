@@ -142,7 +142,7 @@ static bool take_reference(struct tree_walk *walk, uint64_t block, const struct 
         walk->is_damaged = true;
         problem_report(&check->problems, PROBLEM_REFERENCE, block, "group %u, at %llu: %s",
                        context->ag, (ull)item->key.major, reason);
-    } else if (!check->space.is_only_counted) {
+    } else {
         uint64_t first = geometry_ag_first_block(&check->geometry, context->ag);
         reference_runs_add(&check->space.groups[context->ag].references, item->key.major - first,
                            count, owners);
@@ -239,16 +239,12 @@ void pass2_map(struct check *check)
         read_map_block(check, i);
 }
 
-static void take_added_slots(struct check *check)
+void pass2_set_aside(struct check *check)
 {
     const struct geometry *g = &check->geometry;
     for (uint32_t i = 0; i < g->added_slot_count; i++)
         space_add(&check->space, g->added_slots[i], geometry_added_slot_blocks(g), SPACE_SLOT,
                   geometry_table_slot_count(g) + i);
-}
-
-static void take_set_aside(struct check *check)
-{
     for (uint32_t lun = 0; lun < LUN_COUNT_MAX; lun++) {
         const struct lun_table *table = check->lun_tables.of[lun];
         if (table == NULL)
@@ -268,8 +264,7 @@ int pass2_groups(struct check *check)
     CHECK(check->groups != NULL);
     progress_begin(&check->progress, "allocation groups", "groups");
     pass2_map(check);
-    take_added_slots(check);
-    take_set_aside(check);
+    pass2_set_aside(check);
     for (uint32_t ag = 0; ag < ag_count; ag++) {
         if (check_cancelled(check) != 0)
             return -ECANCELED;

@@ -55,7 +55,7 @@ static void compare_with_entry(struct check *check, const struct inode_record *r
         .directory = record->linked_from,
     };
     if (record->seen & INODE_SEEN_LINKED)
-        directory_promise_compare(check, &promise, inode->number, IFTODT(inode->mode),
+        directory_promise_compare(&check->problems, &promise, inode->number, IFTODT(inode->mode),
                                   inode->generation);
 }
 
@@ -223,11 +223,11 @@ static bool take_orphan(struct tree_walk *walk, uint64_t block, const struct for
     struct inode_record *record = reason == NULL ? inode_table_add(&check->inodes, number) : NULL;
     if (record != NULL && record->seen & INODE_SEEN_LISTED)
         reason = "the inode stands on another list too";
-    else if (record != NULL && record->seen & INODE_SEEN_VALID &&
-             record->generation != generation && check->online == NULL)
+    else if (record != NULL && record->seen & INODE_SEEN_VALID && record->generation != generation)
         reason = "the inode has another generation";
     if (reason != NULL) {
-        problem_report(&check->problems, PROBLEM_ORPHAN_ITEM, block, "slot %llu, inode %llu: %s",
+        struct problems *problems = record != NULL ? check_contradictions(check) : &check->problems;
+        problem_report(problems, PROBLEM_ORPHAN_ITEM, block, "slot %llu, inode %llu: %s",
                        (ull)walk->owner, (ull)number, reason);
         return true;
     }

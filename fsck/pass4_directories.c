@@ -70,11 +70,20 @@ static void compare_orphan(struct check *check, const struct inode_record *recor
     else if (is_marked && !is_listed)
         problem_report(&check->problems, PROBLEM_ORPHAN_UNLISTED, record->number,
                        "inode %llu, list of slot %u", (ull)record->number, record->slot);
-    else if (is_listed)
+    else if (is_listed && check->online == NULL) // else its node is at it
         problem_report(&check->problems, PROBLEM_ORPHAN, record->number,
                        record->link_count == 0 ? "inode %llu is to be deleted"
                                                : "inode %llu is to be truncated",
                        (ull)record->number);
+}
+
+void pass4_inode(struct check *check, const struct inode_record *record)
+{
+    if (!(record->seen & INODE_SEEN_VALID))
+        return;
+    compare_links(check, record);
+    compare_parent(check, record);
+    compare_orphan(check, record);
 }
 
 void pass4_directories(struct check *check)
@@ -84,12 +93,6 @@ void pass4_directories(struct check *check)
         if (check->inodes.records[i].seen & INODE_SEEN_VALID)
             find_lost(check, &check->inodes.records[i]);
     }
-    for (size_t i = 0; i < check->inodes.count; i++) {
-        const struct inode_record *record = &check->inodes.records[i];
-        if (!(record->seen & INODE_SEEN_VALID))
-            continue;
-        compare_links(check, record);
-        compare_parent(check, record);
-        compare_orphan(check, record);
-    }
+    for (size_t i = 0; i < check->inodes.count; i++)
+        pass4_inode(check, &check->inodes.records[i]);
 }

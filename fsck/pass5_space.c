@@ -146,7 +146,7 @@ static bool has_shared(const struct space_group *group)
     return false;
 }
 
-static void look_at_feature(struct check *check)
+void pass5_feature(struct check *check)
 {
     bool is_said = (check->geometry.feature_incompat & FEATURE_INCOMPAT_CLONES) != 0;
     for (uint32_t ag = 0; ag < check->geometry.ag_count && !is_said; ag++) {
@@ -158,21 +158,24 @@ static void look_at_feature(struct check *check)
     }
 }
 
+void pass5_group(struct check *check, uint32_t ag)
+{
+    struct sweep sweep = {check, ag, geometry_ag_first_block(&check->geometry, ag)};
+    struct space_group *group = &check->space.groups[ag];
+    space_group_sort(group);
+    if (group->is_initialised || group->is_unreadable)
+        sweep_group(&sweep, group);
+    else if (group->run_count > 0)
+        report_uninitialised(&sweep, group);
+}
+
 void pass5_space(struct check *check)
 {
-    struct sweep sweep = {.check = check};
-    look_at_feature(check);
+    pass5_feature(check);
     progress_begin(&check->progress, "space", "groups");
     for (uint32_t ag = 0; ag < check->geometry.ag_count; ag++) {
-        struct space_group *group = &check->space.groups[ag];
         progress_update(&check->progress, environment_boot_ns(check->environment), ag,
                         check->geometry.ag_count);
-        sweep.ag = ag;
-        sweep.first_block = geometry_ag_first_block(&check->geometry, ag);
-        space_group_sort(group);
-        if (group->is_initialised || group->is_unreadable)
-            sweep_group(&sweep, group);
-        else if (group->run_count > 0)
-            report_uninitialised(&sweep, group);
+        pass5_group(check, ag);
     }
 }

@@ -33,8 +33,6 @@ static bool take_node(struct tree_walk *walk, uint64_t block)
 // One that stands in a wrong bucket is kept for its own, unless that has one.
 static void keep_record(struct check *check, const struct format_quota *record, bool is_in_place)
 {
-    if (check->online != NULL)
-        return;
     if (is_in_place || quota_sums_get(&check->quotas, record->kind, record->id)->record == NULL)
         quota_sums_put_record(&check->quotas, record);
 }
@@ -106,7 +104,7 @@ void pass6_quota_ledger(struct check *check, uint32_t slot)
             problem_report(&check->problems, PROBLEM_QUOTA_LEDGER,
                            geometry_quota_ledger_block(&check->geometry, slot, index),
                            "%s (slot %u)", reason, slot);
-        else if (check->online == NULL && quota_blocks_count(check))
+        else if (quota_blocks_count(check))
             take_entries(check, slot, disk);
     }
 }
@@ -122,7 +120,7 @@ void pass6_quota_blocks(struct check *check)
 
 void pass6_quota_inode(struct check *check, const struct format_inode *inode)
 {
-    if (check->online == NULL && quota_blocks_count(check))
+    if (quota_blocks_count(check))
         quota_sums_add_inode(&check->quotas, inode);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/scrub.h"
+#include "fsck/scrub_private.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,58 +9,46 @@
 #include "fs/base/check.h"
 #include "fs/base/coroutine.h"
 #include "fs/base/memory.h"
+#include "fs/base/sabotage.h"
 #include "fsck/block_reader.h"
-#include "fsck/check.h"
 #include "fsck/quota_blocks.h"
 
 // So that a cancel is not slept over.
 static const uint64_t nap_ns = 200000000;
 
-struct scrub {
-    struct scrub_config config;
-    struct fsck_options options;
-    struct check check;
-    struct check_online online;
-    struct scrub_status status;
-    uint64_t begun_ns;
-    bool is_cancelled;
-    char **lines; // of the object that is looked at
-    size_t line_count;
-};
-
 // --- what is found in an object ----------------------------------------------------------------
 
 static void keep_line(void *context, const char *line)
 {
-    struct scrub *scrub = context;
-    scrub->lines = memory_resize(scrub->lines, scrub->line_count + 1, sizeof(*scrub->lines));
-    scrub->lines[scrub->line_count] = strdup(line);
-    CHECK(scrub->lines[scrub->line_count] != NULL);
-    scrub->line_count++;
+    struct scrub_lines *kept = context;
+    kept->lines = memory_resize(kept->lines, kept->count + 1, sizeof(*kept->lines));
+    kept->lines[kept->count] = strdup(line);
+    CHECK(kept->lines[kept->count] != NULL);
+    kept->count++;
 }
 
 // Each object anew: what a block was called before says nothing of it now.
-static void forget_findings(struct scrub *scrub)
+static void forget(struct scrub *scrub, struct problems *problems, struct scrub_lines *kept)
 {
-    for (size_t i = 0; i < scrub->line_count; i++)
-        free(scrub->lines[i]);
-    scrub->line_count = 0;
-    memset(scrub->check.problems.counts, 0, sizeof(scrub->check.problems.counts));
+    for (size_t i = 0; i < kept->count; i++)
+        free(kept->lines[i]);
+    free(kept->lines);
+    *kept = (struct scrub_lines){.count = 0};
+    memset(problems->counts, 0, sizeof(problems->counts));
     scrub->check.flipped.count = 0;
 }
 
-static void report_findings(struct scrub *scrub)
+void scrub_report(struct scrub *scrub, struct problems *problems, struct scrub_lines *lines)
 {
-    scrub->status.problem_count += problem_count(&scrub->check.problems);
-    for (size_t i = 0; i < scrub->line_count; i++)
-        scrub->config.hooks->found(scrub->config.context, scrub->lines[i]);
-    forget_findings(scrub);
+    scrub->status.problem_count += problem_count(problems);
+    for (size_t i = 0; i < lines->count; i++)
+        scrub->config.hooks->found(scrub->config.context, lines->lines[i]);
+    forget(scrub, problems, lines);
 }
 
 // --- between objects ---------------------------------------------------------------------------
 
-// Nothing is held: whoever waits for the core, the disk or a lock goes first.
-static int breathe(struct scrub *scrub)
+int scrub_breathe(struct scrub *scrub)
 {
     struct environment *environment = scrub->config.environment;
     uint64_t rate = scrub->config.blocks_per_second;
@@ -88,6 +77,7 @@ static void follow_growth(struct scrub *scrub)
     if (now->block_count == check->geometry.block_count &&
         now->slot_count == check->geometry.slot_count)
         return;
+    scrub->has_met_change = true;
     check->geometry = *now;
     check->geometry.feature_ro_compat = features; // as the superblock said
     if (now->ag_count == before)
@@ -105,21 +95,36 @@ static int take_all(struct scrub *scrub, const struct scrub_object *objects, siz
     return result;
 }
 
-static int take(struct scrub *scrub, enum scrub_kind kind, uint64_t id)
+int scrub_take(struct scrub *scrub, enum scrub_kind kind, uint64_t id)
 {
     struct scrub_object object = {kind, id};
     return take_all(scrub, &object, 1);
 }
 
+void scrub_drop(struct scrub *scrub)
+{
+    scrub->online.noted = NULL;
+    scrub->config.hooks->drop(scrub->config.context);
+}
+
+// For an object that relations rest on: its blocks go into the read set until it is dropped.
+static int take_noted(struct scrub *scrub, enum scrub_kind kind, uint64_t id)
+{
+    int result = scrub_take(scrub, kind, id);
+    scrub->held = (struct scrub_object){kind, id};
+    scrub->online.noted = result == 0 ? &scrub->held : NULL;
+    return result;
+}
+
 // What was held is whole, so what was found counts.
 static int done(struct scrub *scrub)
 {
-    scrub->config.hooks->drop(scrub->config.context);
-    report_findings(scrub);
-    return breathe(scrub);
+    scrub_drop(scrub);
+    scrub_report(scrub, &scrub->check.problems, &scrub->findings);
+    return scrub_breathe(scrub);
 }
 
-static void begin(struct scrub *scrub, const char *what, uint64_t total)
+void scrub_begin(struct scrub *scrub, const char *what, uint64_t total)
 {
     scrub->status.what = what;
     scrub->status.done = 0;
@@ -128,25 +133,38 @@ static void begin(struct scrub *scrub, const char *what, uint64_t total)
 
 // --- the volume's own blocks ---------------------------------------------------------------------
 
+// This node may not have heard yet of what another one has changed. Places are those that it knows.
+static void follow_superblock(struct scrub *scrub, const struct geometry *found)
+{
+    struct geometry *known = &scrub->check.geometry;
+    if (found->block_count == known->block_count && found->slot_count == known->slot_count &&
+        found->ag_count == known->ag_count) {
+        *known = *found;
+    } else {
+        known->feature_ro_compat = found->feature_ro_compat;
+        scrub->has_met_change = true;
+    }
+}
+
 // Which one the mount goes by does not matter here.
 static int look_at_superblocks(struct scrub *scrub)
 {
     struct check *check = &scrub->check;
-    int result = take(scrub, SCRUB_SUPERBLOCK, 0);
+    TEXT(reported, 256);
+    int result = scrub_take(scrub, SCRUB_SUPERBLOCK, 0);
     if (result != 0)
         return result;
-    format_superblock_find(check->device, check->environment->scheduler, &check->finding);
+    result = format_superblock_find(check->device, check->environment->scheduler, &check->finding);
     scrub->online.blocks_read += FORMAT_SUPERBLOCK_COUNT;
     if (check->finding.chosen < 0)
         check->finding.chosen = 0;
-    else // another node may have turned quotas on
-        check->geometry.feature_ro_compat =
-            check->finding.places[check->finding.chosen].geometry.feature_ro_compat;
+    if (result == 0)
+        follow_superblock(scrub, &check->finding.places[check->finding.chosen].geometry);
     pass0_compare_copies(check);
-    struct lun_tables tables = {0};
-    TEXT(reported, 256);
-    pass0_read_tables(check, &tables, &reported);
-    lun_tables_deinit(&tables);
+    if (pass0_read_tables(check, &check->lun_tables, &reported) != 0 || result != 0)
+        scrub->has_met_change = true;
+    else
+        pass2_set_aside(check);
     return done(scrub);
 }
 
@@ -154,12 +172,12 @@ static int look_at_superblocks(struct scrub *scrub)
 static int look_at_slots(struct scrub *scrub)
 {
     int result = 0;
-    begin(scrub, "slots", scrub->check.geometry.slot_count);
+    scrub_begin(scrub, "slots", scrub->check.geometry.slot_count);
     pass1_claim(&scrub->check);
     for (uint32_t slot = 0; slot < scrub->check.geometry.slot_count && result == 0; slot++) {
         pass1_slot(&scrub->check, slot);
-        report_findings(scrub);
-        result = breathe(scrub);
+        scrub_report(scrub, &scrub->check.problems, &scrub->findings);
+        result = scrub_breathe(scrub);
         scrub->status.done++;
     }
     return result;
@@ -168,9 +186,9 @@ static int look_at_slots(struct scrub *scrub)
 static int look_at_orphan_lists(struct scrub *scrub)
 {
     int result = 0;
-    begin(scrub, "orphan lists", scrub->check.geometry.slot_count);
+    scrub_begin(scrub, "orphan lists", scrub->check.geometry.slot_count);
     for (uint32_t slot = 0; slot < scrub->check.geometry.slot_count && result == 0; slot++) {
-        result = take(scrub, SCRUB_ORPHANS, slot);
+        result = take_noted(scrub, SCRUB_ORPHANS, slot);
         if (result != 0)
             break;
         pass1_slot_state(&scrub->check, slot);
@@ -181,7 +199,6 @@ static int look_at_orphan_lists(struct scrub *scrub)
     return result;
 }
 
-// Whether their sums are right follows only from all inodes together.
 static int look_at_quotas(struct scrub *scrub)
 {
     static const struct {
@@ -190,9 +207,9 @@ static int look_at_quotas(struct scrub *scrub)
     } blocks[] = {{SCRUB_QUOTA, pass6_quota_bucket}, {SCRUB_LEDGER, pass6_quota_ledger}};
     uint32_t count = quota_blocks_exist(&scrub->check) ? scrub->check.geometry.slot_count : 0;
     int result = 0;
-    begin(scrub, "quotas", count);
+    scrub_begin(scrub, "quotas", count);
     for (uint32_t i = 0; i < 2 * count && result == 0; i++) {
-        result = take(scrub, blocks[i % 2].kind, i / 2);
+        result = take_noted(scrub, blocks[i % 2].kind, i / 2);
         if (result != 0)
             break;
         blocks[i % 2].look(&scrub->check, i / 2);
@@ -206,7 +223,7 @@ static int look_at_quotas(struct scrub *scrub)
 
 static int look_at_map(struct scrub *scrub)
 {
-    int result = take(scrub, SCRUB_MAP, 0);
+    int result = take_noted(scrub, SCRUB_MAP, 0);
     if (result != 0)
         return result;
     pass2_map(&scrub->check);
@@ -218,15 +235,16 @@ static int look_at_groups(struct scrub *scrub)
     struct check *check = &scrub->check;
     uint32_t count = check->geometry.ag_count;
     int result = look_at_map(scrub);
-    begin(scrub, "allocation groups", count);
+    scrub_begin(scrub, "allocation groups", count);
     for (uint32_t ag = 0; ag < count && result == 0; ag++) {
         scrub->status.done = ag;
         if (!check->space.groups[ag].is_initialised)
             continue;
-        result = take(scrub, SCRUB_GROUP, ag);
+        result = take_noted(scrub, SCRUB_GROUP, ag);
         if (result != 0)
             break;
         pass2_group(check, ag);
+        scrub->status.groups_in_use++;
         result = done(scrub);
     }
     return result;
@@ -272,7 +290,8 @@ static int look_again(struct scrub *scrub, size_t index, struct inode_record rec
 {
     struct scrub_object objects[] = {{SCRUB_INODE, record.number}, namer_of(&record)};
     bool is_root = (record.seen & INODE_SEEN_ROOT) != 0;
-    forget_findings(scrub);
+    forget(scrub, &scrub->check.problems, &scrub->findings);
+    scrub->has_met_change = true; // or damage; either way the inode is counted twice
     int result = take_all(scrub, objects, is_root ? 1 : 2);
     if (result != 0)
         return result;
@@ -283,36 +302,64 @@ static int look_again(struct scrub *scrub, size_t index, struct inode_record rec
     }
     if (result >= 0)
         return done(scrub);
-    scrub->config.hooks->drop(scrub->config.context);
+    scrub_drop(scrub);
     return result;
+}
+
+// The type of one that stands on an orphan list alone is not known yet, but it has no entries.
+static bool is_directory(const struct inode_record *record)
+{
+    return record->type == DT_DIR;
 }
 
 static int look_at_inode(struct scrub *scrub, size_t index)
 {
     struct inode_record before = scrub->check.inodes.records[index];
-    int result = take(scrub, SCRUB_INODE, before.number);
+    int result = is_directory(&before) ? take_noted(scrub, SCRUB_INODE, before.number)
+                                       : scrub_take(scrub, SCRUB_INODE, before.number);
     if (result != 0)
         return result;
     pass3_inode(&scrub->check, &scrub->check.inodes.records[index]);
     if (problem_count(&scrub->check.problems) == 0)
         return done(scrub);
-    scrub->config.hooks->drop(scrub->config.context);
+    scrub_drop(scrub);
     return look_again(scrub, index, before);
 }
 
+enum inode_choice { DIRECTORIES, ALL_OTHERS };
+
 // Those found on the way are behind it in the table.
-static int look_at_inodes(struct scrub *scrub)
+static int look_at_inodes(struct scrub *scrub, enum inode_choice choice)
 {
     struct check *check = &scrub->check;
+    uint64_t used = used_block_count(check), used_before = check->space.used_block_count;
+    bool takes_all = choice == ALL_OTHERS || SABOTAGE(scrub_files_among_directories);
     int result = 0;
-    begin(scrub, "files and directories", used_block_count(check));
-    check->space.used_block_count = 0;
-    inode_table_add(&check->inodes, check->geometry.root_inode)->seen |= INODE_SEEN_ROOT;
+    if (choice == DIRECTORIES)
+        scrub_begin(scrub, "directories", 0);
+    else
+        scrub_begin(scrub, "files", used > used_before ? used - used_before : 0);
     for (size_t next = 0; next < check->inodes.count && result == 0; next++) {
-        result = look_at_inode(scrub, next);
-        scrub->status.done = check->space.used_block_count;
+        const struct inode_record *record = &check->inodes.records[next];
+        if (!(record->seen & INODE_SEEN_CHECKED) && (takes_all || is_directory(record)))
+            result = look_at_inode(scrub, next);
+        scrub->status.done = check->space.used_block_count - used_before;
     }
     return result;
+}
+
+static int look_at_directories(struct scrub *scrub)
+{
+    struct check *check = &scrub->check;
+    struct inode_record *root = inode_table_add(&check->inodes, check->geometry.root_inode);
+    root->seen |= INODE_SEEN_ROOT;
+    root->type = DT_DIR;
+    return look_at_inodes(scrub, DIRECTORIES);
+}
+
+static int look_at_files(struct scrub *scrub)
+{
+    return look_at_inodes(scrub, ALL_OTHERS);
 }
 
 // --- all of it -----------------------------------------------------------------------------------
@@ -331,11 +378,13 @@ struct scrub *scrub_new(const struct scrub_config *config)
     check->log = config->log;
     check->geometry = *config->geometry;
     check->online = &scrub->online;
-    check->problems = (struct problems){.is_verbose = true, .line = keep_line, .context = scrub};
+    check->problems =
+        (struct problems){.is_verbose = true, .line = keep_line, .context = &scrub->findings};
+    scrub->online.suspicions = check->problems;
+    scrub->online.suspicions.context = &scrub->suspicions;
     change_log_init(&check->changes);
     check->reader = block_reader_new(check);
     space_init(&check->space, &check->geometry);
-    check->space.is_only_counted = true;
     inode_table_init(&check->inodes);
     check->groups = calloc(check->geometry.ag_count, sizeof(*check->groups));
     CHECK(check->groups != NULL);
@@ -345,8 +394,12 @@ struct scrub *scrub_new(const struct scrub_config *config)
 void scrub_free(struct scrub *scrub)
 {
     struct check *check = &scrub->check;
-    forget_findings(scrub);
-    free(scrub->lines);
+    forget(scrub, &check->problems, &scrub->findings);
+    forget(scrub, &scrub->online.suspicions, &scrub->suspicions);
+    read_set_deinit(&scrub->online.read_set);
+    lun_tables_deinit(&check->lun_tables);
+    quota_sums_deinit(&check->quotas);
+    overlaps_deinit(&check->overlaps);
     free(check->groups);
     free(check->flipped.numbers);
     inode_table_deinit(&check->inodes);
@@ -356,19 +409,18 @@ void scrub_free(struct scrub *scrub)
     free(scrub);
 }
 
+// The order is what relations need (fsck/scrub_relations.c).
 int scrub_run(struct scrub *scrub)
 {
+    static int (*const looks[])(struct scrub * scrub) = {
+        look_at_superblocks, look_at_slots,        look_at_groups, look_at_quotas,
+        look_at_directories, look_at_orphan_lists, look_at_files,
+    };
+    int result = 0;
     scrub->begun_ns = environment_boot_ns(scrub->config.environment);
-    int result = look_at_superblocks(scrub);
-    if (result == 0)
-        result = look_at_slots(scrub);
-    if (result == 0)
-        result = look_at_orphan_lists(scrub);
-    if (result == 0)
-        result = look_at_quotas(scrub);
-    if (result == 0)
-        result = look_at_groups(scrub);
-    return result == 0 ? look_at_inodes(scrub) : result;
+    for (size_t i = 0; i < sizeof(looks) / sizeof(looks[0]) && result == 0; i++)
+        result = looks[i](scrub);
+    return result == 0 && scrub->status.problem_count == 0 ? scrub_relations(scrub) : result;
 }
 
 void scrub_cancel(struct scrub *scrub)

@@ -2,21 +2,18 @@
 // fsck's checks over a volume that is in use. Each object (a group with its trees, an inode with
 // its tree, an orphan list ...) is held by its lock while it is looked at, so that what stands on
 // the disk is whole and is all there is; then it is let go. So everything is found that is wrong
-// with an object by itself: a flipped bit in any block of metadata, fields, trees, counts. What
-// follows only from all objects together (links, space used twice or lost) is left to fsck.lunfs.
+// with an object by itself: a flipped bit in any block of metadata, fields, trees, counts. If all
+// are sound they are compared with each other, as far as they have not changed meanwhile
+// (fsck/scrub_relations.c): links, space that is used twice or lost, quotas.
 //
-//   superblocks ─► claim, slots ─► orphan lists ─► quotas ─► map ─► groups ─► inodes, from the root
-//   on
+//   superblocks ─► slots ─► groups ─► quotas ─► directories ─► orphan lists ─► files ─► relations
 //
 // What a directory named may be gone when its turn comes, and something else stand there. So an
 // inode that is not right is looked at again, with the directory held that named it, and only if it
 // still does is it reported:
 //
-//   scrub    reads D: "a" is inode 7   .......................   holds 7: no inode! ─► holds D and
-//   7: others                               unlink a, 7 is freed                          no "a"
-//   any more:
-//                                        and given out as data                         nothing to
-//                                        report
+//   scrub    reads D: "a" is 7 ─────────────── holds 7: no inode! ─► holds D and 7: no "a", silence
+//   others                 unlink a: 7 is freed, and given out as data
 //
 // Runs in a coroutine of whoever provides the locks.
 #pragma once
@@ -83,6 +80,11 @@ struct scrub_status {
     uint64_t done, total; // of `what`; total 0: not known
     uint64_t blocks_read;
     uint64_t problem_count;
+    // Relations: not of what has changed meanwhile, and none if an object is damaged.
+    bool are_links_compared;
+    bool are_quotas_compared; // true too where they are off
+    uint32_t groups_compared; // whose space was, of
+    uint32_t groups_in_use;
 };
 
 struct scrub *scrub_new(const struct scrub_config *config);

@@ -39,6 +39,10 @@ static void look(const struct scrubber *scrubber, uint64_t from, struct json_obj
     status_add_number(result, "total", status.scrub.total);
     status_add_number(result, "blocks_read", status.scrub.blocks_read);
     status_add_number(result, "problems", status.scrub.problem_count);
+    status_add_flag(result, "links_compared", status.scrub.are_links_compared);
+    status_add_flag(result, "quotas_compared", status.scrub.are_quotas_compared);
+    status_add_number(result, "groups_compared", status.scrub.groups_compared);
+    status_add_number(result, "groups_in_use", status.scrub.groups_in_use);
     status_add_number(result, "elapsed_ms", status.elapsed_ns / 1000000);
     add_lines(scrubber, from, status.line_count, result);
 }

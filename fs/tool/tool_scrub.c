@@ -96,6 +96,22 @@ static struct json_object *watch(struct scrubbing *scrubbing)
     return answer;
 }
 
+// Nobody is to take a scrub for more than it was.
+static void print_left_out(struct json_object *answer)
+{
+    unsigned long long in_use = tool_number(answer, "groups_in_use");
+    unsigned long long changed = in_use - tool_number(answer, "groups_compared");
+    if (!tool_flag(answer, "links_compared")) {
+        puts("names changed meanwhile: links, space and quotas are left to the next scrub");
+        return;
+    }
+    if (changed > 0)
+        printf("%llu of %llu groups changed meanwhile: their space is left to the next scrub\n",
+               changed, in_use);
+    if (!tool_flag(answer, "quotas_compared"))
+        puts("quotas changed meanwhile: their sums are left to the next scrub");
+}
+
 static void print_end(const struct scrubbing *scrubbing, struct json_object *answer)
 {
     unsigned long long problems = tool_number(answer, "problems");
@@ -109,6 +125,8 @@ static void print_end(const struct scrubbing *scrubbing, struct json_object *ans
     else
         printf("%llu problems in %llu blocks", problems, blocks);
     printf(", %llu.%llu s\n", ms / 1000, ms % 1000 / 100);
+    if (problems == 0 && tool_text(answer, "ended_by")[0] == '\0')
+        print_left_out(answer);
     tool_print_needs_fsck(answer);
 }
 

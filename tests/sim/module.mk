@@ -95,6 +95,16 @@ tests/sabotage-export_LIBRARIES := fsck_check fs_core fs_operations fs_core fs_s
 tests/sabotage-export_LDLIBS    := -lz
 endif
 
+# Changes in the middle of a scrub (tests/unit/test_scrub.c).
+ifneq ($(SABOTAGE),)
+TEST_PROGRAMS += tests/sabotage-scrub
+tests/sabotage-scrub_SOURCES   := tests/sim/sabotage_scrub.c tests/sim/sabotage_hunt.c tests/sim/sabotage_switch.c \
+                                  tests/sim/scrub_races.c tests/sim/ring2_interrupt.c tests/sim/ring2_node.c \
+                                  tests/sim/disk.c tests/sim/disk_pages.c tests/sim/world.c
+tests/sabotage-scrub_LIBRARIES := $(tests/sabotage-export_LIBRARIES)
+tests/sabotage-scrub_LDLIBS    := -lz
+endif
+
 # Joiners in rings that break (tests/unit/test_membership_merge.c).
 ifneq ($(SABOTAGE),)
 TEST_PROGRAMS += tests/sabotage-merge

@@ -261,7 +261,7 @@ tests/unit/test_chunk_cache_LIBRARIES := fsck_check format base
 tests/unit/test_chunk_cache_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_scrub
-tests/unit/test_scrub_SOURCES   := tests/unit/test_scrub.c $(OPERATION_WORLD)
+tests/unit/test_scrub_SOURCES   := tests/unit/test_scrub.c tests/sim/scrub_races.c $(OPERATION_WORLD)
 tests/unit/test_scrub_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_scrub_LDLIBS    := -lcmocka -lz
 

@@ -10,6 +10,7 @@
 #include "fs/quota/quota.h"
 #include "fs/volume/damage.h"
 #include "fs/volume/scrubber.h"
+#include "tests/sim/scrub_races.h"
 #include "tests/unit/operation_world.h"
 
 enum { NAMES = 400, TARGETS_MAX = 32, FLIPS = 6 };
@@ -305,12 +306,29 @@ static void test_rate_and_cancel(void **state)
     end(world);
 }
 
+static void test_changes_in_the_middle(void **state)
+{
+    struct scrub_races_tally tally = {0};
+    char failure[SCRUB_RACES_FAILURE_BYTES];
+    const char *wish = getenv("HISTORIES");
+    uint64_t count = wish != NULL ? strtoull(wish, NULL, 10) : 300;
+    (void)state;
+    for (uint64_t seed = 1; seed <= count; seed++) {
+        if (scrub_races_run(seed, &tally, failure))
+            fail_msg("seed %llu: %s", (unsigned long long)seed, failure);
+    }
+    print_message("compared beside changes: links %u times, quotas %u, some groups %u\n",
+                  tally.links, tally.quotas, tally.some_groups);
+    assert_true(tally.links > 0 && tally.quotas > 0 && tally.some_groups > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         OPERATION_TEST(test_every_kind_of_block),
         OPERATION_TEST(test_busy_volume),
         OPERATION_TEST(test_rate_and_cancel),
+        cmocka_unit_test(test_changes_in_the_middle),
     };
     return cmocka_run_group_tests_name("scrub", tests, NULL, NULL);
 }

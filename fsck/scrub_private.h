@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the two halves of a scrub share: the look at each object (scrub.c), and the comparison of
+// objects with each other (scrub_relations.c).
+#pragma once
+
+#include "fsck/check.h"
+#include "fsck/scrub.h"
+
+// Problems in words, until it is known whether they count.
+struct scrub_lines {
+    char **lines;
+    size_t count;
+};
+
+struct scrub {
+    struct scrub_config config;
+    struct fsck_options options;
+    struct check check;
+    struct check_online online;
+    struct scrub_status status;
+    uint64_t begun_ns;
+    bool is_cancelled;
+    struct scrub_object held;      // if online.noted points here
+    bool has_met_change;           // something that relations rest on was seen changing
+    struct scrub_lines findings;   // of the object that is looked at
+    struct scrub_lines suspicions; // of online.suspicions
+};
+
+// Holds an object: 0 or the hook's error. Waits.
+int scrub_take(struct scrub *scrub, enum scrub_kind kind, uint64_t id);
+void scrub_drop(struct scrub *scrub);
+// Tells what `problems` has counted and `lines` has kept, and forgets it.
+void scrub_report(struct scrub *scrub, struct problems *problems, struct scrub_lines *lines);
+// Nothing is held: whoever waits for the core, the disk or a lock goes first, and the rate is kept.
+// 0 or -ECANCELED. Waits.
+int scrub_breathe(struct scrub *scrub);
+// What the status says from now on; `what` is a constant.
+void scrub_begin(struct scrub *scrub, const char *what, uint64_t total);
+
+// After all objects were looked at, and found sound: passes 4 to 6 on what has not changed
+// meanwhile. As scrub_run.
+int scrub_relations(struct scrub *scrub);

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+// What follows only from many objects together, on a volume that nobody holds still. They were
+// looked at one after the other, and are compared only where a second look (fsck/read_set.h) shows
+// that this is as good as all at one moment:
+//
+//   first look    groups ─ quotas ─ directories ─ orphan lists ─┬─ files ─┐
+//   second look                                                 │         └─ all but the files
+//                                     unchanged from here on ◄──┘
+//
+//   unchanged                          so while files were looked at        is compared
+//   superblock, directories, lists     no inode came, went or got a link    links, parents, orphans
+//   ... and a group                    none of its blocks changed hands     that group's space
+//   ... and buckets and ledgers        no owner has got or lost anything    quotas
+//
+// Files themselves may change: running machines do not stand in the way. Directories come first,
+// or this would look like a wrong count although no directory changed after it was read:
+//
+//   scrub    reads A: "f" ─ reads f: 1 link ───────────── reads B: "g" ─► f has 2 names
+//   others                                   link A/f B/g
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/memory.h"
+#include "fs/base/sabotage.h"
+#include "fsck/block_reader.h"
+#include "fsck/quota_blocks.h"
+#include "fsck/scrub_private.h"
+
+enum { INODES_A_BREATH = 4096 };
+
+struct changes {
+    bool of_names, of_quotas, of_map;
+    bool *of_groups; // one for each
+};
+
+// --- the second look -----------------------------------------------------------------------------
+
+// A block that is none of the object's any more may hold anything. Then one above it has changed.
+static bool is_unchanged(struct scrub *scrub, const struct read_set_entry *entry)
+{
+    _Alignas(8) uint8_t bytes[BLOCK_BYTES];
+    return block_reader_read(scrub->check.reader, entry->block, bytes) == 0 &&
+           format_block_version(bytes) == entry->version;
+}
+
+static void note_change(struct changes *changes, struct scrub_object object)
+{
+    if (object.kind == SCRUB_GROUP)
+        changes->of_groups[object.id] = !SABOTAGE(scrub_compares_changed_groups);
+    else if (object.kind == SCRUB_MAP)
+        changes->of_map = true;
+    else if (object.kind == SCRUB_QUOTA || object.kind == SCRUB_LEDGER)
+        changes->of_quotas = !SABOTAGE(scrub_compares_changed_quotas);
+    else
+        changes->of_names = !SABOTAGE(scrub_compares_changed_names);
+}
+
+static int validate_object(struct scrub *scrub, size_t first, size_t end, struct changes *changes)
+{
+    const struct read_set_entry *entries = scrub->online.read_set.entries;
+    int result = scrub_take(scrub, entries[first].object.kind, entries[first].object.id);
+    if (result != 0)
+        return result;
+    size_t next = first;
+    while (next < end && is_unchanged(scrub, &entries[next]))
+        next++;
+    scrub_drop(scrub);
+    if (next < end)
+        note_change(changes, entries[first].object);
+    return scrub_breathe(scrub);
+}
+
+static int validate_superblock(struct scrub *scrub)
+{
+    struct check *check = &scrub->check;
+    struct format_superblock_place before = check->finding.places[check->finding.chosen];
+    int result = scrub_take(scrub, SCRUB_SUPERBLOCK, 0);
+    if (result != 0)
+        return result;
+    format_superblock_find(check->device, check->environment->scheduler, &check->finding);
+    scrub_drop(scrub);
+    int chosen = check->finding.chosen;
+    if (chosen < 0 || check->finding.places[chosen].version != before.version ||
+        memcmp(&check->finding.places[chosen].geometry, &check->geometry,
+               sizeof(check->geometry)) != 0)
+        scrub->has_met_change = true;
+    return 0;
+}
+
+static int validate(struct scrub *scrub, struct changes *changes)
+{
+    const struct read_set *set = &scrub->online.read_set;
+    int result = 0;
+    scrub_begin(scrub, "what has changed meanwhile", set->count);
+    for (size_t first = 0; first < set->count && result == 0 && !changes->of_names;) {
+        size_t end = read_set_object_end(set, first);
+        result = validate_object(scrub, first, end, changes);
+        scrub->status.done = first = end;
+    }
+    scrub->has_met_change = scrub->has_met_change || changes->of_names;
+    return result == 0 ? validate_superblock(scrub) : result;
+}
+
+// --- comparing -----------------------------------------------------------------------------------
+
+static int report_and_breathe(struct scrub *scrub)
+{
+    scrub_report(scrub, &scrub->check.problems, &scrub->findings);
+    return scrub_breathe(scrub);
+}
+
+static int compare_links(struct scrub *scrub)
+{
+    struct check *check = &scrub->check;
+    int result = 0;
+    scrub_begin(scrub, "links", check->inodes.count);
+    scrub_report(scrub, &scrub->online.suspicions, &scrub->suspicions);
+    for (size_t i = 0; i < check->inodes.count && result == 0; i++) {
+        pass4_inode(check, &check->inodes.records[i]);
+        scrub->status.done = i + 1;
+        if ((i + 1) % INODES_A_BREATH == 0 || i + 1 == check->inodes.count)
+            result = report_and_breathe(scrub);
+    }
+    scrub->status.are_links_compared = result == 0;
+    return result;
+}
+
+static int compare_space(struct scrub *scrub, const struct changes *changes, uint32_t group_count)
+{
+    struct check *check = &scrub->check;
+    int result = 0;
+    scrub_begin(scrub, "space", group_count);
+    pass5_feature(check);
+    for (uint32_t ag = 0; ag < group_count && result == 0; ag++) {
+        bool is_in_use = check->space.groups[ag].is_initialised;
+        scrub->status.done = ag;
+        if (is_in_use ? changes->of_groups[ag] : changes->of_map)
+            continue;
+        pass5_group(check, ag);
+        scrub->status.groups_compared += is_in_use;
+        result = report_and_breathe(scrub);
+    }
+    return result;
+}
+
+static int compare_quotas(struct scrub *scrub)
+{
+    pass6_quotas(&scrub->check);
+    scrub->status.are_quotas_compared = true;
+    return report_and_breathe(scrub);
+}
+
+int scrub_relations(struct scrub *scrub)
+{
+    uint32_t group_count = scrub->check.geometry.ag_count;
+    CLEANUP_FREE bool *of_groups = memory_new(group_count * sizeof(*of_groups));
+    struct changes changes = {.of_groups = of_groups};
+    if (scrub->has_met_change)
+        return 0;
+    int result = validate(scrub, &changes);
+    if (result != 0 || scrub->has_met_change)
+        return result;
+    result = compare_links(scrub);
+    if (result == 0)
+        result = compare_space(scrub, &changes, group_count);
+    if (result == 0 && !(changes.of_quotas && quota_blocks_count(&scrub->check)))
+        result = compare_quotas(scrub);
+    return result;
+}

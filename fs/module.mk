@@ -24,6 +24,7 @@ frontend_SHELL := $(filter-out $(frontend_PURE) fs/fuse/mount_lunfs.c fs/daemon/
 PROGRAMS += mount.lunfs
 mount.lunfs_SOURCES   := fs/fuse/mount_lunfs.c
 mount.lunfs_LIBRARIES := frontend format base
+mount.lunfs_LDLIBS    := -ljson-c
 
 # umount(8)'s helper is the same program under another name, in the build folder too.
 all: $(BUILD)/umount.fuse.lunfs

@@ -5,7 +5,7 @@
 POSIX_TESTS   := names unnamed attributes permissions flags times limits data locks full
 TEST_PROGRAMS += tests/null_fuse tests/lun_proxy tests/nodes tests/survivor tests/entries tests/hold_open tests/pretended_machine \
                  tests/caching tests/caching_pages tests/shared_disk tests/open_for_write tests/together tests/visibility \
-                 tests/visibility_listing \
+                 tests/visibility_listing tests/visibility_handles tests/exerciser \
                  tests/visibility_rights tests/witness $(addprefix tests/posix_,$(POSIX_TESTS))
 
 tests/null_fuse_SOURCES := tests/bench/null_fuse.c
@@ -43,6 +43,10 @@ tests/visibility_listing_LDLIBS  := -lcmocka
 tests/visibility_rights_SOURCES := tests/cluster/visibility_rights.c tests/cluster/views.c \
                                    tests/lib/expect.c
 tests/visibility_rights_LDLIBS  := -lcmocka
+tests/visibility_handles_SOURCES := tests/cluster/visibility_handles.c tests/cluster/views.c tests/lib/expect.c
+tests/visibility_handles_LDLIBS  := -lcmocka
+tests/exerciser_SOURCES   := tests/cluster/exerciser.c tests/cluster/fight.c
+tests/exerciser_LIBRARIES := base
 
 TEST_PROGRAMS += tests/vhost_load tests/vhost_witness tests/vhost_mirror
 tests/vhost_load_SOURCES      := tests/vhost/load.c tests/vhost/front.c

@@ -19,6 +19,7 @@
 #include "fs/control/status_file_job.h"
 #include "fs/control/status_freeze.h"
 #include "fs/control/status_quota.h"
+#include "fs/control/status_remount.h"
 #include "fs/control/status_scrub.h"
 #include "fs/control/status_volume.h"
 #include "fs/daemon/log_daemon.h"
@@ -129,7 +130,7 @@ static int handle_info(struct status_source *source, struct json_object *argumen
     uint64_t now = environment_boot_ns(volume->environment);
     TEXT(options, 1024);
     (void)arguments, (void)why;
-    mount_options_to_text(source->options, &options);
+    mount_options_to_text(&source->options, &options);
     status_add_text(result, "device", source->device);
     status_add_text(result, "mount", source->directory);
     status_add_text(result, "options", options.bytes);
@@ -604,6 +605,7 @@ static const struct {
     {"freeze", handle_freeze, true},
     {"thaw", handle_thaw, true},
     {"freeze-state", handle_freeze_state, true},
+    {"remount", status_remount, true},
     {"scrub", handle_scrub, true},
     {"export-create", handle_export_create, true},
     {"export-foreign", handle_export_create, true},

@@ -5,10 +5,13 @@
 //   nodes  the members, and why the cluster waits           df     free space
 //   stat   one inode and its extents                        fence, fence-confirm
 //   freeze, thaw, freeze-state (fs/control/status_freeze.h), scrub (fs/control/status_scrub.h),
-//   defrag (fs/control/status_defrag.h), device-list, device-add (fs/control/status_devices.h),
+//   defrag (fs/control/status_file_job.h), device-list, device-add (fs/control/status_devices.h),
 //   export-create, export-delete, export-list (fs/control/status_export.h),
-//   quota-state, quota-switch, quota-report, quota-show, quota-set (fs/control/status_quota.h)
+//   quota-state, quota-switch, quota-report, quota-show, quota-set (fs/control/status_quota.h),
+//   remount (fs/control/status_remount.h)
 #pragma once
+
+#include "fs/daemon/mount_options.h"
 
 struct cluster;
 struct file_jobs;
@@ -18,7 +21,6 @@ struct fuse_server;
 struct guard_luns;
 struct json_object;
 struct log_daemon;
-struct mount_options;
 struct scrubber;
 struct solo;
 struct volume;
@@ -28,7 +30,7 @@ struct status_source {
     struct volume *volume;
     const char *device, *directory;
     const struct guard_luns *luns; // behind `device`
-    const struct mount_options *options;
+    struct mount_options options;  // as of the last remount
     struct log_daemon *log;
     struct fuse_server *fuse;    // NULL until mounted
     struct cluster *cluster;     // NULL: a local mount; joining, perhaps

@@ -14,18 +14,13 @@
 #include "fs/volume/volume_change.h"
 #include "fs/volume/volume_slots.h"
 
-// The sentence outlives the call as a member of the answer.
 static int explain(struct json_object *result, int error, const struct text *sentence,
                    const char **why)
 {
-    struct json_object *member;
     if (error == -EBUSY)
         *why = "the volume is frozen: lunfs thaw ends it";
-    if (error == 0 || sentence->length == 0)
-        return error;
-    status_add_text(result, "why", sentence->bytes);
-    json_object_object_get_ex(result, "why", &member);
-    *why = json_object_get_string(member);
+    if (error != 0 && sentence->length > 0)
+        *why = status_keep_sentence(result, sentence->bytes);
     return error;
 }
 

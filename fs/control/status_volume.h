@@ -15,6 +15,8 @@ void status_volume_add(struct json_object *result, const struct geometry *geomet
 void status_add_text(struct json_object *object, const char *name, const char *text);
 void status_add_number(struct json_object *object, const char *name, uint64_t number);
 void status_add_flag(struct json_object *object, const char *name, int flag);
+// A copy of `sentence` that lives as long as `result`: for a handler's *why.
+const char *status_keep_sentence(struct json_object *result, const char *sentence);
 // "devices": the volume's LUNs, each with "device" (its path), "id", "size_bytes", "joins".
 // `paths`: of the first one and those behind it; NULL: it is not here.
 void status_devices_add(struct json_object *result, const struct geometry *geometry,

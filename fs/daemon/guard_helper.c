@@ -229,8 +229,9 @@ static void mount_once(struct helper *helper)
     int descriptor;
     int result = -EBUSY;
     if (!helper->has_mounted)
-        result = fuse_mount_attach(config->device, config->directory, config->options->mount_flags,
-                                   &descriptor, &connection);
+        result = fuse_mount_attach(config->device, config->directory,
+                                   mount_options_kernel_flags(config->options), &descriptor,
+                                   &connection);
     int told = answer_mount(helper, result, connection);
     if (result != 0)
         return;

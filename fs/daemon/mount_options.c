@@ -221,6 +221,9 @@ static const struct {
 // Meant for mount(8), systemd or people, not for us.
 static const char *const ignored[] = {"auto",  "noauto", "nofail", "_netdev", "user", "nouser",
                                       "users", "owner",  "group",  "silent",  "loud", "nolazytime"};
+// True of every mount. The kernel shows some, and mount(8) hands them back at a remount.
+static const char *const always[] = {
+    "allow_other", "default_permissions", "user_id=0", "group_id=0", "acl", "user_xattr"};
 static const char *const ignored_prefixes[] = {"x-", "X-", "comment=", "uhelper=", "helper="};
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -249,12 +252,19 @@ static bool take_kernel_flag(struct mount_options *options, const char *option)
     return false;
 }
 
-static bool is_ignored(const char *option)
+static bool is_among(const char *option, const char *const *list, size_t count)
 {
-    for (size_t i = 0; i < COUNT(ignored); i++) {
-        if (strcmp(option, ignored[i]) == 0)
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(option, list[i]) == 0)
             return true;
     }
+    return false;
+}
+
+static bool is_ignored(const char *option)
+{
+    if (is_among(option, ignored, COUNT(ignored)) || is_among(option, always, COUNT(always)))
+        return true;
     for (size_t i = 0; i < COUNT(ignored_prefixes); i++) {
         if (strncmp(option, ignored_prefixes[i], strlen(ignored_prefixes[i])) == 0)
             return true;
@@ -292,6 +302,43 @@ static bool take_option(struct mount_options *options, const char *option, struc
     return false;
 }
 
+static bool take_changed_option(struct mount_options *options, const char *option, struct text *why)
+{
+    struct mount_options before;
+    memcpy(&before, options, sizeof(before));
+    if (strcmp(option, "remount") != 0 && !take_option(options, option, why))
+        return false;
+    before.mount_flags = options->mount_flags;
+    before.is_read_only = options->is_read_only;
+    before.atime = options->atime;
+    if (memcmp(&before, options, sizeof(before)) == 0)
+        return true;
+    text_add(why, "option '%s' cannot be changed by a remount: unmount, and mount again", option);
+    return false;
+}
+
+static bool take_all(struct mount_options *options, const char *list,
+                     bool (*take)(struct mount_options *, const char *, struct text *),
+                     struct text *why)
+{
+    while (*list != '\0') {
+        char option[OPTION_BYTES_MAX];
+        size_t length = strcspn(list, ",");
+        if (length >= sizeof(option)) {
+            text_add(why, "an option is longer than %d bytes: '%.40s...'", OPTION_BYTES_MAX, list);
+            return false;
+        }
+        memcpy(option, list, length);
+        option[length] = '\0';
+        if (!take(options, option, why))
+            return false;
+        list += length;
+        if (*list == ',')
+            list++;
+    }
+    return true;
+}
+
 // --- public ----------------------------------------------------------------------------------
 
 void mount_options_init(struct mount_options *options)
@@ -305,22 +352,33 @@ void mount_options_init(struct mount_options *options)
 
 bool mount_options_parse(struct mount_options *options, const char *list, struct text *why)
 {
-    while (*list != '\0') {
-        char option[OPTION_BYTES_MAX];
+    return take_all(options, list, take_option, why);
+}
+
+bool mount_options_change(struct mount_options *options, const char *list, struct text *why)
+{
+    options->mount_flags = 0;
+    options->is_read_only = false;
+    return take_all(options, list, take_changed_option, why);
+}
+
+bool mount_options_is_remount(const char *list)
+{
+    for (; *list != '\0'; list += *list == ',') {
         size_t length = strcspn(list, ",");
-        if (length >= sizeof(option)) {
-            text_add(why, "an option is longer than %d bytes: '%.40s...'", OPTION_BYTES_MAX, list);
-            return false;
-        }
-        memcpy(option, list, length);
-        option[length] = '\0';
-        if (!take_option(options, option, why))
-            return false;
+        if (length == strlen("remount") && memcmp(list, "remount", length) == 0)
+            return true;
         list += length;
-        if (*list == ',')
-            list++;
     }
-    return true;
+    return false;
+}
+
+unsigned long mount_options_kernel_flags(const struct mount_options *options)
+{
+    static const unsigned long atime[] = {[MOUNT_RELATIME] = MS_RELATIME,
+                                          [MOUNT_NOATIME] = MS_NOATIME,
+                                          [MOUNT_STRICTATIME] = MS_STRICTATIME};
+    return options->mount_flags | atime[options->atime];
 }
 
 bool mount_options_verify(const struct mount_options *options, struct text *why)

@@ -56,5 +56,14 @@ bool mount_options_parse(struct mount_options *options, const char *list, struct
 // What options say together: ranges, and pairs that exclude or need each other.
 bool mount_options_verify(const struct mount_options *options, struct text *why);
 
+// Takes the list of a remount. The kernel's flags are those of the list alone, as for mount(2); how
+// times of access are kept changes if it is named; all else may be named only as it is. False, with
+// a sentence in `why` and `options` undefined, if not.
+bool mount_options_change(struct mount_options *options, const char *list, struct text *why);
+// Whether the list is that of a remount.
+bool mount_options_is_remount(const char *list);
+
+// MS_* for mount(2).
+unsigned long mount_options_kernel_flags(const struct mount_options *options);
 // The options as a list that parses to the same.
 void mount_options_to_text(const struct mount_options *options, struct text *text);

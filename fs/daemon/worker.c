@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <unistd.h>
 
 #include "fs/base/block_device_aio.h"
@@ -282,6 +283,7 @@ static int make_volume(struct worker *worker)
                     (options->discard == MOUNT_DISCARD_DEFAULT && worker->device->takes_discards),
                 .strict_atime = options->atime == MOUNT_STRICTATIME,
                 .no_atime = options->atime == MOUNT_NOATIME,
+                .no_directory_atime = (options->mount_flags & MS_NODIRATIME) != 0,
                 .cache_bytes = cache_bytes(options),
                 .keep_pages = !options->is_direct && !options->no_recovery,
                 .keep_names = options->keep_names,
@@ -516,7 +518,7 @@ static void start_control(struct worker *worker)
         .device = worker->context->device->path,
         .luns = &worker->context->page->luns,
         .directory = worker->context->directory,
-        .options = worker->context->options,
+        .options = *worker->context->options,
         .log = worker->context->log,
     };
     int result = control_server_start(

@@ -219,6 +219,11 @@ static void status_of(const struct export *export, struct export_status *status)
 
 // --- creating and deleting -----------------------------------------------------------------------
 
+static bool writes_to_volume(const struct export_options *options)
+{
+    return !options->is_read_only && (options->inode & EXPORT_DEVICE) == 0;
+}
+
 static int check_options(const struct exports *exports, const struct export_options *options,
                          const char **why)
 {
@@ -255,6 +260,8 @@ static int create(struct exports *exports, const struct export_options *options,
                   const struct disk_claim *resumed, struct export_status *status, const char **why)
 {
     int result = check_options(exports, options, why);
+    if (result == 0 && exports->volume->options.read_only && writes_to_volume(options))
+        result = -EROFS;
     if (result == 0)
         result = start_lanes(exports);
     if (result != 0)
@@ -450,6 +457,16 @@ void exports_stop(struct exports *exports)
     }
 }
 
+bool exports_may_write(const struct exports *exports)
+{
+    const struct export *export;
+    LIST_FOREACH (export, &exports->all, link) {
+        if (writes_to_volume(&export->options))
+            return true;
+    }
+    return false;
+}
+
 void exports_visit(const struct exports *exports,
                    void (*visit)(void *context, const struct export_status *status), void *context)
 {
@@ -479,7 +496,6 @@ struct exports *exports_new(const struct exports_config *config)
         .luns = config->luns,
         .writes = volume->writes,
         .sector_bytes = volume->device->sector_bytes,
-        .tracks_access = !volume->options.no_atime && !volume->options.read_only,
         .failed = lane_failed,
         .context = exports,
     };

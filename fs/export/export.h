@@ -102,5 +102,7 @@ void exports_fail(struct exports *exports);
 // mount. Waits.
 void exports_stop(struct exports *exports);
 
+// Whether a disk on the volume is exported for writing, or about to be.
+bool exports_may_write(const struct exports *exports);
 void exports_visit(const struct exports *exports,
                    void (*visit)(void *context, const struct export_status *status), void *context);

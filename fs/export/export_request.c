@@ -197,7 +197,7 @@ static void transferred(struct export_request *request)
     free(request->pieces);
     request->pieces = NULL;
     if (error == 0 && is_read)
-        lane_note_read(disk->volume, disk->pass);
+        lane_note_read(disk->pass);
     else if (!is_read)
         lane_note_write(disk->pass);
     pass_leave(disk->pass);

@@ -126,13 +126,11 @@ static int settle_loaded(struct open_inode *open, struct inode *inode, bool chan
     return result == 0 && open->has_aside ? copy_on_write_end(open, inode) : result;
 }
 
-// A time of access alone does not take the inode away from another node, but once a day; and it is
-// not waited for a thaw with it.
+// A time of access alone does not take the inode away from another node, but once a day.
 static bool has_due_access(const struct open_inode *open, const struct cluster_lock *lock)
 {
-    if (atomic_load(&open->pass.accessed_ns) == 0 || !freeze_lets_write(open->volume->freeze))
-        return false;
-    return open->volume->options.strict_atime || cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
+    return open_inode_has_access(open) &&
+           (open->volume->options.strict_atime || cluster_lock_is_cached(lock, LOCK_EXCLUSIVE));
 }
 
 // The last handle was closed.
@@ -445,9 +443,13 @@ void open_inode_note_write(struct open_inode *open)
 
 void open_inode_note_read(struct open_inode *open)
 {
-    if (open->volume->options.no_atime)
-        return;
     atomic_store(&open->pass.accessed_ns, (uint64_t)environment_wall_ns(open->volume->environment));
+}
+
+bool open_inode_has_access(const struct open_inode *open)
+{
+    return atomic_load(&open->pass.accessed_ns) != 0 && relatime_is_kept(&open->volume->options) &&
+           freeze_lets_write(open->volume->freeze);
 }
 
 bool open_inode_is_dirty(const struct open_inode *open)

@@ -144,6 +144,8 @@ void open_inode_note_read(struct open_inode *open);
 bool open_inode_time_counts(const struct open_inode *open, uint64_t modified_ns,
                             struct timespec changed);
 
+// Whether a read's time is to be put into the inode: not by itself on a frozen volume (rule 24).
+bool open_inode_has_access(const struct open_inode *open);
 bool open_inode_is_dirty(const struct open_inode *open);
 // Whether it should be flushed soon, for its length.
 bool open_inode_is_long(const struct open_inode *open);

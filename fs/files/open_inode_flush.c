@@ -177,16 +177,10 @@ static int flush_step(struct open_inode *open, struct inode *inode)
 
 // --- all of it -----------------------------------------------------------------------------------
 
-// Nothing is changed for a time of access alone on a frozen volume (rule 24).
-static bool has_access(const struct open_inode *open)
-{
-    return atomic_load(&open->pass.accessed_ns) != 0 && freeze_lets_write(open->volume->freeze);
-}
-
 static int flush_all(struct open_inode *open, struct inode *inode)
 {
     int result = 0;
-    while (result == 0 && (open_inode_is_dirty(open) || has_access(open))) {
+    while (result == 0 && (open_inode_is_dirty(open) || open_inode_has_access(open))) {
         result = flush_step(open, inode);
         // Lanes may note times as fast as we fold them.
         if (written_ranges_is_empty(&open->written) && !open->has_size)

@@ -19,12 +19,18 @@ static inline bool timespec_is_after(struct timespec a, struct timespec b)
     return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
 }
 
+// Reads are noted in any case: a remount may change this.
+static inline bool relatime_is_kept(const struct volume_options *options)
+{
+    return !options->no_atime && !options->read_only;
+}
+
 // relatime: the first access after a modification or change, and one a day.
 static inline bool relatime_is_due(const struct volume_options *options, struct timespec accessed,
                                    struct timespec modified, struct timespec changed,
                                    struct timespec now)
 {
-    if (options->no_atime || !timespec_is_after(now, accessed))
+    if (!relatime_is_kept(options) || !timespec_is_after(now, accessed))
         return false;
     return options->strict_atime || !timespec_is_after(accessed, modified) ||
            !timespec_is_after(accessed, changed) || now.tv_sec - accessed.tv_sec >= 24 * 60 * 60;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/fuse/fuse_dialect.h"
 
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <string.h>
 #include <sys/sysmacros.h>
@@ -60,6 +61,13 @@ static void translate_statx(struct fuse_in_header *header, size_t bytes)
     in->handle = FUSE_DIALECT_STATX;
 }
 
+static void translate_readdir(struct fuse_in_header *header, size_t bytes)
+{
+    struct fuse_read_in *in = (struct fuse_read_in *)(header + 1);
+    if (bytes >= sizeof(*header) + sizeof(*in) && (in->flags & O_NOATIME) != 0)
+        in->fh = FUSE_DIALECT_NO_ATIME;
+}
+
 static size_t translate_setxattr(struct fuse_in_header *header, size_t bytes)
 {
     struct fuse_setxattr_in *in = (struct fuse_setxattr_in *)(header + 1);
@@ -89,6 +97,9 @@ size_t fuse_dialect_translate(struct fuse_dialect *dialect, void *request, size_
         return bytes;
     case OPCODE_STATX:
         translate_statx(header, bytes);
+        return bytes;
+    case FUSE_READDIR:
+        translate_readdir(header, bytes);
         return bytes;
     case FUSE_SETXATTR:
         return atomic_load(&dialect->has_long_setxattr) ? translate_setxattr(header, bytes) : bytes;

@@ -7,10 +7,11 @@
 //   TMPFILE                    CREATE                the name FUSE_DIALECT_NO_NAME
 //   STATX                      GETATTR of a handle   the handle FUSE_DIALECT_STATX
 //   SETXATTR with more flags   SETXATTR              FUSE_DIALECT_KILL_SGID among its flags
+//   READDIR with O_NOATIME     READDIR               the handle FUSE_DIALECT_NO_ATIME
 //
-// The last comes only if the answer to INIT asks for it, which libfuse cannot; so it is added to
-// the answer on its way out, as is leave to map files that are opened for direct I/O. A kernel that
-// knows none of this sends none of it. Pure.
+// The long SETXATTR comes only if the answer to INIT asks for it, which libfuse cannot; so it is
+// added to the answer on its way out, as is leave to map files that are opened for direct I/O. A
+// kernel that knows none of this sends none of it. Pure.
 #pragma once
 
 #include <stdatomic.h>
@@ -20,8 +21,9 @@
 
 struct attributes;
 
-#define FUSE_DIALECT_NO_NAME "/"
-#define FUSE_DIALECT_STATX   ((uint64_t)1) // handles are addresses
+#define FUSE_DIALECT_NO_NAME  "/"
+#define FUSE_DIALECT_STATX    ((uint64_t)1) // handles are addresses
+#define FUSE_DIALECT_NO_ATIME ((uint64_t)2)
 
 enum { FUSE_DIALECT_KILL_SGID = 1 << 16 }; // beside XATTR_CREATE and XATTR_REPLACE
 

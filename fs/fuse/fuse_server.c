@@ -30,14 +30,14 @@ enum {
 };
 
 // What is asked of the kernel, where it can: reads and direct I/O side by side, directories looked
-// up side by side, truncation as part of open, all locks, ACLs, and the umask told to us (a
-// directory's default list takes its place). What is not: caching writes or symlinks (other nodes
-// change them), attributes with directory entries (they cannot be lent), splice (no faster, see
-// docs/daemon.md), export by NFS.
+// up side by side, truncation as part of open, all locks, ACLs, file handles, and the umask told to
+// us (a directory's default list takes its place). What is not: caching writes or symlinks (other
+// nodes change them), attributes with directory entries (they cannot be lent), splice (no faster,
+// see docs/daemon.md).
 static const unsigned features_wanted =
     FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_ATOMIC_O_TRUNC |
     FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK |
-    FUSE_CAP_IOCTL_DIR;
+    FUSE_CAP_IOCTL_DIR | FUSE_CAP_EXPORT_SUPPORT;
 
 // --- threads ---------------------------------------------------------------------------------
 
@@ -217,7 +217,6 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
         .luns = config->luns,
         .writes = volume->writes,
         .sector_bytes = volume->device->sector_bytes,
-        .tracks_access = !volume->options.no_atime && !volume->options.read_only,
         .failed = lane_failed,
         .context = server,
     };
@@ -232,6 +231,7 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     LIST_INIT(&server->handles);
     wait_queue_init(&server->gate_waiters);
     wait_queue_init(&server->idle_waiters);
+    fuse_remains_init(&server->remains);
     fuse_server_recall_init(server);
 }
 
@@ -251,6 +251,7 @@ static void server_deinit(struct fuse_server *server)
         io_buffers_free(server->buffers);
     pthread_key_delete(server->lane_key);
     fuse_server_locks_deinit(server);
+    fuse_remains_deinit(&server->remains);
     free(server->directory);
     free(server);
 }

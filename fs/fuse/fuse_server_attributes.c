@@ -19,9 +19,13 @@ static int run_get_attributes(struct fuse_request *request)
     int result =
         operation_get_attributes(request->server->volume, fuse_request_inode(request), out);
     result = fuse_node_check(request->server, request->node, result, out);
-    if (result == 0)
-        request->loan_s = fuse_loan_s(request->server, request->node, LOAN_ATTRIBUTES);
-    return result;
+    if (result == -ESTALE || result == -ENOENT)
+        return fuse_remains_find(&request->server->remains, request->node, out) ? 0 : result;
+    if (result != 0)
+        return result;
+    fuse_remains_note(&request->server->remains, request->node, 0, out);
+    request->loan_s = fuse_loan_s(request->server, request->node, LOAN_ATTRIBUTES);
+    return 0;
 }
 
 static int run_set_attributes(struct fuse_request *request)
@@ -29,9 +33,12 @@ static int run_set_attributes(struct fuse_request *request)
     struct attributes *out = &request->out.attributes;
     int result = operation_set_attributes(request->server->volume, fuse_request_inode(request),
                                           &request->in.set.wanted, request->in.set.fields, out);
-    if (result == 0 && (request->in.set.fields & SET_MODE) != 0)
+    if (result != 0)
+        return result;
+    fuse_remains_note(&request->server->remains, request->node, 0, out);
+    if ((request->in.set.fields & SET_MODE) != 0)
         fuse_handles_note_mode(request->server, out->inode, out->stat.st_mode);
-    return result;
+    return 0;
 }
 
 static int run_statfs(struct fuse_request *request)

@@ -50,6 +50,8 @@ static int run_read(struct fuse_request *request)
         operation_read_directory(request->server->volume, fuse_request_inode(request),
                                  request->in.directory.cursor, LIST_NAMES_AHEAD, emit, &filler);
     request->out.bytes = filler.used;
+    if (result == 0 && request->in.directory.is_access)
+        operation_note_access(request->server->volume, fuse_request_inode(request));
     return result;
 }
 
@@ -79,7 +81,6 @@ static void handle_releasedir(fuse_req_t fuse, fuse_ino_t node, struct fuse_file
 static void handle_readdir(fuse_req_t fuse, fuse_ino_t node, size_t size, off_t cursor,
                            struct fuse_file_info *info)
 {
-    (void)info;
     if (size > DIRECTORY_BYTES_MAX)
         size = DIRECTORY_BYTES_MAX;
     struct fuse_request *request = fuse_request_new_buffered(fuse, &read_type, node, NULL, size);
@@ -87,6 +88,7 @@ static void handle_readdir(fuse_req_t fuse, fuse_ino_t node, size_t size, off_t 
         return;
     request->in.directory.cursor = (uint64_t)cursor;
     request->in.directory.size = size;
+    request->in.directory.is_access = cursor == 0 && info->fh != FUSE_DIALECT_NO_ATIME;
     fuse_request_forward(request);
 }
 

@@ -24,10 +24,13 @@ static bool is_cached(const struct fuse_server *server, int flags)
            !server->volume->options.strict_atime;
 }
 
-// Pages that are not lent are not there: what is, is good for the next opener, too.
+// Pages that are not lent are not there: what is, is good for the next opener, too. But a read of
+// them moves no time of access.
 static uint32_t open_flags_of(const struct fuse_handle *handle)
 {
-    return handle->is_cached ? FOPEN_KEEP_CACHE : FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
+    if (!handle->is_cached)
+        return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
+    return handle->reads_anew ? 0 : FOPEN_KEEP_CACHE;
 }
 
 // --- handles ---------------------------------------------------------------------------------
@@ -46,6 +49,7 @@ static struct fuse_handle *handle_new(struct fuse_server *server, const struct a
         .pass = open_file_pass(file),
         .flags = flags,
         .is_cached = is_cached(server, flags),
+        .reads_anew = (flags & O_NOATIME) == 0 && operation_is_access_due(server->volume, opened),
     };
     operation_note_opened(server->volume, file, handle->is_cached);
     LIST_INSERT_HEAD(&server->handles, handle, link);

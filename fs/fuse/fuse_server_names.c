@@ -3,6 +3,7 @@
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "fs/format/format.h"
 #include "fs/volume/volume.h"
@@ -16,6 +17,19 @@ static int run_lookup(struct fuse_request *request)
     if (result == 0)
         request->loan_s = fuse_loan_s(request->server, request->node, LOAN_NAMES);
     return result;
+}
+
+// For a file handle (open_by_handle_at(2)) whose inode the kernel has forgotten, or never knew: "."
+// of any kind of file, ".." of a directory. The node id may be anything.
+static int run_look_at_handle(struct fuse_request *request)
+{
+    struct attributes *found = &request->out.attributes;
+    struct volume *volume = request->server->volume;
+    int result = operation_get_attributes(volume, fuse_request_inode(request), found);
+    result = fuse_node_check(request->server, request->node, result, found);
+    if (result != 0 || strcmp(request->name, ".") == 0)
+        return result;
+    return operation_lookup(volume, fuse_request_inode(request), "..", found);
 }
 
 static int run_make_node(struct fuse_request *request)
@@ -68,8 +82,11 @@ static int run_rename(struct fuse_request *request)
 
 static int run_read_link(struct fuse_request *request)
 {
-    return operation_read_link(request->server->volume, fuse_request_inode(request),
-                               request->buffer);
+    struct volume *volume = request->server->volume;
+    int result = operation_read_link(volume, fuse_request_inode(request), request->buffer);
+    if (result >= 0)
+        operation_note_access(volume, fuse_request_inode(request));
+    return result;
 }
 
 static int reply_read_link(struct fuse_request *request)
@@ -79,6 +96,8 @@ static int reply_read_link(struct fuse_request *request)
 
 static const struct fuse_request_type lookup_type = {"lookup", run_lookup, fuse_reply_request_entry,
                                                      false, NULL};
+static const struct fuse_request_type look_at_handle_type = {
+    "lookup of a handle", run_look_at_handle, fuse_reply_request_entry, false, NULL};
 static const struct fuse_request_type make_node_type = {"mknod", run_make_node,
                                                         fuse_reply_request_entry, false, NULL};
 static const struct fuse_request_type make_directory_type = {"mkdir", run_make_directory,
@@ -106,7 +125,8 @@ static void forward_name(fuse_req_t fuse, const struct fuse_request_type *type, 
 
 static void handle_lookup(fuse_req_t fuse, fuse_ino_t parent, const char *name)
 {
-    forward_name(fuse, &lookup_type, parent, name);
+    bool is_dots = strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
+    forward_name(fuse, is_dots ? &look_at_handle_type : &lookup_type, parent, name);
 }
 
 static void handle_unlink(fuse_req_t fuse, fuse_ino_t parent, const char *name)
@@ -178,8 +198,23 @@ static void handle_readlink(fuse_req_t fuse, fuse_ino_t node)
         fuse_request_forward(request);
 }
 
+static void handle_forget(fuse_req_t fuse, fuse_ino_t node, uint64_t lookups)
+{
+    fuse_remains_forget(&fuse_server_of(fuse)->remains, node, lookups);
+    fuse_reply_none(fuse);
+}
+
+static void handle_forget_many(fuse_req_t fuse, size_t count, struct fuse_forget_data *nodes)
+{
+    for (size_t i = 0; i < count; i++)
+        fuse_remains_forget(&fuse_server_of(fuse)->remains, nodes[i].ino, nodes[i].nlookup);
+    fuse_reply_none(fuse);
+}
+
 void fuse_server_add_names(struct fuse_lowlevel_ops *operations)
 {
+    operations->forget = handle_forget;
+    operations->forget_multi = handle_forget_many;
     operations->lookup = handle_lookup;
     operations->mknod = handle_mknod;
     operations->mkdir = handle_mkdir;

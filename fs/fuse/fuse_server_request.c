@@ -364,7 +364,11 @@ int fuse_reply_request_entry(struct fuse_request *request)
     struct fuse_entry_param entry;
     fuse_entry_from_attributes(request->server, &request->out.attributes, &entry);
     entry.entry_timeout = request->loan_s;
-    return fuse_reply_entry(request->fuse, &entry);
+    fuse_remains_note(&request->server->remains, entry.ino, 1, &request->out.attributes);
+    int result = fuse_reply_entry(request->fuse, &entry);
+    if (result != 0)
+        fuse_remains_forget(&request->server->remains, entry.ino, 1);
+    return result;
 }
 
 int fuse_reply_request_buffer(struct fuse_request *request)

@@ -21,6 +21,7 @@
 #include "fs/files/file_usage.h"
 #include "fs/files/live_inode.h"
 #include "fs/fuse/fuse_dialect.h"
+#include "fs/fuse/fuse_remains.h"
 #include "fs/fuse/fuse_server.h"
 #include "fs/lanes/lane.h"
 #include "fs/locks/cluster_lock.h"
@@ -45,6 +46,7 @@ struct fuse_handle {
     // which others.
     uint64_t clone_token, clone_source, clone_group;
     bool is_cached;  // the kernel keeps what it reads through it
+    bool reads_anew; // ... but not what it has from before
     bool took_locks; // core: locks may have to be dropped at its release
     // The file is set-user-id or set-group-id: a write by others than root must drop that, which
     // is the core's. As of the open, and of what this mount changed since.
@@ -124,6 +126,7 @@ struct fuse_request {
         struct {
             uint64_t cursor;
             size_t size;
+            bool is_access; // its time is to be noted
         } directory;
         struct {
             struct range_lock lock;
@@ -159,6 +162,7 @@ struct fuse_server {
     struct io_buffers *buffers;
     struct fuse_session *session;
     struct fuse_dialect dialect;
+    struct fuse_remains remains;
     char *directory; // of the mount, absolute
 
     pthread_t session_thread;

@@ -8,6 +8,7 @@
 // The mount becomes lunfsd, which returns when the mount is live. The unmount returns when lunfsd
 // has left the cluster, so that whoever comes next (fsck, a shutdown) finds a volume at rest.
 #include <errno.h>
+#include <json-c/json.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -18,13 +19,18 @@
 #include <unistd.h>
 
 #include "fs/base/text.h"
+#include "fs/control/control_client.h"
 #include "fs/daemon/mount_options.h"
 #include "fs/daemon/run_lock.h"
 #include "fs/daemon/startup.h"
 #include "fs/daemon/volume_probe.h"
 #include "fs/fuse/fuse_mount.h"
 
-enum { LEAVE_PATIENCE_MS = 60000, OPTIONS_BYTES_MAX = 4096 };
+enum {
+    LEAVE_PATIENCE_MS = 60000,
+    REMOUNT_TRIES = 60, // of about a second each (fs/control/control_protocol.h)
+    OPTIONS_BYTES_MAX = 4096,
+};
 
 static int fail(int exit_code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
@@ -55,6 +61,7 @@ static int usage_mount(void)
           "  mount -t lunfs /dev/mapper/lun0 /vm\n"
           "  mount -t lunfs UUID=4c6f... /vm -o noatime\n"
           "  mount -t lunfs LABEL=vmstore /vm -o local\n"
+          "  mount -o remount,ro /vm\n"
           "Options and exit codes: see mount.lunfs(8).\n",
           stderr);
     return MOUNT_EXIT_USAGE;
@@ -117,6 +124,53 @@ static int become_daemon(const struct request *request, const char *device)
     return fail(MOUNT_EXIT_SYSTEM, "%s: %s", path, strerror(errno));
 }
 
+// 0 with the kernel's flags, or the error with a sentence. The daemon may take longer over making
+// all durable than one request waits.
+static int ask_for_remount(const char *socket, const char *options, bool is_dry_run,
+                           unsigned long *flags, struct text *why)
+{
+    struct json_object *arguments = json_object_new_object(), *answer = NULL;
+    int error = -EBUSY;
+    json_object_object_add(arguments, "options", json_object_new_string(options));
+    json_object_object_add(arguments, "dry_run", json_object_new_boolean(is_dry_run));
+    for (int i = 0; i < REMOUNT_TRIES && error == -EBUSY; i++) {
+        text_init(why, why->bytes, why->capacity);
+        error = control_client_call(socket, "remount", arguments, &answer, why);
+    }
+    json_object_put(arguments);
+    if (error != 0)
+        return error;
+    *flags = json_object_get_uint64(json_object_object_get(answer, "kernel_flags"));
+    json_object_put(answer);
+    return 0;
+}
+
+// The kernel refuses `ro` while a file is open for writing, so it goes before the daemon.
+static int remount(const struct request *request)
+{
+    char directory[PATH_MAX], socket[RUN_PATH_BYTES];
+    uint8_t volume_id[16];
+    unsigned long flags = 0;
+    TEXT(why, 700);
+    if (realpath(request->directory, directory) == NULL)
+        return fail(MOUNT_EXIT_FAILURE, "%s: %s", request->directory, strerror(errno));
+    if (!run_lock_find(directory, volume_id))
+        return fail(MOUNT_EXIT_FAILURE, "%s: no lunfs volume is mounted there", directory);
+    run_path(volume_id, CONTROL_SOCKET_SUFFIX, socket);
+    int error = ask_for_remount(socket, request->options.bytes, true, &flags, &why);
+    if (error == 0 && !request->is_fake) {
+        if (mount(NULL, directory, NULL, MS_REMOUNT | flags, NULL) != 0)
+            return fail(MOUNT_EXIT_FAILURE, "%s: %s", directory,
+                        errno == EBUSY ? "a file is open for writing: `lunfs locks` says which"
+                                       : strerror(errno));
+        error = ask_for_remount(socket, request->options.bytes, false, &flags, &why);
+    }
+    if (error == 0)
+        return MOUNT_EXIT_OK;
+    return fail(error == -EINVAL ? MOUNT_EXIT_USAGE : MOUNT_EXIT_FAILURE, "%s: %s", directory,
+                why.bytes);
+}
+
 static int run_mount(int argc, char **argv)
 {
     static char options[OPTIONS_BYTES_MAX];
@@ -128,6 +182,8 @@ static int run_mount(int argc, char **argv)
     int exit_code = parse_mount(argc, argv, &request);
     if (exit_code != MOUNT_EXIT_OK)
         return exit_code;
+    if (mount_options_is_remount(options))
+        return remount(&request);
     mount_options_init(&parsed);
     if (!mount_options_parse(&parsed, options, &why) || !mount_options_verify(&parsed, &why))
         return fail(MOUNT_EXIT_USAGE, "%s", why.bytes);

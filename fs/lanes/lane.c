@@ -131,10 +131,8 @@ static bool transfer_mapped(struct lane *lane, struct pass *pass, bool is_write,
     return true;
 }
 
-void lane_note_read(const struct lane_volume *volume, struct pass *pass)
+void lane_note_read(struct pass *pass)
 {
-    if (!volume->tracks_access)
-        return;
     uint64_t now = clock_ns(CLOCK_REALTIME);
     uint64_t noted = atomic_load_explicit(&pass->accessed_ns, memory_order_relaxed);
     if (now - noted >= access_grain_ns)
@@ -173,16 +171,16 @@ static bool read_entered(struct lane *lane, struct pass *pass, uint64_t offset, 
     return true;
 }
 
-bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, uint64_t offset, size_t length,
-               const uint8_t **data, ssize_t *result)
+bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_access, uint64_t offset,
+               size_t length, const uint8_t **data, ssize_t *result)
 {
     if (length > LANE_TRANSFER_BYTES_MAX || !lane_enter(lane->volume, pass, kind)) {
         count(&lane->counters.forwarded, 1);
         return false;
     }
     bool served = read_entered(lane, pass, offset, length, data, result);
-    if (served)
-        lane_note_read(lane->volume, pass);
+    if (served && is_access)
+        lane_note_read(pass);
     pass_leave(pass);
     count(served ? &lane->counters.reads : &lane->counters.forwarded, 1);
     if (served && *result > 0)

@@ -38,7 +38,6 @@ struct lane_volume {
     const struct lun_map *luns; // the worker's one description of each LUN, O_DIRECT
     struct write_log *writes;   // NULL: nobody will ask what was written
     uint32_t sector_bytes;      // of the LUN: 512 or 4096
-    bool tracks_access;         // note the time of reads for the core
     // Called on a lane's thread when the LUN refused an I/O: `error` is negative. May not block.
     void (*failed)(void *context, int error);
     void *context;
@@ -66,9 +65,9 @@ void lane_deinit(struct lane *lane);
 // read, and nothing written that the core will not write again. At most LANE_TRANSFER_BYTES_MAX.
 //
 // A read may begin and end anywhere, and is of kind PASS_READ or PASS_FILL; *data points into the
-// lane's buffer, until its next call.
-bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, uint64_t offset, size_t length,
-               const uint8_t **data, ssize_t *result);
+// lane's buffer, until its next call. `is_access`: its time is noted.
+bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_access, uint64_t offset,
+               size_t length, const uint8_t **data, ssize_t *result);
 // A write of part of a sector is the core's (rule 25). `data` need not be aligned.
 bool lane_write(struct lane *lane, struct pass *pass, uint64_t offset, const void *data,
                 size_t length, ssize_t *result);
@@ -80,7 +79,7 @@ bool lane_write(struct lane *lane, struct pass *pass, uint64_t offset, const voi
 bool lane_enter(const struct lane_volume *volume, struct pass *pass, unsigned kind);
 // The file was read or written just now. Before the pass is left: whoever drains it then finds the
 // time.
-void lane_note_read(const struct lane_volume *volume, struct pass *pass);
+void lane_note_read(struct pass *pass);
 void lane_note_write(struct pass *pass);
 // A write to the volume's byte `offset` has ended, however it did. Before the pass is left.
 static inline void lane_note_written(struct write_log *writes, uint64_t offset, uint64_t length)

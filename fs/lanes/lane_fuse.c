@@ -33,7 +33,8 @@ static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t o
     bool is_page = fills_pages(info);
     unsigned kind = is_page && fuse_server_of(fuse)->keeps_pages ? PASS_FILL : PASS_READ;
     if (handle->pass != NULL && lane != NULL &&
-        lane_read(lane, handle->pass, kind, (uint64_t)offset, length, &data, &result))
+        lane_read(lane, handle->pass, kind, (info->flags & O_NOATIME) == 0, (uint64_t)offset,
+                  length, &data, &result))
         answer_data(fuse, data, result);
     else
         fuse_files_forward_read(fuse, node, (uint64_t)offset, length, info, is_page);

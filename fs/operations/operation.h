@@ -169,6 +169,11 @@ ssize_t operation_copy(struct volume *volume, struct open_file *from, uint64_t f
 // mode: 0, FALLOC_FL_KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE[|KEEP_SIZE]; others -EOPNOTSUPP.
 int operation_allocate(struct volume *volume, struct open_file *file, int mode, uint64_t offset,
                        uint64_t length);
+// Whether reading that inode now would move its time of access. Does not wait.
+bool operation_is_access_due(struct volume *volume, const struct attributes *of);
+// A directory or a symbolic link was read: its time of access moves if that is due, and if nobody
+// else is at the inode. Waits.
+void operation_note_access(struct volume *volume, uint64_t inode);
 // whence: SEEK_HOLE, SEEK_DATA.
 off_t operation_seek(struct volume *volume, struct open_file *file, off_t offset, int whence);
 // All that this node acknowledged for the file (or the volume) is durable when it returns.

@@ -12,12 +12,26 @@
 #include "fs/structures/inode_acl.h"
 #include "fs/volume/volume.h"
 
+// Data in the inode, or in pages that the kernel has not written back, has no block. But tar(1) and
+// others take a file without any for one hole, and store none of it.
+static bool may_have_data_without_blocks(const struct inode *inode, const struct open_inode *open,
+                                         off_t size)
+{
+    if (size == 0 || !inode_is_regular(inode))
+        return false;
+    return size <= TREE_VALUE_BYTES_MAX ||
+           (open != NULL &&
+            page_loans_may_be_changed(&open->pages, inode->volume->locks, inode->number));
+}
+
 void operation_fill_attributes(const struct inode *inode, struct attributes *out)
 {
     const struct open_inode *open = open_inode_find(inode->volume, inode->number);
     inode_get_attributes(inode, out);
     if (open != NULL)
         open_inode_overlay(open, out);
+    if (out->stat.st_blocks == 0 && may_have_data_without_blocks(inode, open, out->stat.st_size))
+        out->stat.st_blocks = 1;
 }
 
 int operation_get_attributes(struct volume *volume, uint64_t number, struct attributes *out)
@@ -222,7 +236,9 @@ static int set_attributes(struct inode *inode, const struct attributes *wanted, 
         open_inode_drain(open); // lanes write no more before they are let in anew
     if (result == 0 && (fields & SET_SIZE) != 0)
         result = file_size_set(inode, open, (uint64_t)wanted->stat.st_size);
-    if (result != 0 || (fields & ~(unsigned)(SET_SIZE | SET_SIZE_OF_IMAGE)) == 0)
+    // No field at all is chown(-1, -1), which moves the time of the last change.
+    bool is_size_alone = fields != 0 && (fields & ~(unsigned)(SET_SIZE | SET_SIZE_OF_IMAGE)) == 0;
+    if (result != 0 || is_size_alone)
         return result;
     struct transaction t;
     transaction_init(&t, inode->volume, inode->number);

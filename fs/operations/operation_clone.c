@@ -89,15 +89,6 @@ static void unload(struct cloning *c)
     c->is_loaded = false;
 }
 
-// Processes may have changed pages of mappings that the kernel has not written back yet.
-static int call_pages_in(struct volume *volume, uint64_t number)
-{
-    struct open_inode *open = open_inode_find(volume, number);
-    if (open == NULL || !page_loans_may_be_changed(&open->pages, volume->locks, number))
-        return 0;
-    return page_loans_drop(&open->pages, volume->locks, number);
-}
-
 static int check_target(const struct cloning *c)
 {
     if (!inode_is_regular(&c->from) || !inode_is_regular(&c->to))
@@ -185,7 +176,7 @@ static int lock_all(struct group *group)
     for (size_t i = 0; i < group->count && result == 0; i++) {
         numbers[2 * i] = group->pairs[i].from;
         numbers[2 * i + 1] = group->pairs[i].to;
-        result = call_pages_in(group->volume, group->pairs[i].from);
+        result = operation_call_pages_in(group->volume, group->pairs[i].from);
     }
     if (result == 0)
         result = inode_locks_acquire(&group->locks, group->volume, numbers, 2 * group->count);
@@ -345,7 +336,7 @@ static int clone_range(struct volume *volume, uint64_t from, uint64_t to, struct
 {
     struct cloning c = {.is_loaded = false};
     struct inode_locks locks;
-    int result = call_pages_in(volume, from);
+    int result = operation_call_pages_in(volume, from);
     if (result == 0)
         result = inode_locks_acquire(&locks, volume, (uint64_t[]){from, to}, 2);
     if (result != 0)

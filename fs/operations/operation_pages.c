@@ -3,6 +3,7 @@
 // and closes that change what filling them takes.
 #include <fcntl.h>
 
+#include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/cluster_lock.h"
@@ -91,9 +92,17 @@ ssize_t operation_fill(struct volume *volume, struct open_file *file, uint64_t n
     if (result != 0)
         return result;
     lend(file->inode, lock_of(&filling, file->inode), node);
-    result = operation_read_locked(file->inode, &filling.inode, offset, buffer, length);
+    result = operation_read_locked(file, &filling.inode, offset, buffer, length);
     release(&filling, file->inode);
     return result;
+}
+
+int operation_call_pages_in(struct volume *volume, uint64_t number)
+{
+    struct open_inode *open = open_inode_find(volume, number);
+    if (open == NULL || !page_loans_may_be_changed(&open->pages, volume->locks, number))
+        return 0;
+    return page_loans_drop(&open->pages, volume->locks, number);
 }
 
 static bool may_write(const struct open_file *file)

@@ -64,8 +64,11 @@ ssize_t operation_write_together(struct open_file *file, uint64_t offset, const 
 // no regular file; -EBUSY: the disk of a machine on another node; or what `run` answers.
 typedef int operation_step(struct inode *inode, struct open_inode *open, void *context);
 int operation_step_file(struct volume *volume, uint64_t number, operation_step *run, void *context);
+// What processes of this node have changed in mappings of the file, and the kernel has not written
+// back yet, is in the file after it. No lock is held. 0 or the volume's failure. Waits.
+int operation_call_pages_in(struct volume *volume, uint64_t number);
 // As operation_read, under LOCK_INODE, the inode loaded.
-ssize_t operation_read_locked(struct open_inode *open, struct inode *inode, uint64_t offset,
+ssize_t operation_read_locked(struct open_file *file, struct inode *inode, uint64_t offset,
                               void *buffer, size_t length);
 
 // Before a look into the directory, with no lock held: gets its next files if that is due

@@ -2,6 +2,7 @@
 // Reading what lanes cannot: holes, unwritten and inline content, and the first read after the
 // right came to this node (which lets lanes do the rest). Where nodes write the file they read it
 // under the right that lets the others go on (fs/operations/operation_together.c).
+#include <fcntl.h>
 #include <string.h>
 
 #include "fs/base/block_device.h"
@@ -75,9 +76,10 @@ static int read_range(struct inode *inode, const struct open_inode *open, uint64
     return result;
 }
 
-ssize_t operation_read_locked(struct open_inode *open, struct inode *inode, uint64_t offset,
+ssize_t operation_read_locked(struct open_file *file, struct inode *inode, uint64_t offset,
                               void *buffer, size_t length)
 {
+    struct open_inode *open = file->inode;
     uint64_t size = open_inode_size(open, inode);
     int result = open_inode_publish(open, inode, offset / BLOCK_BYTES,
                                     (offset + length + BLOCK_BYTES - 1) / BLOCK_BYTES);
@@ -88,7 +90,8 @@ ssize_t operation_read_locked(struct open_inode *open, struct inode *inode, uint
     result = read_range(inode, open, offset, buffer, length);
     if (result != 0)
         return result;
-    open_inode_note_read(open);
+    if ((file->flags & O_NOATIME) == 0)
+        open_inode_note_read(open);
     return (ssize_t)length;
 }
 
@@ -101,7 +104,7 @@ ssize_t operation_read(struct volume *volume, struct open_file *file, uint64_t o
     ssize_t result = live_inode_acquire(&inode, &set, volume, file->inode->number, LOCK_SHARED);
     if (result != 0)
         return result;
-    result = operation_read_locked(file->inode, &inode, offset, buffer, length);
+    result = operation_read_locked(file, &inode, offset, buffer, length);
     live_inode_release(&inode, &set);
     return result;
 }

@@ -64,7 +64,10 @@ off_t operation_seek(struct volume *volume, struct open_file *file, off_t offset
         return -EINVAL;
     if (offset < 0)
         return -ENXIO;
-    int result = acquire_flushed(&inode, &set, volume, file->inode->number);
+    // A hole that was written through a mapping is none: cp(1) would leave it out.
+    int result = operation_call_pages_in(volume, file->inode->number);
+    if (result == 0)
+        result = acquire_flushed(&inode, &set, volume, file->inode->number);
     if (result != 0)
         return result;
     off_t found = seek_loaded(&inode, offset, whence);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
+#include <string.h>
 
 #include "fs/base/error.h"
 #include "fs/operations/operation_private.h"
@@ -130,6 +131,9 @@ int operation_set_xattr(struct volume *volume, uint64_t number, const char *name
     if (operation_is_acl(name))
         return operation_set_acl(volume, number, name, change.value, size,
                                  (flags & SET_XATTR_KILL_SGID) != 0);
+    // The kernel asks for no permission at all for these names: it leaves that to who knows them.
+    if (strncmp(name, "system.", strlen("system.")) == 0)
+        return -EOPNOTSUPP;
     if (size > XATTR_VALUE_BYTES_MAX)
         return -E2BIG;
     return change_one(volume, number, &change);

@@ -150,7 +150,8 @@ static void directories(int a, int b, long round)
     must(unlinkat(a, "directory/below", AT_REMOVEDIR), "rmdir");
     must(unlinkat(a, "directory", AT_REMOVEDIR), "rmdir");
     expect(!is_there(b, "directory"), "a directory that was removed", round);
-    expect(fstat(open_directory, &parent) != 0, "attributes of a removed directory", round);
+    must(fstat(open_directory, &parent), "fstat");
+    expect(parent.st_nlink == 0, "links of a removed directory", round);
     close(open_directory);
     must(unlinkat(b, "moved", 0), "unlink");
 }

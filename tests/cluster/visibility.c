@@ -460,6 +460,22 @@ static void free_space_is_seen(void **state)
     expect_free(v, before_mib, 0);
 }
 
+static void unlinked_fifo_lives_while_open_elsewhere(void **state)
+{
+    const struct views *v = *state;
+    struct stat left;
+
+    MUST(mkfifoat(v->a, "pipe", 0600));
+    int fifo = MUST(openat(v->b, "pipe", O_RDWR | O_CLOEXEC));
+    MUST(fchmod(fifo, 0640));
+    MUST(unlinkat(v->a, "pipe", 0));
+    MUST(fstat(fifo, &left));
+    assert_int_equal(left.st_mode, S_IFIFO | 0640);
+    assert_int_equal(left.st_nlink, 0);
+    MUST_FAIL(faccessat(v->b, "pipe", F_OK, 0), ENOENT);
+    close(fifo);
+}
+
 // Nodes that close a file without a name at the same moment find each other's right in their way:
 // one of them frees it all the same (rule 14).
 static void file_closed_on_both_nodes_is_freed(void **state)
@@ -497,6 +513,7 @@ int main(void)
         cmocka_unit_test(appends_find_the_end),
         cmocka_unit_test(holes_are_seen),
         cmocka_unit_test(unlinked_file_lives_while_open_elsewhere),
+        cmocka_unit_test(unlinked_fifo_lives_while_open_elsewhere),
         cmocka_unit_test(range_locks_exclude),
         cmocka_unit_test(lock_owner_is_told),
         cmocka_unit_test(flocks_exclude),

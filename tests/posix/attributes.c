@@ -171,6 +171,12 @@ static void times_follow_changes(void **state)
 
     before = after;
     clock_pass(before.st_ctim);
+    MUST(chown("file", (uid_t)-1, (gid_t)-1));
+    after = attributes_of("file");
+    assert_true(is_before(before.st_ctim, after.st_ctim));
+
+    before = after;
+    clock_pass(before.st_ctim);
     MUST(link("file", "second"));
     after = attributes_of("file");
     assert_true(is_before(before.st_ctim, after.st_ctim));
@@ -213,6 +219,7 @@ static void xattrs_are_kept(void **state)
     MUST_FAIL(getxattr("file", "user.none", value, sizeof(value)), ENODATA);
     MUST(removexattr("file", "user.one"));
     MUST_FAIL(removexattr("file", "user.one"), ENODATA);
+    MUST_FAIL(setxattr("file", "system.of-anybody", "x", 1, 0), EOPNOTSUPP);
 }
 
 static void xattrs_are_listed(void **state)

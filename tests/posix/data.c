@@ -274,6 +274,30 @@ static void holes_are_found(void **state)
 }
 
 // A very sparse file: far offsets work, and cost nothing in between.
+// tar --sparse stores nothing of a file that has no blocks.
+static void data_is_never_without_blocks(void **state)
+{
+    int file = workplace_file("file", "");
+    char bytes[1000];
+    struct stat unsynced;
+
+    (void)state;
+    memset(bytes, 'x', sizeof(bytes));
+    MUST_MOVE(write(file, bytes, sizeof(bytes)), sizeof(bytes));
+    assert_true(allocated_bytes(file) > 0);
+    MUST(ftruncate(file, 0));
+    MUST(ftruncate(file, 4 * BLOCK));
+    assert_int_equal(allocated_bytes(file), 0);
+    char *map = mmap(NULL, 4 * BLOCK, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    if (map != MAP_FAILED) {
+        map[BLOCK] = 'x';
+        MUST(fstat(file, &unsynced));
+        assert_true(unsynced.st_blocks > 0);
+        munmap(map, 4 * BLOCK);
+    }
+    close(file);
+}
+
 static void far_offsets(void **state)
 {
     const off_t far = (off_t)1 << 42;
@@ -341,6 +365,8 @@ static void mappings(void **state)
     assert_int_equal(ftruncate(file, 4 * BLOCK), 0);
     assert_int_equal(map[2 * BLOCK], 0);
     map[3 * BLOCK] = 'w';
+    assert_in_range(lseek(file, 2 * BLOCK, SEEK_DATA), 2 * BLOCK,
+                    3 * BLOCK); // though not written back
     munmap(map, 4 * BLOCK);
     expect_byte(file, 3 * BLOCK, 'w');
     expect_byte(file, 2 * BLOCK, 0);
@@ -472,6 +498,7 @@ int main(void)
         WORKPLACE_TEST(punch),
         WORKPLACE_TEST(zero_range),
         WORKPLACE_TEST(holes_are_found),
+        WORKPLACE_TEST(data_is_never_without_blocks),
         WORKPLACE_TEST(far_offsets),
         WORKPLACE_TEST(sync_family),
         WORKPLACE_TEST(mappings),

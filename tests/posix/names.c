@@ -89,6 +89,7 @@ static void directories(void **state)
 static void removed_current_directory(void **state)
 {
     int directory, parent = MUST(open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    struct stat left;
 
     (void)state;
     MUST(mkdir("directory", 0755));
@@ -96,6 +97,8 @@ static void removed_current_directory(void **state)
     MUST(rmdir("directory"));
     MUST_FAIL(openat(directory, "file", O_CREAT | O_WRONLY, 0600), ENOENT);
     MUST_FAIL(mkdirat(directory, "below", 0700), ENOENT);
+    MUST(fstat(directory, &left));
+    assert_true(S_ISDIR(left.st_mode) && left.st_nlink == 0);
     close(directory);
     MUST(fchdir(parent));
     close(parent);

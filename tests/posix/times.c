@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Times: their range, to the nanosecond; birth; when reading moves them.
+#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -133,6 +134,65 @@ static void reading_moves_an_older_time(void **state)
     expect_time(after.st_ctim, before.st_ctim);
 }
 
+static void make_old(const char *name)
+{
+    const struct timespec old[2] = {{1000, 0}, {2000, 0}};
+
+    MUST(utimensat(AT_FDCWD, name, old, AT_SYMLINK_NOFOLLOW));
+}
+
+static bool is_old(const char *name)
+{
+    return attributes_of(name).st_atim.tv_sec == 1000;
+}
+
+static void list(const char *name, int flags)
+{
+    DIR *directory = fdopendir(MUST(open(name, O_RDONLY | O_CLOEXEC | flags)));
+
+    assert_non_null(readdir(directory));
+    closedir(directory);
+}
+
+static void directories_and_links_have_such_times(void **state)
+{
+    bool keeps_none = getenv("TEST_NOATIME") != NULL;
+    char target[8];
+
+    (void)state;
+    MUST(mkdir("directory", 0755));
+    MUST(symlink("there", "link"));
+    make_old("directory");
+    make_old("link");
+    list("directory", O_NOATIME);
+    assert_true(is_old("directory"));
+    list("directory", 0);
+    MUST(readlink("link", target, sizeof(target)));
+    assert_int_equal(is_old("directory"), keeps_none);
+    assert_int_equal(is_old("link"), keeps_none);
+}
+
+// The last read finds the data in the kernel's cache.
+static void a_backup_moves_no_time(void **state)
+{
+    static char bytes[20000];
+    int file = workplace_file("file", "");
+
+    (void)state;
+    MUST_MOVE(write(file, bytes, sizeof(bytes)), sizeof(bytes));
+    close(file);
+    make_old("file");
+    for (int i = 0; i < 3; i++) {
+        file = MUST(open("file", (i < 2 ? O_RDWR : O_RDONLY) | O_NOATIME | O_CLOEXEC));
+        MUST_MOVE(read(file, bytes, 100), 100);
+        MUST_MOVE(read(file, bytes, 100), 100);
+        close(file);
+    }
+    assert_true(is_old("file"));
+    read_a_byte("file");
+    assert_int_equal(is_old("file"), getenv("TEST_NOATIME") != NULL);
+}
+
 // Further reads do not move it: it is behind the last change by then.
 static void a_newer_time_stays(void **state)
 {
@@ -148,9 +208,13 @@ static void a_newer_time_stays(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WORKPLACE_TEST(times_have_no_era),  WORKPLACE_TEST(far_times),
-        WORKPLACE_TEST(birth_is_kept),      WORKPLACE_TEST(reading_moves_an_older_time),
+        WORKPLACE_TEST(times_have_no_era),
+        WORKPLACE_TEST(far_times),
+        WORKPLACE_TEST(birth_is_kept),
+        WORKPLACE_TEST(reading_moves_an_older_time),
         WORKPLACE_TEST(a_newer_time_stays),
+        WORKPLACE_TEST(directories_and_links_have_such_times),
+        WORKPLACE_TEST(a_backup_moves_no_time),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

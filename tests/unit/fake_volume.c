@@ -517,6 +517,17 @@ int operation_sync_volume(struct volume *volume)
     return 0;
 }
 
+bool operation_is_access_due(struct volume *volume, const struct attributes *of)
+{
+    (void)volume, (void)of;
+    return false;
+}
+
+void operation_note_access(struct volume *volume, uint64_t inode)
+{
+    (void)volume, (void)inode;
+}
+
 bool operation_lend(struct volume *volume, uint64_t inode, uint64_t node, unsigned loans)
 {
     struct fake_volume *fake = fake_of(volume);

@@ -137,6 +137,24 @@ static void test_text_parses_to_the_same(void **state)
     assert_memory_equal(&options, &again, sizeof(options));
 }
 
+static void test_remount(void **state)
+{
+    struct mount_options options;
+    char why[256];
+    TEXT(sentence, 256);
+    (void)state;
+    assert_true(mount_options_is_remount("ro,remount") && mount_options_is_remount("remount,,ro"));
+    assert_false(mount_options_is_remount("log=/remount,remounted,"));
+    assert_true(parse(&options, "local,nosuid,noatime,lease=9", why));
+    assert_true(mount_options_change(&options, "remount,ro,nodev,lease=9s,user_id=0", &sentence));
+    assert_true(options.is_local && options.is_read_only);
+    assert_int_equal(mount_options_kernel_flags(&options), MS_RDONLY | MS_NODEV | MS_NOATIME);
+    assert_true(mount_options_change(&options, "relatime", &sentence));
+    assert_int_equal(mount_options_kernel_flags(&options), MS_RELATIME);
+    assert_false(mount_options_change(&options, "ro,lease=8", &sentence));
+    assert_non_null(strstr(sentence.bytes, "'lease=8' cannot be changed"));
+}
+
 // Any bytes: an answer, no crash.
 static void test_garbage(void **state)
 {
@@ -162,7 +180,7 @@ int main(void)
         cmocka_unit_test(test_defaults),     cmocka_unit_test(test_all_of_ours),
         cmocka_unit_test(test_generic_ones), cmocka_unit_test(test_refused),
         cmocka_unit_test(test_long_option),  cmocka_unit_test(test_text_parses_to_the_same),
-        cmocka_unit_test(test_garbage),
+        cmocka_unit_test(test_remount),      cmocka_unit_test(test_garbage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,15 +68,15 @@ static void growing_from_inline(void *argument)
     struct attributes made;
     struct open_file *file = create_open(w, "a", &made);
     write_bytes(w, file, 0, 1, 100);
-    write_bytes(w, file, 200, 2, 100); // a gap of zeros
-    assert_int_equal(stat_of(w, made.inode).st_blocks, 0);
+    write_bytes(w, file, 200, 2, 100);                     // a gap of zeros
+    assert_int_equal(stat_of(w, made.inode).st_blocks, 1); // no block, and yet no hole
     expect_bytes(w, file, 100, 0, 100);
     resize(w, made.inode, 250);
     resize(w, made.inode, 1280);
     expect_bytes(w, file, 200, 2, 50);
     expect_bytes(w, file, 250, 0, 1030);
     write_bytes(w, file, 1280, 3, 10); // too large for the inode now
-    assert_int_not_equal(stat_of(w, made.inode).st_blocks, 0);
+    assert_true(stat_of(w, made.inode).st_blocks >= BLOCK_BYTES / 512);
     expect_bytes(w, file, 0, 1, 100);
     expect_bytes(w, file, 250, 0, 1030);
     expect_bytes(w, file, 1280, 3, 10);

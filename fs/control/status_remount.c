@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/control/status_remount.h"
+
+#include <errno.h>
+#include <json-c/json.h>
+#include <sys/mount.h>
+
+#include "fs/base/text.h"
+#include "fs/control/status.h"
+#include "fs/control/status_volume.h"
+#include "fs/daemon/mount_options.h"
+#include "fs/export/export.h"
+#include "fs/operations/operation.h"
+#include "fs/volume/volume.h"
+
+static int refuse_change(const struct status_source *source, const struct mount_options *wanted,
+                         const char **why)
+{
+    if (!wanted->is_read_only && source->volume->journal == NULL) {
+        *why = "it was mounted read-only and has no journal open: unmount it, and mount it again";
+        return -EROFS;
+    }
+    if (wanted->is_read_only && source->exports != NULL && exports_may_write(source->exports)) {
+        *why = "a disk is exported for writing: `lunfs export list` says which";
+        return -ETXTBSY;
+    }
+    return 0;
+}
+
+int status_remount(struct status_source *source, struct json_object *arguments,
+                   struct json_object *result, const char **why)
+{
+    struct volume *volume = source->volume;
+    struct mount_options wanted = source->options;
+    const char *list = json_object_get_string(json_object_object_get(arguments, "options"));
+    TEXT(sentence, 600);
+    if (!mount_options_change(&wanted, list != NULL ? list : "", &sentence)) {
+        *why = status_keep_sentence(result, sentence.bytes);
+        return -EINVAL;
+    }
+    int error = refuse_change(source, &wanted, why);
+    status_add_number(result, "kernel_flags", mount_options_kernel_flags(&wanted));
+    if (error != 0 || json_object_get_boolean(json_object_object_get(arguments, "dry_run")))
+        return error;
+    source->options = wanted;
+    volume->options.read_only = wanted.is_read_only;
+    volume->options.no_atime = wanted.atime == MOUNT_NOATIME;
+    volume->options.no_directory_atime = (wanted.mount_flags & MS_NODIRATIME) != 0;
+    volume->options.strict_atime = wanted.atime == MOUNT_STRICTATIME;
+    return wanted.is_read_only ? operation_sync_volume(volume) : 0;
+}

@@ -96,7 +96,7 @@ torture: packages
 # Three hosts with kernels of their own, and Linux guests (tests/hosts/run). SCENARIO=name or file; TIME=10m, SEED=n.
 torture-vm: SCENARIO = torture
 torture-vm hosts: packages
-	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/lun_proxy $(BUILD)/tests/payload.rom
+	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/lun_proxy $(BUILD)/tests/payload.rom $(BUILD)/tests/halting/lunvm
 	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) tests/lib/contain hosts tests/hosts/run $(SCENARIO)
 
 # SEEDS=n histories of whole nodes from FIRST=s on; make sim-shrink SEED=s makes a failing one smaller.

@@ -2,23 +2,29 @@
 #include "fs/fuse/fuse_caller.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "fs/base/cleanup.h"
 
 enum { MAP_BYTES = 512 };
 
-// False if it is not there.
-static bool read_capabilities(pid_t thread, unsigned long long *effective)
+// What stands behind `name` in the thread's status, to be freed; NULL if it is not there.
+static char *read_status(pid_t thread, const char *name)
 {
-    char path[32], line[128];
-    bool is_found = false;
+    char path[32], *line = NULL, *value = NULL;
+    size_t capacity = 0;
     snprintf(path, sizeof(path), "/proc/%d/status", (int)thread);
-    FILE *status = fopen(path, "re");
+    FILE *status = thread != 0 ? fopen(path, "re") : NULL;
     if (status == NULL)
-        return false;
-    while (!is_found && fgets(line, sizeof(line), status) != NULL)
-        is_found = sscanf(line, "CapEff: %llx", effective) == 1;
+        return NULL;
+    while (value == NULL && getline(&line, &capacity, status) > 0) {
+        if (strncmp(line, name, strlen(name)) == 0)
+            value = strdup(line + strlen(name));
+    }
+    free(line);
     fclose(status);
-    return is_found;
+    return value;
 }
 
 static size_t read_map(const char *path, char map[MAP_BYTES])
@@ -45,8 +51,21 @@ static bool is_in_our_namespace(pid_t thread)
 
 bool fuse_caller_is_capable(pid_t thread, uid_t uid, unsigned capability)
 {
-    unsigned long long effective;
-    if (thread == 0 || !read_capabilities(thread, &effective))
+    CLEANUP_FREE char *effective = read_status(thread, "CapEff:");
+    if (effective == NULL)
         return uid == 0;
-    return (effective >> capability & 1) != 0 && is_in_our_namespace(thread);
+    return (strtoull(effective, NULL, 16) >> capability & 1) != 0 && is_in_our_namespace(thread);
+}
+
+bool fuse_caller_has_group(pid_t thread, gid_t group)
+{
+    CLEANUP_FREE char *groups = read_status(thread, "Groups:");
+    for (char *next = groups, *end; next != NULL; next = end) {
+        unsigned long number = strtoul(next, &end, 10);
+        if (end == next)
+            return false;
+        if (number == group)
+            return true;
+    }
+    return false;
 }

@@ -9,3 +9,5 @@
 // namespace of users goes. It waits for an answer, so that /proc still shows it; one of a namespace
 // of processes that is not seen here (0) is judged by `uid`. Reads /proc: for what is rare.
 bool fuse_caller_is_capable(pid_t thread, uid_t uid, unsigned capability);
+// Whether `group` is among its supplementary ones; false if it is not seen here.
+bool fuse_caller_has_group(pid_t thread, gid_t group);

@@ -28,11 +28,22 @@ static int run_get_attributes(struct fuse_request *request)
     return 0;
 }
 
+// The kernel has dropped the set-id bits that lend something, and forgets the other one.
+static int end_truncation(struct fuse_request *request, struct attributes *now)
+{
+    if ((fuse_request_set_id_to_drop(request, &now->stat) & SET_KILL_SGID) == 0)
+        return 0;
+    return operation_set_attributes(request->server->volume, now->inode, now,
+                                    SET_KILL_SGID | SET_IN_TRUNCATION, now);
+}
+
 static int run_set_attributes(struct fuse_request *request)
 {
     struct attributes *out = &request->out.attributes;
     int result = operation_set_attributes(request->server->volume, fuse_request_inode(request),
                                           &request->in.set.wanted, request->in.set.fields, out);
+    if (result == 0 && (request->in.set.fields & SET_SIZE) != 0)
+        result = end_truncation(request, out);
     if (result != 0)
         return result;
     fuse_remains_note(&request->server->remains, request->node, 0, out);

@@ -1,16 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a file lends to whoever runs it: set-id bits and capabilities. Who changes the file takes
 // them away; the kernel sees to it for chown and truncate, and leaves direct writes, fallocate and
-// O_TRUNC to us. Capabilities go whoever writes, set-id bits unless root does.
+// O_TRUNC to us. Capabilities go whoever writes, set-id bits unless root does; a set-group-id
+// bit that lends nothing, for the group may not execute, unless a member of that group does either.
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
 
+#include "fs/fuse/fuse_caller.h"
 #include "fs/volume/volume.h"
 
 static bool has_set_id(mode_t mode)
 {
-    return (mode & S_ISUID) != 0 || (mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
+    return (mode & (S_ISUID | S_ISGID)) != 0;
+}
+
+unsigned fuse_request_set_id_to_drop(const struct fuse_request *request, const struct stat *file)
+{
+    pid_t thread = fuse_req_ctx(request->fuse)->pid;
+    mode_t mode = file->st_mode;
+    if (request->who.uid == 0 || S_ISDIR(mode))
+        return 0;
+    bool loses_group = (mode & S_ISGID) != 0 &&
+                       ((mode & S_IXGRP) != 0 || (request->who.gid != file->st_gid &&
+                                                  !fuse_caller_has_group(thread, file->st_gid)));
+    return ((mode & S_ISUID) != 0 ? SET_KILL_SUID : 0) | (loses_group ? SET_KILL_SGID : 0);
 }
 
 void fuse_handles_note_mode(struct fuse_server *server, uint64_t inode, mode_t mode)
@@ -46,8 +60,10 @@ void fuse_handle_note_opened(struct fuse_server *server, struct fuse_handle *han
 
 static int drop_set_id(struct fuse_request *request, struct attributes *now)
 {
-    int result =
-        operation_set_attributes(request->server->volume, now->inode, now, SET_KILL_SUID, now);
+    unsigned fields = fuse_request_set_id_to_drop(request, &now->stat);
+    if (fields == 0)
+        return 0;
+    int result = operation_set_attributes(request->server->volume, now->inode, now, fields, now);
     if (result != 0)
         return result;
     fuse_handles_note_mode(request->server, now->inode, now->stat.st_mode);
@@ -74,7 +90,7 @@ int fuse_request_drop_privileges(struct fuse_request *request)
         return 0;
     int result =
         operation_get_attributes(request->server->volume, fuse_request_inode(request), &now);
-    if (result == 0 && !is_root && has_set_id(now.stat.st_mode))
+    if (result == 0)
         result = drop_set_id(request, &now);
     if (result == 0 && now.xattr_count > 0)
         result = drop_capability(request, now.inode);

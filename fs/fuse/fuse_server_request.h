@@ -284,6 +284,9 @@ void fuse_handles_note_capability(struct fuse_server *server, uint64_t inode, bo
 // Core, in a coroutine: what a new handle has to know of both.
 void fuse_handle_note_opened(struct fuse_server *server, struct fuse_handle *handle,
                              const struct attributes *opened);
+// SET_KILL_SUID and SET_KILL_SGID, as far as the request's caller costs the file these bits by
+// changing its data.
+unsigned fuse_request_set_id_to_drop(const struct fuse_request *request, const struct stat *file);
 // Core, in a coroutine: takes both away before the file's data is changed, as its writer must.
 int fuse_request_drop_privileges(struct fuse_request *request);
 // Core: makes all that wait for range locks give up.

@@ -42,6 +42,8 @@ enum {
     SET_PROJECT_DOWN = 1u << 12, // hands_project_down
     // With SET_SIZE, by who serves the file as a disk image: it may get smaller, too.
     SET_SIZE_OF_IMAGE = 1u << 13,
+    SET_KILL_SGID = 1u << 14,     // drop setgid even if the group may not execute
+    SET_IN_TRUNCATION = 1u << 15, // no field: the kernel waits for it as for SET_SIZE
 };
 
 // What cannot be a project's number.

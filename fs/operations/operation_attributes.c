@@ -58,7 +58,7 @@ struct attribute_change {
 static mode_t without_set_id(mode_t mode)
 {
     mode &= ~(mode_t)S_ISUID;
-    // Without group execution the bit means mandatory locking, once, and is kept.
+    // Without group execution the bit meant mandatory locking, once, and is kept for members.
     if ((mode & S_IXGRP) != 0)
         mode &= ~(mode_t)S_ISGID;
     return mode;
@@ -72,6 +72,8 @@ static void set_mode(const struct attribute_change *change)
         mode = (mode & S_IFMT) | (change->wanted->stat.st_mode & 07777);
     if ((change->fields & SET_KILL_SUID) != 0 && !S_ISDIR(mode))
         mode = without_set_id(mode);
+    if ((change->fields & SET_KILL_SGID) != 0)
+        mode &= ~(mode_t)S_ISGID;
     inode_set_mode(inode, mode);
 }
 
@@ -167,7 +169,8 @@ static int check_protection(const struct inode *inode, unsigned fields)
         fields &= ~(unsigned)SET_ATIME;
     if ((fields & SET_MTIME_NOW) != 0)
         fields &= ~(unsigned)SET_MTIME;
-    const unsigned harmless = SET_ATIME_NOW | SET_MTIME_NOW | SET_CTIME | SET_KILL_SUID;
+    const unsigned harmless =
+        SET_ATIME_NOW | SET_MTIME_NOW | SET_CTIME | SET_KILL_SUID | SET_KILL_SGID;
     if ((fields & SET_PROTECTION) != 0) {
         bool is_known =
             (inode->volume->geometry.feature_incompat & FEATURE_INCOMPAT_PROTECTION) != 0;
@@ -260,7 +263,7 @@ int operation_set_attributes(struct volume *volume, uint64_t number,
     LOCK_SET(set);
     int result = transaction_check_writable(volume);
     // The kernel writes back no page of the file before a change of its size is answered.
-    if ((fields & SET_SIZE) != 0)
+    if ((fields & (SET_SIZE | SET_IN_TRUNCATION)) != 0)
         set.flags = LOCK_FOR_KERNEL_WRITE;
     if (result == 0)
         result = live_inode_acquire(&inode, &set, volume, number, LOCK_EXCLUSIVE);

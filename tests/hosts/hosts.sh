@@ -64,7 +64,12 @@ END
 
 _host_join() {
     wait_until 300 "$1 to be quorate" grep -q "is within the primary component" "$RUN_DIR/$1/log/console"
-    on "$1" sh -c 'exec > /dev/console 2>&1; lunvm listen & mount -t lunfs -o log=stderr,lease=15s /dev/sda "$1"' sh "$VOLUME"
+    on "$1" sh -c 'lunvm listen > /dev/console 2>&1 & echo $! > /run/listener'
+    host_mount "$1"
+}
+
+host_mount() {
+    on "$1" sh -c 'mount -t lunfs -o log=stderr,lease=15s /dev/sda "$1" > /dev/console 2>&1' sh "$VOLUME"
 }
 
 hosts_start() {
@@ -150,16 +155,32 @@ guest_writes() {
     guest_goes_on "$1"
 }
 
+# guest_proves NUMBER: the same for prover.c, on its second disk; these promises go by the name NUMBER-raw.
+guest_proves() {
+    rm -f "$RUN_DIR/promises$1-raw"
+    in_guest "$1" 'prover work /dev/vdb' > "$RUN_DIR/promises$1-raw" 2>&1 &
+    guest_goes_on "$1-raw"
+}
+
+# disk_has_its_records HOST NUMBER: as that host reads it from the LUN.
+disk_has_its_records() {
+    on "$1" "$GUEST/prover" verify "$VOLUME/guest$2/disk1.raw" "$(_promised "$2-raw")"
+}
+
 _promised() { grep -c ' promised$' "$RUN_DIR/promises$1" || true; }
 _has_promised() { [ "$(_promised "$1")" -ge "$2" ]; }
 
 guest_goes_on() {
     touch "$RUN_DIR/promises$1"
-    wait_until 120 "guest $1 to write on" _has_promised "$1" $(($(_promised "$1") + 5))
+    wait_until 120 "guest $1 to write on" _has_promised "$1" $(($(_promised "$1") + 5)) ||
+        fail "it said last: $(tail -n 1 "$RUN_DIR/promises$1")"
 }
 
 # While all hosts are up.
 host_of() { machine n1 show "$1" | sed -n 's/^state *running on //p'; }
+
+# A host has one processor. Where the mover gets its fair share of that, a move takes a minute.
+favour_mover() { on "$1" sh -c 'renice 10 $(pgrep --lightweight ^vcpu) > /dev/null'; }
 
 # guest_move NUMBER HOST [OPTION...]: one that writes. Emulated hosts copy some MiB a second.
 guest_move() {

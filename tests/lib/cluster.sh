@@ -162,14 +162,15 @@ END
 
 # corosync_start NODE
 corosync_start() {
-    node_spawn "$1" "$RUN_DIR/$1/log/corosync" corosync -f
+    node_spawn "$1" "$RUN_DIR/$1/log/corosync" setsid --fork corosync -f # so that it can be stopped alone
     disown "$SPAWNED_PID"
 }
 
-# The members that a node's corosync sees, when it is quorate: "1 2 3"; fails when it is not.
+# corosync_members NODE [EXEC]: the members that its corosync sees, when it is quorate: "1 2 3"; fails when it is not.
+# EXEC: what runs a command there, if not node_exec.
 corosync_members() {
     local status
-    status=$(node_exec "$1" corosync-quorumtool -s 2> /dev/null) || true
+    status=$("${2:-node_exec}" "$1" corosync-quorumtool -s 2> /dev/null) || true
     grep -q '^Quorate: *Yes' <<< "$status" || return 1
     sed -n 's/^ *\([0-9][0-9]*\) .*/\1/p' <<< "$status" | sort -n | paste -s -d ' '
 }

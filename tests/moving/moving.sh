@@ -4,7 +4,10 @@
 # shellcheck disable=SC2016 # scripts for a node's shell
 . "$REPOSITORY/tests/cluster/prologue.sh"
 . "$REPOSITORY/tests/payload/payload.sh"
+. "$REPOSITORY/tests/moving/halting.sh"
 PATH=$BUILD/tests/halting:$PATH
+
+on() { node_exec "$@"; }
 
 # listen_on NODE
 listen_on() {
@@ -61,17 +64,4 @@ mount_again() {
     node_exec "$1" umount --lazy "$MOUNT"
     wait_until 20 "lunfsd of $1 to end" lunfs_is_gone "$1"
     lunfs_mount "$1"
-}
-
-has_no_machine() {
-    node_exec "$1" sh -c 'set -- /run/lunvm/vm-*; [ ! -e "$1" ] || flock -n "$1" true'
-}
-
-# halt_at NODE STEP; halted NODE prints the process that stands there.
-halt_at() {
-    node_exec "$1" sh -c 'rm -f /run/halt*; : > "/run/halt-$1"' sh "$2"
-}
-
-halted() {
-    node_exec "$1" sh -c 'pid=$(readlink /run/halted) && grep -q "^State:.T" "/proc/$pid/status" && echo "$pid"'
 }

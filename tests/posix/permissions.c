@@ -340,6 +340,12 @@ static void changes_drop_set_id_bits(void **state)
         MUST(chmod("directory/file", 06777));
         assert_int_equal(as_user(USER, GROUP, GROUP, changes[i]), 0);
         assert_int_equal(mode_of("directory/file"), 0777);
+        MUST(chown("directory/file", 0, OTHER_GROUP)); // who may not execute it
+        MUST(chmod("directory/file", 02666));
+        assert_int_equal(as_user(USER, GROUP, OTHER_GROUP, changes[i]), 0);
+        assert_int_equal(mode_of("directory/file"), 02666);
+        assert_int_equal(as_user(USER, GROUP, GROUP, changes[i]), 0);
+        assert_int_equal(mode_of("directory/file"), 0666);
     }
     MUST(chown("directory/file", USER, GROUP));
     MUST(chmod("directory/file", 06777));

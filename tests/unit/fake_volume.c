@@ -173,7 +173,7 @@ int operation_set_attributes(struct volume *volume, uint64_t inode, const struct
     check_meant(volume, file);
     if (fields & SET_MODE)
         file->mode = (file->mode & S_IFMT) | (wanted->stat.st_mode & 07777);
-    if (fields & SET_KILL_SUID)
+    if (fields & (SET_KILL_SUID | SET_KILL_SGID))
         file->mode &= ~(mode_t)(S_ISUID | S_ISGID);
     if ((fields & SET_SIZE) && file->bytes != NULL)
         file->size = (uint64_t)wanted->stat.st_size;

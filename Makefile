@@ -65,7 +65,7 @@ $(foreach program,$(PROGRAMS) $(TEST_PROGRAMS),$(eval $(call program_rule,$(prog
 
 # What runs once for a command is made small, not fast: all programs together are to stay under 2 MB.
 ifeq ($(origin OPTIMISE)$(SAN),file)
-$(foreach cold,fs/tool/ fs/control/ vhd/tool hypervisor/tool/ hypervisor/vm/ hypervisor/keeper/,$(BUILD)/$(cold)%.o): CFLAGS += -Os
+$(foreach cold,fs/tool/ fs/control/ mkfs/ fsck/repair fsck/rebuild fsck/undo vhd/tool hypervisor/tool/ hypervisor/vm/ hypervisor/keeper/,$(BUILD)/$(cold)%.o): CFLAGS += -Os
 endif
 
 $(BUILD)/%.o: %.c

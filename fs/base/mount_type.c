@@ -2,11 +2,13 @@
 #include "fs/base/mount_type.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/paths.h"
 
 // proc(5): a line begins with the mount's number; the type follows a hyphen; blanks in names are
 // escaped.
@@ -26,4 +28,47 @@ bool mount_type_is_foreign(const char *path)
                      strstr(line, " - " FUSE_MOUNT_TYPE " ") == NULL;
     fclose(mounts);
     return is_foreign;
+}
+
+// \040 and its kin, in place.
+static void unescape(char *path)
+{
+    char *to = path;
+    for (const char *from = path; *from != '\0'; from++) {
+        bool is_escape = from[0] == '\\' && strspn(from + 1, "01234567") >= 3;
+        *to++ = is_escape ? (char)((from[1] & 3) << 6 | (from[2] & 7) << 3 | (from[3] & 7)) : *from;
+        from += is_escape ? 3 : 0;
+    }
+    *to = '\0';
+}
+
+static bool has(const struct paths *paths, const char *path)
+{
+    for (size_t i = 0; i < paths->count; i++) {
+        if (strcmp(paths->each[i], path) == 0)
+            return true;
+    }
+    return false;
+}
+
+// Behind the mount's number and its parent's: the device, what of it is mounted, and where.
+void mount_type_list_volumes(struct paths *volumes)
+{
+    CLEANUP_PATHS struct paths devices = {.count = 0};
+    CLEANUP_FREE char *line = NULL;
+    size_t capacity = 0;
+    FILE *mounts = fopen("/proc/self/mountinfo", "re");
+    if (mounts == NULL)
+        return;
+    while (getline(&line, &capacity, mounts) > 0) {
+        char device[32], root[2], place[PATH_MAX];
+        if (strstr(line, " - " FUSE_MOUNT_TYPE " ") == NULL ||
+            sscanf(line, "%*s %*s %31s %1[/]%*[ ]%4095s", device, root, place) != 3 ||
+            has(&devices, device))
+            continue;
+        unescape(place);
+        paths_add(&devices, device);
+        paths_add(volumes, place);
+    }
+    fclose(mounts);
 }

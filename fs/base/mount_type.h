@@ -5,7 +5,11 @@
 
 #include <stdbool.h>
 
+struct paths;
+
 #define FUSE_MOUNT_TYPE "fuse.lunfs"
 
 // It is there, and certainly on no lunfs volume.
 bool mount_type_is_foreign(const char *path);
+// Adds where volumes are mounted: each once, and only as a whole.
+void mount_type_list_volumes(struct paths *volumes);

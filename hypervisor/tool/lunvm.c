@@ -52,206 +52,203 @@
     "                   stays; stands still for longer; or the volume is tried first: cancel\n"
 
 static const struct tool_verb verbs[] = {
-    {"create", "DIRECTORY", "makes a machine: all that it is stands in the directory",
+    {"create", "NEW", "makes a machine: all that it is stands in its directory",
      "kiFamxPcsdNlRLSgJ",
      MACHINE_SETTINGS MACHINE_PARTS
      "  --image FILE     its first disk is a copy of this one, of any format that `import` "
      "takes\n" MACHINE_POLICY "Examples:\n"
-     "  lunvm create /vm/web --kernel /boot/vmlinuz-6.1.0-28-cloud-amd64 --disk 40G --net tap0\n"
-     "  lunvm create /vm/test --image debian-12-nocloud-amd64.qcow2\n",
+     "  lunvm create web --kernel /boot/vmlinuz-6.1.0-28-cloud-amd64 --disk 40G --net tap0\n"
+     "  lunvm create test --image debian-12-nocloud-amd64.qcow2\n",
      tool_create},
-    {"import", "DIRECTORY", "makes a machine of disks that another hypervisor had",
+    {"import", "DISK...", "makes a machine of disks that another hypervisor had",
      "kiFamxPcsdNlRLSJ",
      MACHINE_SETTINGS MACHINE_CARD MACHINE_POLICY
-     "  --disk FILE      up to 16 times. VHD, VHDX and raw disks stay as they are, and where they "
-     "are\n"
-     "                   if that is on the volume; .qcow2, .vmdk, .vdi and .qed become raw ones\n"
+     "Up to 16 disks. VHD, VHDX and raw ones stay as they are, and where they are if that is on "
+     "the\n"
+     "volume; .qcow2, .vmdk, .vdi and .qed become raw ones. The machine is called as the first "
+     "one,\n"
+     "or: lunvm import NEW --disk FILE --disk FILE ...\n"
      "Examples:\n"
-     "  lunvm import /vm/web --disk /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n",
+     "  lunvm import /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n",
      tool_import},
-    {"start", "DIRECTORY", "starts a machine in the background; it runs on one node at a time",
-     "fJ",
+    {"start", "NAME", "starts a machine in the background; it runs on one node at a time", "fJ",
      "  --force          although it is saved: that state is lost\n"
      "Examples:\n"
-     "  lunvm start /vm/web && lunvm console /vm/web\n",
+     "  lunvm start web && lunvm console web\n",
      tool_start},
-    {"stop", "DIRECTORY", "presses a machine's power button, and waits until it is off", "fJ",
+    {"stop", "NAME", "presses a machine's power button, and waits until it is off", "fJ",
      "  --force          cuts its power instead\n"
      "Examples:\n"
-     "  lunvm stop /vm/web\n",
+     "  lunvm stop web\n",
      tool_stop},
-    {"pause", "DIRECTORY", "keeps a machine's processors from running, until `lunvm resume`", "J",
+    {"pause", "NAME", "keeps a machine's processors from running, until `lunvm resume`", "J",
      "Examples:\n"
-     "  lunvm pause /vm/web\n",
+     "  lunvm pause web\n",
      tool_pause},
-    {"resume", "DIRECTORY", "lets a paused machine go on", "J",
+    {"resume", "NAME", "lets a paused machine go on", "J",
      "Examples:\n"
-     "  lunvm resume /vm/web\n",
+     "  lunvm resume web\n",
      tool_resume},
-    {"reset", "DIRECTORY", "presses a machine's reset button: it begins again, whatever it does",
-     "J",
+    {"reset", "NAME", "presses a machine's reset button: it begins again, whatever it does", "J",
      "Examples:\n"
-     "  lunvm reset /vm/web\n",
+     "  lunvm reset web\n",
      tool_reset},
-    {"migrate", "DIRECTORY NODE", "moves a machine to another node while it runs", "DBzjqIT",
+    {"migrate", "NAME NODE", "moves a machine to another node while it runs", "DBzjqIT",
      MOVING "`lunvm listen` runs there. Ctrl-C cancels it: the machine goes on where it was.\n"
             "Examples:\n"
-            "  lunvm migrate /vm/web n2\n",
+            "  lunvm migrate web n2\n",
      tool_move},
-    {"move", "DIRECTORY NODE", "is another name for `lunvm migrate`", "DBzjqIT",
+    {"move", "NAME NODE", "is another name for `lunvm migrate`", "DBzjqIT",
      MOVING "Examples:\n"
-            "  lunvm move /vm/web n2 --quick\n",
+            "  lunvm move web n2 --quick\n",
      tool_move},
-    {"drain", "DIRECTORY NODE", "moves all machines whose directories stand there off a node",
+    {"drain", "[DIRECTORY] NODE", "moves the machines that `lunvm list` shows off a node",
      "DBzjqIT",
      MOVING "Examples:\n"
-            "  lunvm drain /vm n1 --if-busy force\n",
+            "  lunvm drain n1 --if-busy force\n",
      tool_drain},
     {"listen", "", "takes machines that move to this node, until it is ended", "",
      "Those that have come go on without it.\n"
      "Examples:\n"
      "  systemctl enable --now lunvm-listen\n",
      tool_listen},
-    {"save", "DIRECTORY", "writes all of a running machine to the volume, and ends it", "DBzj",
+    {"save", "NAME", "writes all of a running machine to the volume, and ends it", "DBzj",
      COPYING "Nobody can write to its disks until it is restored or started.\n"
              "Examples:\n"
-             "  lunvm save /vm/web\n",
+             "  lunvm save web\n",
      tool_move},
-    {"restore", "DIRECTORY", "lets a saved machine go on, on this node", "EBJ",
+    {"restore", "NAME", "lets a saved machine go on, on this node", "EBJ",
      READING "Examples:\n"
-             "  lunvm restore /vm/web\n",
+             "  lunvm restore web\n",
      tool_restore},
-    {"cancel", "DIRECTORY", "keeps a machine that moves, or is being saved, where it is", "J",
+    {"cancel", "NAME", "keeps a machine that moves, or is being saved, where it is", "J",
      "Examples:\n"
-     "  lunvm cancel /vm/web\n",
+     "  lunvm cancel web\n",
      tool_cancel},
-    {"move-storage", "DIRECTORY TARGET",
-     "moves a machine's disks to a directory, also while it runs", "dofAJ",
+    {"move-storage", "NAME TARGET", "moves a machine's disks to a directory, also while it runs",
+     "dofAJ",
      "  --disk FILE      only this one; up to 16 times\n"
      "  --format raw|vhd|vhdx  what they become: what they are\n"
      "  --force          although the guest writes so fast that it would wait long at the end\n"
      "  --abandon        removes what the same command has left when it was cut off\n"
      "Examples:\n"
-     "  lunvm move-storage /vm/web /fast/web\n"
-     "  lunvm move-storage /vm/web /vm/web --disk disk1.vhd --format raw\n",
+     "  lunvm move-storage web /fast/web\n"
+     "  lunvm move-storage web /vm/vms/web --disk disk1.vhd --format raw\n",
      tool_move_storage},
-    {"snapshot create", "DIRECTORY NAME", "keeps all disks of a machine as of one moment", "MDBzJ",
+    {"snapshot create", "NAME SNAPSHOT", "keeps all disks of a machine as of one moment", "MDBzJ",
      "  --memory         and its memory: a revert lets it go on from there. As for `lunvm save`:\n"
      "  --downtime MS, --bandwidth SIZE, --compress\n"
      "Without it the guest's file systems are frozen for that moment, if its agent answers.\n"
      "Examples:\n"
-     "  lunvm snapshot create /vm/web before-update --memory\n",
+     "  lunvm snapshot create web before-update --memory\n",
      tool_snapshot_create},
-    {"snapshot list", "DIRECTORY", "shows a machine's snapshots", "j",
+    {"snapshot list", "NAME", "shows a machine's snapshots", "j",
      "  --json           as JSON\n"
      "Examples:\n"
-     "  lunvm snapshot list /vm/web\n",
+     "  lunvm snapshot list web\n",
      tool_snapshot_list},
-    {"snapshot revert", "DIRECTORY NAME", "takes a machine that is off back to a snapshot", "EBJ",
+    {"snapshot revert", "NAME SNAPSHOT", "takes a machine that is off back to a snapshot", "EBJ",
      READING
      "What it has written since is lost. If the snapshot has memory the machine goes on, here.\n"
      "Examples:\n"
-     "  lunvm stop /vm/web --force && lunvm snapshot revert /vm/web before-update\n",
+     "  lunvm stop web --force && lunvm snapshot revert web before-update\n",
      tool_snapshot_revert},
-    {"snapshot delete", "DIRECTORY NAME", "removes a snapshot; no other one needs it", "J",
+    {"snapshot delete", "NAME SNAPSHOT", "removes a snapshot; no other one needs it", "J",
      "Examples:\n"
-     "  lunvm snapshot delete /vm/web before-update\n",
+     "  lunvm snapshot delete web before-update\n",
      tool_snapshot_delete},
-    {"backup", "DIRECTORY SNAPSHOT", "writes a snapshot's files to standard output", "e",
+    {"backup", "NAME SNAPSHOT", "writes a snapshot's files to standard output", "e",
      "  --since SNAPSHOT only what has changed since that one; nothing else is read\n"
      "Examples:\n"
-     "  lunvm backup /vm/web tuesday --since monday | ssh vault lunvm unpack /backup/web\n",
+     "  lunvm backup web tuesday --since monday | ssh vault lunvm unpack /backup/web\n",
      tool_backup},
-    {"unpack", "DIRECTORY", "makes a machine of a backup on standard input", "J",
+    {"unpack", "NEW", "makes a machine of a backup on standard input", "J",
      "One that was made with --since goes into the directory that has the earlier one.\n"
      "Examples:\n"
-     "  lunvm unpack /vm/web < monday && lunvm unpack /vm/web < tuesday\n",
+     "  lunvm unpack web < monday && lunvm unpack web < tuesday\n",
      tool_unpack},
     {"balance", "", "divides this node's memory among its machines, until it is ended", "O",
      "  --pool SIZE      what they have together: nine tenths of the host's\n"
      "Examples:\n"
      "  systemctl enable --now lunvm-balance\n",
      tool_balance},
-    {"console", "DIRECTORY", "connects this terminal with a machine's serial port; Ctrl-] leaves",
-     "",
+    {"console", "NAME", "connects this terminal with a machine's serial port; Ctrl-] leaves", "",
      "Examples:\n"
-     "  lunvm console /vm/web\n",
+     "  lunvm console web\n",
      tool_console},
-    {"list", "DIRECTORY", "shows the machines whose directories stand there, on all nodes", "jr",
-     "  --rates          how much processor time they take and what their disks do, of one second\n"
+    {"list", "[DIRECTORY]", "shows the machines of all volumes, or of a directory, on all nodes",
+     "jr",
+     "  --no-rates       at once, without a second's look at their processor time and their disks\n"
      "  --json           as JSON\n"
      "Examples:\n"
-     "  lunvm list /vm\n",
+     "  lunvm list\n",
      tool_list},
-    {"show", "DIRECTORY", "shows what a machine is, and who runs it", "j",
+    {"show", "NAME", "shows what a machine is, and who runs it", "j",
      "  --json           as JSON\n"
      "Examples:\n"
-     "  lunvm show /vm/web\n",
+     "  lunvm show web\n",
      tool_show},
-    {"set", "DIRECTORY", "changes a machine that is off", "kiFamxPcslRLSJ",
+    {"set", "NAME", "changes a machine that is off", "kiFamxPcslRLSJ",
      MACHINE_SETTINGS MACHINE_POLICY "Examples:\n"
-                                     "  lunvm set /vm/web --memory 4G --vcpus 4\n",
+                                     "  lunvm set web --memory 4G --vcpus 4\n",
      tool_set},
-    {"attach", "DIRECTORY", "gives disks and network cards to a machine, also while it runs", "dNJ",
+    {"attach", "NAME", "gives disks and network cards to a machine, also while it runs", "dNJ",
      MACHINE_PARTS "Examples:\n"
-                   "  lunvm attach /vm/web --disk 100G\n"
-                   "  lunvm attach /vm/web --net tap1\n",
+                   "  lunvm attach web --disk 100G\n"
+                   "  lunvm attach web --net tap1\n",
      tool_attach},
-    {"detach", "DIRECTORY", "takes disks and network cards from a machine, also while it runs",
-     "dNfJ",
+    {"detach", "NAME", "takes disks and network cards from a machine, also while it runs", "dNfJ",
      "  --disk FILE      one of its disks; the file stays where it is\n"
      "  --net TAP        or the card's address\n"
      "  --force          does not ask the guest of a running machine to let go of them first\n"
      "A running guest is asked, and has 30 seconds; what it still has mounted then is lost to it:\n"
      "unmount first.\n"
      "Examples:\n"
-     "  lunvm detach /vm/web --disk disk1.raw\n",
+     "  lunvm detach web --disk disk1.raw\n",
      tool_detach},
-    {"resize", "DIRECTORY DISK SIZE", "makes a machine's disk larger, also while it runs", "J",
+    {"resize", "NAME DISK SIZE", "makes a machine's disk larger, also while it runs", "J",
      "VHD and VHDX disks grow while the machine is off. The guest's partitions and file systems\n"
      "are its own affair.\n"
      "Examples:\n"
-     "  lunvm resize /vm/web disk0.raw 80G\n",
+     "  lunvm resize web disk0.raw 80G\n",
      tool_resize},
-    {"edit", "DIRECTORY", "opens a machine's description in your editor (VISUAL, EDITOR, vi)", "J",
+    {"edit", "NAME", "opens a machine's description in your editor (VISUAL, EDITOR, vi)", "J",
      "Examples:\n"
-     "  lunvm edit /vm/web\n",
+     "  lunvm edit web\n",
      tool_edit},
-    {"define", "DIRECTORY FILE", "gives a machine the description that stands in a file", "J",
+    {"define", "NEW FILE", "gives a machine the description that stands in a file", "J",
      "The file says what `lunvm edit` shows. Files are named from the directory, which is made if\n"
      "it is not there.\n"
      "Examples:\n"
-     "  lunvm define /vm/web web.json\n",
+     "  lunvm define web web.json\n",
      tool_define},
-    {"clone", "DIRECTORY NEW", "makes a machine whose disks share their blocks with another's",
-     "KJ",
+    {"clone", "NAME NEW", "makes a machine whose disks share their blocks with another's", "KJ",
      "  --linked         of a saved machine: the clone is saved, too, and when it is restored "
      "shares\n"
      "                   what it does not change of its memory with the others. It has no cards\n"
      "Else it may run meanwhile: the clone begins as if the power had failed at that moment.\n"
      "Examples:\n"
-     "  lunvm clone /vm/template /vm/web\n"
-     "  lunvm clone /vm/template /vm/test1 --linked && lunvm restore /vm/test1\n",
+     "  lunvm clone template web\n"
+     "  lunvm clone template test1 --linked && lunvm restore test1\n",
      tool_clone},
-    {"freeze", "DIRECTORY", "has the guest's file systems written out, and held as they are", "J",
+    {"freeze", "NAME", "has the guest's file systems written out, and held as they are", "J",
      "QEMU's agent does it, which runs in the guest (package qemu-guest-agent). What is cloned\n"
      "meanwhile needs no repair.\n"
      "Examples:\n"
-     "  lunvm freeze /vm/web && lunvm clone /vm/web /vm/copy; lunvm thaw /vm/web\n",
+     "  lunvm freeze web && lunvm clone web copy; lunvm thaw web\n",
      tool_freeze},
-    {"thaw", "DIRECTORY", "lets the guest's file systems go on", "J",
+    {"thaw", "NAME", "lets the guest's file systems go on", "J",
      "Examples:\n"
-     "  lunvm thaw /vm/web\n",
+     "  lunvm thaw web\n",
      tool_thaw},
-    {"addresses", "DIRECTORY", "shows the guest's network addresses, as its agent knows them", "j",
+    {"addresses", "NAME", "shows the guest's network addresses, as its agent knows them", "j",
      "  --json           as JSON\n"
      "Examples:\n"
-     "  lunvm addresses /vm/web\n",
+     "  lunvm addresses web\n",
      tool_addresses},
-    {"delete", "DIRECTORY", "removes a machine that is off, with all that stands in its directory",
-     "J",
+    {"delete", "NAME", "removes a machine that is off, with all that stands in its directory", "J",
      "Examples:\n"
-     "  lunvm delete /vm/web\n",
+     "  lunvm delete web\n",
      tool_delete},
     {"run", "", "runs a machine of no directory, its serial port is this terminal",
      "kiFamxPcsdNpnu",
@@ -275,7 +272,8 @@ static void show_verbs(FILE *out)
     fputs("usage: lunvm VERB [ARGUMENT...]\n\n", out);
     for (size_t i = 0; i < VERBS; i++)
         fprintf(out, "  %-15s %-19s %s\n", verbs[i].name, verbs[i].arguments, verbs[i].summary);
-    fputs("\n`lunvm VERB --help` says more.\n"
+    fputs("\nNAME and NEW are machines: vms/NAME on a volume, or the path of any directory there.\n"
+          "`lunvm VERB --help` says more.\n"
           "Exit status: 0 done, 1 it could not be done, 2 a mistake in the command.\n",
           out);
 }

@@ -17,7 +17,9 @@ struct json_object;
 struct text;
 
 struct tool_verb {
-    const char *name, *arguments, *summary;
+    const char *name;
+    const char *arguments; // as tool_arguments.c knows them
+    const char *summary;
     const char *letters; // of the options that it takes (tool_options.c)
     const char *help;    // these options and examples, a line each
     int (*run)(const struct tool_verb *verb, int argc, char **argv);
@@ -34,11 +36,16 @@ struct tool_options {
     const char *if_busy, *since, *format, *image;
     bool resets, is_forced, json, has_rates;
     const char *target, *second, *third; // the arguments that are no options; NULL: there is none
+    char directories[2][PATH_MAX];       // of machines that these name
     char given[32];                      // letters of the options that were given
 };
 
 // -1: go on. Else the exit status: all has been said.
 int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options);
+// tool_arguments.c, for tool_parse: the `count` arguments that are no options. 0; TOOL_EXIT_USAGE
+// with nothing said; TOOL_EXIT_FAILURE: a name stands for no machine.
+int tool_take_arguments(const struct tool_verb *verb, int count, char **arguments,
+                        struct tool_options *options);
 bool tool_is_given(const struct tool_options *options, int letter);
 // 0, or TOOL_EXIT_USAGE: there is nothing that the machine could start.
 int tool_check_start(const struct tool_options *options);
@@ -56,7 +63,7 @@ int tool_outcome_end(int status);
 // False: the host has no random numbers.
 bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
 
-// For verbs whose first argument is a machine's directory: `work` gets it loaded, and returns the
+// For verbs whose first argument is a machine: `work` gets it loaded, and returns the
 // exit status.
 int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
                int (*work)(struct vm *vm, const struct tool_options *options));

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // All machines leave a node, the calm ones first: they are gone soonest. Each goes to the node
 // whose machines have the least memory, or, if that one does not take it, to the next.
-#include <dirent.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +10,7 @@
 #include "hypervisor/moving/nodes.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_names.h"
 
 struct leaver {
     struct vm *vm;
@@ -65,14 +64,11 @@ static bool look_at(struct drain *drain, struct vm *vm, const char *directory)
     return node == drain->node;
 }
 
-static void find_leavers(struct drain *drain, DIR *folder)
+static void find_leavers(struct drain *drain, const struct paths *machines)
 {
-    const struct dirent *entry;
-    while ((entry = readdir(folder)) != NULL) {
+    for (size_t i = 0; i < machines->count; i++) {
         struct vm *vm = memory_new(sizeof(*vm));
-        TEXT(directory, 2 * PATH_MAX);
-        text_add(&directory, "%s/%s", drain->options.target, entry->d_name);
-        if (entry->d_name[0] == '.' || !look_at(drain, vm, directory.bytes)) {
+        if (!look_at(drain, vm, machines->each[i])) {
             free(vm);
             continue;
         }
@@ -130,6 +126,7 @@ static int send_all_off(struct drain *drain)
 int tool_drain(const struct tool_verb *verb, int argc, char **argv)
 {
     static struct drain drain;
+    CLEANUP_PATHS struct paths machines = {.count = 0};
     TEXT(why, 2048);
     int status = tool_parse(verb, argc, argv, &drain.options);
     if (status >= 0)
@@ -140,11 +137,9 @@ int tool_drain(const struct tool_verb *verb, int argc, char **argv)
     if (node == NULL)
         return tool_fail("%s", why.bytes);
     drain.node = (unsigned)(node - drain.nodes.each);
-    DIR *folder = opendir(drain.options.target);
-    if (folder == NULL)
-        return tool_fail("%s: %s", drain.options.target, strerror(errno));
+    if (!vm_names_list(drain.options.target, &machines, &why))
+        return tool_fail("%s", why.bytes);
     stop_request_init(&drain.stop);
-    find_leavers(&drain, folder);
-    closedir(folder);
+    find_leavers(&drain, &machines);
     return send_all_off(&drain);
 }

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <dirent.h>
-#include <errno.h>
 #include <json-c/json.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "fs/base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_names.h"
 
 static void add_text(struct json_object *row, const char *name, const char *text)
 {
@@ -58,6 +56,7 @@ static void measure(struct json_object *rows)
 {
     static struct vm vm;
     TEXT(ignored, PATH_MAX + 300);
+    bool any_runs = false;
     for (int round = 0; round < 2; round++) {
         for (size_t i = 0; i < json_object_array_length(rows); i++) {
             struct json_object *row = json_object_array_get_idx(rows, i),
@@ -68,6 +67,7 @@ static void measure(struct json_object *rows)
                 continue;
             struct json_object *usage = tool_ask(&vm, "query-usage");
             vm_unload(&vm);
+            any_runs = true;
             if (round == 0) {
                 json_object_object_add(row, "before", usage);
                 continue;
@@ -77,7 +77,7 @@ static void measure(struct json_object *rows)
             json_object_object_del(row, "before");
             json_object_put(usage);
         }
-        if (round == 0)
+        if (round == 0 && any_runs)
             sleep(1);
     }
 }
@@ -155,32 +155,19 @@ static void print(struct json_object *rows, const struct tool_options *options)
         print_row(json_object_array_get_idx(rows, i));
 }
 
-static bool has_machine(const char *directory)
-{
-    TEXT(path, 2 * PATH_MAX);
-    text_add(&path, "%s/vm.json", directory);
-    return access(path.bytes, F_OK) == 0;
-}
-
 int tool_list(const struct tool_verb *verb, int argc, char **argv)
 {
     struct tool_options options;
-    struct dirent **entries;
+    CLEANUP_PATHS struct paths machines = {.count = 0};
+    TEXT(why, PATH_MAX + 200);
     int status = tool_parse(verb, argc, argv, &options);
     if (status >= 0)
         return status;
-    int count = scandir(options.target, &entries, NULL, alphasort);
-    if (count < 0)
-        return tool_fail("%s: %s", options.target, strerror(errno));
+    if (!vm_names_list(options.target, &machines, &why))
+        return tool_fail("%s", why.bytes);
     struct json_object *rows = json_object_new_array();
-    for (int i = 0; i < count; i++) {
-        TEXT(directory, 2 * PATH_MAX);
-        text_add(&directory, "%s/%s", options.target, entries[i]->d_name);
-        if (entries[i]->d_name[0] != '.' && has_machine(directory.bytes))
-            json_object_array_add(rows, describe(directory.bytes));
-        free(entries[i]);
-    }
-    free(entries);
+    for (size_t i = 0; i < machines.count; i++)
+        json_object_array_add(rows, describe(machines.each[i]));
     if (options.has_rates)
         measure(rows);
     print(rows, &options);

@@ -222,7 +222,7 @@ static int take(struct tool_options *options, int letter, char *value)
         options->json = true;
         return 0;
     case 'r':
-        options->has_rates = true;
+        options->has_rates = false;
         return 0;
     default:
         return strchr("RLSO", letter) != NULL ? take_of_overcommit(options, letter, value)
@@ -284,7 +284,7 @@ static const struct option options_known[] = {
     {"on-disk-loss", required_argument, NULL, 'l'},
     {"json", no_argument, NULL, 'j'},
     {"json", no_argument, NULL, 'J'},
-    {"rates", no_argument, NULL, 'r'},
+    {"no-rates", no_argument, NULL, 'r'},
     {"help", no_argument, NULL, 'h'},
     {NULL, 0, NULL, 0},
 };
@@ -313,23 +313,16 @@ bool tool_is_given(const struct tool_options *options, int letter)
 }
 
 // "DIRECTORY FILE" are two.
-static int count_words(const char *words)
-{
-    int count = *words != '\0';
-    for (; *words != '\0'; words++)
-        count += *words == ' ';
-    return count;
-}
-
 int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options)
 {
     struct option chosen[sizeof(options_known) / sizeof(options_known[0])];
-    int letter, wanted = count_words(verb->arguments);
+    int letter;
     *options = (struct tool_options){
         .machine = {.memory_bytes = UINT64_C(512) << 20,
                     .vcpu_count = 1,
                     .boot = {.command_line = "console=ttyS0"}},
         .resets = true,
+        .has_rates = true,
     };
     choose_options(verb, chosen);
     while ((letter = getopt_long(argc, argv, "", chosen, NULL)) >= 0) {
@@ -341,14 +334,10 @@ int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_
             return TOOL_EXIT_USAGE;
         note(options, letter);
     }
-    if (argc - optind != wanted) {
+    int status = tool_take_arguments(verb, argc - optind, argv + optind, options);
+    if (status == TOOL_EXIT_USAGE)
         show_help(verb, stderr);
-        return TOOL_EXIT_USAGE;
-    }
-    options->target = wanted >= 1 ? argv[optind] : NULL;
-    options->second = wanted >= 2 ? argv[optind + 1] : NULL;
-    options->third = wanted >= 3 ? argv[optind + 2] : NULL;
-    return -1;
+    return status != 0 ? status : -1;
 }
 
 int tool_check_start(const struct tool_options *options)

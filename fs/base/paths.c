@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/base/paths.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/base/memory.h"
+
+void paths_add(struct paths *paths, const char *path)
+{
+    size_t bytes = strlen(path) + 1;
+    paths->each = memory_resize(paths->each, paths->count + 1, sizeof(*paths->each));
+    paths->each[paths->count++] = memcpy(memory_new(bytes), path, bytes);
+}
+
+void paths_deinit(struct paths *paths)
+{
+    for (size_t i = 0; i < paths->count; i++)
+        free(paths->each[i]);
+    free(paths->each);
+    *paths = (struct paths){.count = 0};
+}

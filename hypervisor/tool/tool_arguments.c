@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// The arguments of a verb that are no options, by the words of its usage:
+//
+//   NAME          a machine that is there      NEW       one that may have to be made
+//   [DIRECTORY]   may be left out              DISK...   disks; the machine is called as the first
+#include <string.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_names.h"
+
+static bool begins_with(const char *words, const char *word)
+{
+    return strncmp(words, word, strlen(word)) == 0;
+}
+
+static int count_words(const char *words)
+{
+    int count = *words != '\0';
+    for (; *words != '\0'; words++)
+        count += *words == ' ';
+    return count;
+}
+
+// `near`: as for vm_name_resolve.
+static int resolve(const char **argument, const char *near, char directory[PATH_MAX])
+{
+    TEXT(why, 3 * PATH_MAX);
+    if (!vm_name_resolve(*argument, near, directory, &why))
+        return tool_fail("%s", why.bytes);
+    *argument = directory;
+    return 0;
+}
+
+static int take_disks(int count, char **arguments, struct tool_options *options)
+{
+    char name[NAME_MAX + 1];
+    if (count == 0 || count > MACHINE_DISKS_MAX)
+        return TOOL_EXIT_USAGE;
+    for (int i = 0; i < count; i++)
+        options->disks[options->disk_count++] = arguments[i];
+    text_copy(name, sizeof(name), basename(arguments[0]));
+    char *ending = strrchr(name, '.');
+    if (ending != NULL)
+        *ending = '\0';
+    const char *machine = name;
+    int status = resolve(&machine, arguments[0], options->directories[0]);
+    options->target = options->directories[0];
+    return status;
+}
+
+int tool_take_arguments(const struct tool_verb *verb, int count, char **arguments,
+                        struct tool_options *options)
+{
+    const char **places[] = {&options->target, &options->second, &options->third};
+    const char *words = verb->arguments;
+    int wanted = count_words(words), left_out = words[0] == '[' && count < wanted;
+    bool takes_disks = begins_with(words, "DISK...");
+    if (takes_disks && options->disk_count == 0)
+        return take_disks(count, arguments, options);
+    if (count + left_out != wanted)
+        return TOOL_EXIT_USAGE;
+    for (int i = 0; i < count; i++)
+        *places[i + left_out] = arguments[i];
+    if (takes_disks || begins_with(words, "NEW"))
+        return resolve(&options->target, takes_disks ? options->disks[0] : ".",
+                       options->directories[0]);
+    int status =
+        begins_with(words, "NAME") ? resolve(&options->target, NULL, options->directories[0]) : 0;
+    if (status == 0 && begins_with(words, "NAME NEW"))
+        status = resolve(&options->second, options->target, options->directories[1]);
+    return status;
+}

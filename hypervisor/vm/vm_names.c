@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/vm_names.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/base/mount_type.h"
+#include "fs/base/text.h"
+#include "hypervisor/vm/vm.h"
+
+#define MACHINES "/vms"
+
+static const char *const folders[] = {MACHINES, ""}; // of a volume
+enum { FOLDERS = sizeof(folders) / sizeof(folders[0]) };
+
+static bool fail(struct text *why, const char *path)
+{
+    text_add(why, "%s: %s", path, strerror(errno));
+    return false;
+}
+
+// False if it cannot be told: the volume may have ended.
+static bool add_if_machine(struct paths *machines, const char *folder, const char *name,
+                           struct text *why)
+{
+    TEXT(path, 2 * PATH_MAX);
+    text_add(&path, "%s/%s/" VM_DESCRIPTION, folder, name);
+    if (access(path.bytes, F_OK) != 0)
+        return errno == ENOENT || errno == ENOTDIR || errno == EACCES || fail(why, folder);
+    *strrchr(path.bytes, '/') = '\0';
+    paths_add(machines, path.bytes);
+    return true;
+}
+
+static bool find_volumes(struct paths *volumes, struct text *why)
+{
+    mount_type_list_volumes(volumes);
+    if (volumes->count == 0)
+        text_add(why, "no lunfs volume is mounted on this node");
+    return volumes->count > 0;
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+static bool list_folder(const char *folder, struct paths *machines, struct text *why)
+{
+    struct dirent **entries;
+    bool is_whole = true;
+    int count = scandir(folder, &entries, NULL, alphasort);
+    if (count < 0)
+        return fail(why, folder);
+    for (int i = 0; i < count; i++) {
+        if (is_whole && entries[i]->d_name[0] != '.')
+            is_whole = add_if_machine(machines, folder, entries[i]->d_name, why);
+        free(entries[i]);
+    }
+    free(entries);
+    return is_whole;
+}
+
+bool vm_names_list(const char *folder, struct paths *machines, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    if (folder != NULL)
+        return list_folder(folder, machines, why);
+    bool is_whole = find_volumes(&volumes, why);
+    for (size_t i = 0; i < volumes.count * FOLDERS && is_whole; i++) {
+        TEXT(path, PATH_MAX);
+        text_add(&path, "%s%s", volumes.each[i / FOLDERS], folders[i % FOLDERS]);
+        if (access(path.bytes, F_OK) == 0 || errno != ENOENT)
+            is_whole = list_folder(path.bytes, machines, why);
+    }
+    return is_whole;
+}
+
+// --- one -----------------------------------------------------------------------------------------
+
+static bool is_path(const char *name)
+{
+    TEXT(description, PATH_MAX);
+    text_add(&description, "%s/" VM_DESCRIPTION, name);
+    return name[0] == '\0' || name[0] == '.' || strchr(name, '/') != NULL ||
+           access(description.bytes, F_OK) == 0;
+}
+
+// NULL: it cannot be told which.
+static const char *choose_volume(const struct paths *volumes, const char *near)
+{
+    struct stat file, root;
+    for (size_t i = 0; i < volumes->count && stat(near, &file) == 0; i++) {
+        if (stat(volumes->each[i], &root) == 0 && root.st_dev == file.st_dev)
+            return volumes->each[i];
+    }
+    return volumes->count == 1 ? volumes->each[0] : NULL;
+}
+
+static bool place_new(const struct paths *volumes, const char *name, const char *near,
+                      struct text *directory, struct text *why)
+{
+    const char *volume = choose_volume(volumes, near);
+    if (volume == NULL) {
+        text_add(why, "%s: several volumes are mounted: say where, as in %s" MACHINES "/%s", name,
+                 volumes->each[0], name);
+        return false;
+    }
+    text_add(directory, "%s" MACHINES, volume);
+    if (mkdir(directory->bytes, 0755) != 0 && errno != EEXIST)
+        return fail(why, directory->bytes);
+    text_add(directory, "/%s", name);
+    return true;
+}
+
+bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX], struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    CLEANUP_PATHS struct paths found = {.count = 0};
+    struct text out;
+    text_init(&out, directory, PATH_MAX);
+    if (is_path(name)) {
+        text_add(&out, "%s", name);
+        return true;
+    }
+    bool is_sure = find_volumes(&volumes, why);
+    for (size_t i = 0; i < volumes.count * FOLDERS && is_sure; i++) {
+        TEXT(folder, PATH_MAX);
+        text_add(&folder, "%s%s", volumes.each[i / FOLDERS], folders[i % FOLDERS]);
+        is_sure = add_if_machine(&found, folder.bytes, name, why);
+    }
+    if (!is_sure)
+        return false;
+    if (found.count == 0 && near != NULL)
+        return place_new(&volumes, name, near, &out, why);
+    if (found.count == 0)
+        text_add(why, "%s: there is no such machine: `lunvm list` shows them", name);
+    else if (found.count > 1)
+        text_add(why, "%s: say which one, %s or %s", name, found.each[0], found.each[1]);
+    else
+        text_add(&out, "%s", found.each[0]);
+    return found.count == 1;
+}

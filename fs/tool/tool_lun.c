@@ -5,10 +5,12 @@
 #include <string.h>
 #include <sys/file.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "fs/base/block_device_file.h"
 #include "fs/base/environment_tool.h"
 #include "fs/base/error.h"
+#include "fs/base/mount_type.h"
 #include "fs/format/format_find.h"
 #include "fs/format/lun_find.h"
 #include "fs/format/signatures.h"
@@ -82,6 +84,10 @@ int tool_lun_prepare(struct tool_lun *lun, const uint8_t format_id[16], bool is_
     if (belongs_already(lun->path, format_id)) {
         text_add(why, "it belongs to the volume already");
         return -EEXIST;
+    }
+    if (access(lun->path, F_OK) == 0 && !mount_type_is_foreign(lun->path)) {
+        text_add(why, "it is a file on a lunfs volume, and no LUN");
+        return -EINVAL;
     }
     int result = open_lun(lun, why);
     if (result == 0) {

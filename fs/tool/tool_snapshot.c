@@ -12,13 +12,15 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
 #include "fs/base/text.h"
 #include "fs/control/control_client.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_clone_tree.h"
+#include "vhd/file_locks.h"
 
-enum { PATH_BYTES = 4096 };
+enum { PATH_BYTES = 4096, CHOSEN_NAME_BYTES = 40 };
 
 struct snapshot {
     const struct tool_options *options;
@@ -39,16 +41,36 @@ static void place_of(const struct snapshot *snapshot, const char *name, struct t
 
 // --- create, delete ------------------------------------------------------------------------------
 
+static int is_no_dots(const struct dirent *entry)
+{
+    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+}
+
+// The time; further ones of the same second have a number behind it.
+static void choose_name(const struct snapshot *snapshot, char name[CHOSEN_NAME_BYTES])
+{
+    time_t seconds = time(NULL);
+    struct tm utc;
+    size_t length =
+        strftime(name, CHOSEN_NAME_BYTES, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &utc));
+    for (unsigned number = 2;; number++) {
+        TEXT(place, 2 * PATH_BYTES);
+        place_of(snapshot, name, &place);
+        if (access(place.bytes, F_OK) != 0)
+            return;
+        snprintf(name + length, CHOSEN_NAME_BYTES - length, "-%u", number);
+    }
+}
+
 static int create(const struct snapshot *snapshot)
 {
     TEXT(folder, 2 * PATH_BYTES);
     TEXT(place, 2 * PATH_BYTES);
     TEXT(why, 2 * PATH_BYTES);
-    char now[32];
-    time_t seconds = time(NULL);
-    struct tm utc;
-    strftime(now, sizeof(now), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &utc));
-    const char *name = snapshot->name != NULL ? snapshot->name : now;
+    char chosen[CHOSEN_NAME_BYTES];
+    if (snapshot->name == NULL)
+        choose_name(snapshot, chosen);
+    const char *name = snapshot->name != NULL ? snapshot->name : chosen;
     text_add(&folder, "%s/" CLONE_SNAPSHOTS, snapshot->directory);
     place_of(snapshot, name, &place);
     if (mkdir(folder.bytes, 0755) != 0 && errno != EEXIST)
@@ -59,6 +81,18 @@ static int create(const struct snapshot *snapshot)
     return TOOL_EXIT_OK;
 }
 
+static bool holds_others(const char *place, const char *only)
+{
+    DIR *folder = opendir(place);
+    const struct dirent *entry;
+    bool has_other = false;
+    while (folder != NULL && !has_other && (entry = readdir(folder)) != NULL)
+        has_other = is_no_dots(entry) && strcmp(entry->d_name, only) != 0;
+    if (folder != NULL)
+        closedir(folder);
+    return has_other;
+}
+
 // It has lost its name before anything of it goes.
 static int delete (const struct snapshot *snapshot)
 {
@@ -66,6 +100,10 @@ static int delete (const struct snapshot *snapshot)
     TEXT(doomed, 2 * PATH_BYTES);
     TEXT(why, 2 * PATH_BYTES);
     place_of(snapshot, snapshot->name, &place);
+    if (snapshot->only != NULL && holds_others(place.bytes, snapshot->only))
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s holds other files than %s: to delete all of it, name the directory %s",
+                         place.bytes, snapshot->only, snapshot->directory);
     text_add(&doomed, "%s/" CLONE_SNAPSHOTS "/.%s.partial", snapshot->directory, snapshot->name);
     if (!tool_clone_remove(doomed.bytes, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
@@ -195,11 +233,6 @@ static bool bring_back(const struct tool_target *mount, int from, int to, const 
     return renameat(from, name, to, name) == 0;
 }
 
-static int is_no_dots(const struct dirent *entry)
-{
-    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
-}
-
 // Whether all that stands in the one directory is in the other now.
 static bool is_back(const struct tool_target *mount, int from, int to)
 {
@@ -236,6 +269,56 @@ static bool bring_all_back(const char *from, const char *to)
     return is_good;
 }
 
+// As a machine's disk, on any node: by an export, or by whoever takes QEMU's lock for writing.
+static bool is_in_use(const char *path)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_start = VHD_LOCK_DOES + VHD_LOCK_WRITE, .l_len = 1};
+    CLEANUP_CLOSE int file = open(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (file < 0)
+        return errno == EBUSY;
+    return fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+// Whether a file in use would be replaced by one of `copy`; `path` is that one's then, and else as
+// it was: the directory that `copy` is of.
+static bool meets_one_in_use(int copy, struct text *path)
+{
+    struct dirent **entries;
+    size_t length = path->length;
+    int count = scandirat(copy, ".", &entries, is_no_dots, NULL);
+    bool is_met = false;
+    for (int i = 0; i < count; i++) {
+        if (!is_met) {
+            CLEANUP_CLOSE int below =
+                openat(copy, entries[i]->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+            text_add(path, "/%s", entries[i]->d_name);
+            is_met = below >= 0 ? meets_one_in_use(below, path)
+                                : entries[i]->d_type == DT_REG && is_in_use(path->bytes);
+        }
+        if (!is_met)
+            path->bytes[path->length = length] = '\0';
+        free(entries[i]);
+    }
+    if (count >= 0)
+        free(entries);
+    return is_met;
+}
+
+// Its machine would go on with a file that has no name any more, and lose all that it writes.
+static int refuse_if_in_use(const struct snapshot *snapshot, const char *copy)
+{
+    TEXT(path, 2 * PATH_BYTES);
+    TEXT(ignored, 2 * PATH_BYTES);
+    CLEANUP_CLOSE int directory = open(copy, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    text_add(&path, "%s", snapshot->directory);
+    if (!meets_one_in_use(directory, &path))
+        return TOOL_EXIT_OK;
+    tool_clone_remove(copy, &ignored);
+    return tool_fail(TOOL_EXIT_FAILURE,
+                     "%s is a machine's disk (`lunfs stat` says where): stop that first",
+                     path.bytes);
+}
+
 static int revert(const struct snapshot *snapshot)
 {
     TEXT(place, 2 * PATH_BYTES);
@@ -246,6 +329,8 @@ static int revert(const struct snapshot *snapshot)
     if (!tool_clone_remove(copy.bytes, &why) ||
         !tool_clone_tree(place.bytes, snapshot->only, copy.bytes, 0, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    if (refuse_if_in_use(snapshot, copy.bytes) != TOOL_EXIT_OK)
+        return TOOL_EXIT_FAILURE;
     if (!bring_all_back(copy.bytes, snapshot->directory))
         return fail(snapshot->directory, "not all files could be brought back; try again");
     if (!tool_clone_remove(copy.bytes, &why))

@@ -320,6 +320,25 @@ static bool list_entry(void *context, const struct directory_entry *found)
     return true;
 }
 
+// What the daemon does after a listing and after readlink. In one history of four: in the others,
+// as with noatime, a reader has no transaction to wait for.
+static void note_access(struct ring2_client *client, uint64_t inode)
+{
+    struct volume *volume = ring2_volume_of(client);
+    struct attributes before, after;
+    if (client->history->options.seed % 4 != 0 ||
+        operation_get_attributes(volume, inode, &before) != 0)
+        return;
+    operation_note_access(volume, inode);
+    if (!ring2_goes_on(client->history) || operation_get_attributes(volume, inode, &after) != 0)
+        return;
+    if (memcmp(&before.stat.st_mtim, &after.stat.st_mtim, sizeof(struct timespec)) != 0 ||
+        memcmp(&before.stat.st_ctim, &after.stat.st_ctim, sizeof(struct timespec)) != 0)
+        ring2_fail(client->history, "reading inode %llu has changed it", (unsigned long long)inode);
+    if (memcmp(&before.stat.st_atim, &after.stat.st_atim, sizeof(struct timespec)) != 0)
+        ring2_did(client->history, RING2_ROW_access_time);
+}
+
 static void list_directory(struct ring2_client *client)
 {
     struct listing listing = {.client = client, .directory = ring2_choose_directory(client)};
@@ -345,6 +364,7 @@ static void list_directory(struct ring2_client *client)
         ring2_fail(client->history, "a listing of inode %llu answered %d and %u names of %u",
                    (unsigned long long)inode, result, listing.matched, expected);
     ring2_did(client->history, listing.is_ahead ? RING2_ROW_readdir_plus : RING2_ROW_readdir);
+    note_access(client, inode);
 }
 
 static void read_link(struct ring2_client *client)
@@ -362,6 +382,7 @@ static void read_link(struct ring2_client *client)
     if (result != 0 || strcmp(target, expected) != 0)
         ring2_fail(client->history, "readlink answered %d", result);
     ring2_did(client->history, RING2_ROW_readlink);
+    note_access(client, ring2_inode_of(client, entry->node));
 }
 
 static void look_at_volume(struct ring2_client *client)

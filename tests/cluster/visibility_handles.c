@@ -53,6 +53,9 @@ static void a_directory_is_found_in_its_place(void **state)
     int directory = MUST(open_by_handle_at(v->b, &handle.head, O_RDONLY | O_DIRECTORY));
     views_expect_content(directory, "../beside", "here");
     close(directory);
+    MUST(unlinkat(v->b, "outer/beside", 0));
+    MUST(unlinkat(v->b, "outer/inner", AT_REMOVEDIR));
+    MUST(unlinkat(v->b, "outer", AT_REMOVEDIR));
 }
 
 static void a_handle_ends_with_its_file(void **state)

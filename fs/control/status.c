@@ -590,46 +590,59 @@ static int handle_device_cancel(struct status_source *source, struct json_object
 
 // --- dispatch --------------------------------------------------------------------------------
 
+enum need {
+    NEEDS_NOTHING,
+    NEEDS_VOLUME,   // started: it asks the file system itself
+    NEEDS_WRITABLE, // it changes the volume past the kernel, which would refuse that
+};
+
 static const struct {
     const char *verb;
     handler *handle;
-    bool needs_volume; // started: asks the file system itself
+    enum need need;
 } verbs[] = {
-    {"info", handle_info, false},
-    {"nodes", handle_nodes, false},
-    {"locks", handle_locks, false},
-    {"df", handle_df, true},
-    {"stat", handle_stat, true},
-    {"fence", handle_fence, false},
-    {"fence-confirm", handle_fence_confirm, false},
-    {"freeze", handle_freeze, true},
-    {"thaw", handle_thaw, true},
-    {"freeze-state", handle_freeze_state, true},
-    {"remount", status_remount, true},
-    {"scrub", handle_scrub, true},
-    {"export-create", handle_export_create, true},
-    {"export-foreign", handle_export_create, true},
-    {"export-offer", handle_export_offer, true},
-    {"export-expect", handle_export_expect, true},
-    {"export-delete", handle_export_delete, true},
-    {"export-resize", handle_export_resize, true},
-    {"export-list", handle_export_list, true},
-    {"label", handle_label, true},
-    {"grow", handle_grow, true},
-    {"slots", handle_slots, true},
-    {"device-list", handle_device_list, true},
-    {"device-add", handle_device_add, true},
-    {"device-cancel", handle_device_cancel, true},
-    {"trim", handle_trim, true},
-    {"replace", handle_replace, true},
-    {"defrag", handle_defrag, true},
-    {"zero", handle_zero, true},
-    {"quota-state", handle_quota_state, true},
-    {"quota-switch", handle_quota_switch, true},
-    {"quota-report", handle_quota_report, true},
-    {"quota-show", handle_quota_show, true},
-    {"quota-set", handle_quota_set, true},
+    {"info", handle_info, NEEDS_NOTHING},
+    {"nodes", handle_nodes, NEEDS_NOTHING},
+    {"locks", handle_locks, NEEDS_NOTHING},
+    {"df", handle_df, NEEDS_VOLUME},
+    {"stat", handle_stat, NEEDS_VOLUME},
+    {"fence", handle_fence, NEEDS_NOTHING},
+    {"fence-confirm", handle_fence_confirm, NEEDS_NOTHING},
+    {"freeze", handle_freeze, NEEDS_VOLUME},
+    {"thaw", handle_thaw, NEEDS_VOLUME},
+    {"freeze-state", handle_freeze_state, NEEDS_VOLUME},
+    {"remount", status_remount, NEEDS_VOLUME},
+    {"scrub", handle_scrub, NEEDS_VOLUME},
+    {"export-create", handle_export_create, NEEDS_VOLUME},
+    {"export-foreign", handle_export_create, NEEDS_VOLUME},
+    {"export-offer", handle_export_offer, NEEDS_VOLUME},
+    {"export-expect", handle_export_expect, NEEDS_VOLUME},
+    {"export-delete", handle_export_delete, NEEDS_VOLUME},
+    {"export-resize", handle_export_resize, NEEDS_VOLUME},
+    {"export-list", handle_export_list, NEEDS_VOLUME},
+    {"label", handle_label, NEEDS_WRITABLE},
+    {"grow", handle_grow, NEEDS_WRITABLE},
+    {"slots", handle_slots, NEEDS_WRITABLE},
+    {"device-list", handle_device_list, NEEDS_VOLUME},
+    {"device-add", handle_device_add, NEEDS_WRITABLE},
+    {"device-cancel", handle_device_cancel, NEEDS_WRITABLE},
+    {"trim", handle_trim, NEEDS_WRITABLE},
+    {"replace", handle_replace, NEEDS_WRITABLE},
+    {"defrag", handle_defrag, NEEDS_WRITABLE},
+    {"zero", handle_zero, NEEDS_WRITABLE},
+    {"quota-state", handle_quota_state, NEEDS_VOLUME},
+    {"quota-switch", handle_quota_switch, NEEDS_WRITABLE},
+    {"quota-report", handle_quota_report, NEEDS_VOLUME},
+    {"quota-show", handle_quota_show, NEEDS_VOLUME},
+    {"quota-set", handle_quota_set, NEEDS_WRITABLE},
 };
+
+// What was begun before a remount goes on, and can be watched and ended.
+static bool follows_job(struct json_object *arguments)
+{
+    const char *action = json_object_get_string(json_object_object_get(arguments, "action"));
+    return action != NULL && (strcmp(action, "look") == 0 || strcmp(action, "stop") == 0);
+}
 
 int status_handle(void *context, const char *verb, struct json_object *arguments,
                   struct json_object *result, const char **why)
@@ -638,9 +651,14 @@ int status_handle(void *context, const char *verb, struct json_object *arguments
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
         if (strcmp(verb, verbs[i].verb) != 0)
             continue;
-        if (verbs[i].needs_volume && source->locks == NULL) {
+        if (verbs[i].need != NEEDS_NOTHING && source->locks == NULL) {
             *why = "the mount is not live yet: `lunfs nodes` says what it waits for";
             return -EAGAIN;
+        }
+        if (verbs[i].need == NEEDS_WRITABLE && source->volume->options.read_only &&
+            !follows_job(arguments)) {
+            *why = "the mount is read-only: do it through one that is not";
+            return -EROFS;
         }
         return verbs[i].handle(source, arguments, result, why);
     }

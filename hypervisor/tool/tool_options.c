@@ -312,7 +312,6 @@ bool tool_is_given(const struct tool_options *options, int letter)
     return strchr(options->given, letter) != NULL;
 }
 
-// "DIRECTORY FILE" are two.
 int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options)
 {
     struct option chosen[sizeof(options_known) / sizeof(options_known[0])];

@@ -270,7 +270,7 @@ static void make_membership(struct cluster *cluster)
         .patience_ns = cluster->config.lease.lease_ns,
         .is_two_node = cluster->corosync_config->is_two_node,
         .version_min = CLUSTER_PROTOCOL_VERSION,
-        .version_max = CLUSTER_PROTOCOL_VERSION,
+        .version_max = CLUSTER_PROTOCOL_VERSION_STALLS,
         .features = cluster->reservation_key != 0 ? CLUSTER_FEATURE_RESERVATIONS : 0,
     };
     memcpy(config.volume_id, cluster->config.volume->geometry.uuid, 16);

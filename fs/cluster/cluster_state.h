@@ -16,6 +16,8 @@
 
 enum {
     CLUSTER_PROTOCOL_VERSION = 1,
+    // The view reaches this version when all members speak it. Older nodes are refused after that.
+    CLUSTER_PROTOCOL_VERSION_STALLS = 2,
     CLUSTER_TICK_NS = 250 * 1000 * 1000,
     CLUSTER_EVENTS_MAX = 256,
     // Bits of the membership's features: what all members have is switched on.

@@ -81,6 +81,19 @@ static bool set_beat(struct mount_options *options, const char *value)
     return parse_duration_ms(value, &options->beat_ms);
 }
 
+static bool set_stall_timeout(struct mount_options *options, const char *value)
+{
+    if (strcmp(value, "unlimited") != 0)
+        return parse_duration_ms(value, &options->stall_timeout_ms);
+    options->stall_timeout_ms = 0;
+    return true;
+}
+
+static bool set_stall_grace(struct mount_options *options, const char *value)
+{
+    return parse_duration_ms(value, &options->stall_grace_ms);
+}
+
 static bool set_fence(struct mount_options *options, const char *value)
 {
     return copy_value(value, options->fence, sizeof(options->fence)) && value[0] == '/';
@@ -199,6 +212,8 @@ static const struct {
     {"cache", set_cache, "a size of at least 8M, such as 512M or 4G"},
     {"lease", set_lease, "a time such as 5 or 5s or 5000ms"},
     {"beat", set_beat, "a time such as 1 or 1s or 1000ms"},
+    {"stall-timeout", set_stall_timeout, "a time of at most 3600s, such as 600s, or unlimited"},
+    {"stall-grace", set_stall_grace, "a time of at most 3600s, such as 90s"},
     {"fence", set_fence, "the absolute path of a command"},
     {"reservations", set_reservations, "auto, on or off"},
     {"watchdog", set_watchdog, "the absolute path of a watchdog device"},
@@ -347,6 +362,8 @@ void mount_options_init(struct mount_options *options)
         .port = MOUNT_PORT_DEFAULT,
         .beat_ms = MOUNT_BEAT_MS_DEFAULT,
         .lease_ms = MOUNT_LEASE_MS_DEFAULT,
+        .stall_timeout_ms = MOUNT_STALL_TIMEOUT_MS_DEFAULT,
+        .stall_grace_ms = MOUNT_STALL_GRACE_MS_DEFAULT,
     };
 }
 
@@ -434,6 +451,12 @@ void mount_options_to_text(const struct mount_options *options, struct text *tex
         add_option(text, options->log == MOUNT_LOG_STDERR ? "log=stderr" : "log=syslog");
     text_add(text, ",port=%u,lease=%ums,beat=%ums", options->port, options->lease_ms,
              options->beat_ms);
+    if (options->stall_timeout_ms == 0)
+        add_option(text, "stall-timeout=unlimited");
+    else if (options->stall_timeout_ms != MOUNT_STALL_TIMEOUT_MS_DEFAULT)
+        text_add(text, ",stall-timeout=%ums", options->stall_timeout_ms);
+    if (options->stall_grace_ms != MOUNT_STALL_GRACE_MS_DEFAULT)
+        text_add(text, ",stall-grace=%ums", options->stall_grace_ms);
     if (options->lanes != 0)
         text_add(text, ",lanes=%u", options->lanes);
     if (options->cache_bytes != 0)

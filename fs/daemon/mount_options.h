@@ -33,6 +33,8 @@ struct mount_options {
     uint16_t port;                     // of the lock traffic
     uint32_t lease_ms;         // how long a node may write after its last acknowledged heartbeat
     uint32_t beat_ms;          // how often it beats
+    uint32_t stall_timeout_ms; // how long I/O waits for a stalled LUN; 0: without limit
+    uint32_t stall_grace_ms;   // how long this node waits for another one whose LUN is stalled
     uint32_t lanes;            // data threads; 0: by the number of CPUs
     uint64_t cache_bytes;      // of metadata kept in memory; 0: by the size of memory
     unsigned long mount_flags; // MS_* of the generic options, MS_RDONLY among them
@@ -46,6 +48,8 @@ enum {
     MOUNT_PORT_DEFAULT = 7713,
     MOUNT_BEAT_MS_DEFAULT = 1000,
     MOUNT_LEASE_MS_DEFAULT = 5000,
+    MOUNT_STALL_TIMEOUT_MS_DEFAULT = 600000,
+    MOUNT_STALL_GRACE_MS_DEFAULT = 90000,
 };
 
 void mount_options_init(struct mount_options *options);

@@ -23,9 +23,10 @@ void fence_lease_end(struct fence_attempt *attempt)
 }
 
 // A machine that stands still with its clocks outlives its lease by its own reckoning.
-static bool counts(const struct fence_attempt *attempt)
+// The victim's I/O bound decides, not this node's (rule 48).
+static bool counts(const struct fence_attempt *attempt, const struct heartbeat_slot_info *info)
 {
-    return attempt->config->allows_lease && attempt->reservation_key == 0;
+    return !info->lease.is_unbounded && attempt->reservation_key == 0;
 }
 
 static bool says_so_itself(const struct fence_attempt *attempt,
@@ -52,7 +53,7 @@ bool fence_lease_is_over(struct fence_attempt *attempt)
     }
     if (info.fence_verdict != LEASE_FENCE_DONE)
         return false;
-    return counts(attempt) || says_so_itself(attempt, &info);
+    return counts(attempt, &info) || says_so_itself(attempt, &info);
 }
 
 void fence_lease_to_text(const struct fence_attempt *attempt, struct text *text)
@@ -60,11 +61,11 @@ void fence_lease_to_text(const struct fence_attempt *attempt, struct text *text)
     struct heartbeat_slot_info info;
     if (attempt->reservation_key != 0)
         return;
-    if (!attempt->config->allows_lease) {
+    heartbeat_slot_get(attempt->config->heartbeat, attempt->victim.slot, &info);
+    if (info.lease.is_unbounded) {
         text_add(text, ", waiting for the fence command or an administrator");
         return;
     }
-    heartbeat_slot_get(attempt->config->heartbeat, attempt->victim.slot, &info);
     text_add(text, " by lease, %llu s left",
              (unsigned long long)((info.fence_left_ns + 999999999u) / 1000000000u));
 }

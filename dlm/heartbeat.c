@@ -343,6 +343,13 @@ void heartbeat_write_stopped(struct heartbeat *heartbeat)
     heartbeat_set_state(heartbeat, HEARTBEAT_STOPPED);
 }
 
+void heartbeat_allow_renewal(struct heartbeat *heartbeat)
+{
+    pthread_mutex_lock(&heartbeat->lock);
+    heartbeat_machine_allow_renewal(&heartbeat->machine);
+    pthread_mutex_unlock(&heartbeat->lock);
+}
+
 void heartbeat_set_lamport(struct heartbeat *heartbeat, uint64_t lamport)
 {
     pthread_mutex_lock(&heartbeat->lock);
@@ -429,6 +436,7 @@ void heartbeat_slot_get(struct heartbeat *heartbeat, uint32_t slot,
         .fences = seen->fences,
         .frees = seen->frees,
         .fence_verdict = seen->fence_verdict,
+        .lease = lease_config_of_peer(&machine->config.lease, &seen->watch.last_valid),
         .fence_left_ns = lease_fence_left_ns(&seen->fence, &machine->config.lease, &seen->watch,
                                              environment_event_now_ns()),
     };

@@ -23,9 +23,10 @@ struct heartbeat_slot_info {
     uint64_t silent_ns;  // no change for so long
     uint32_t change_count;
     bool fences;
-    bool frees;             // to be written FREE, not durable yet
-    uint32_t fence_verdict; // enum lease_fence_verdict
-    uint64_t fence_left_ns; // estimate
+    bool frees;                // to be written FREE, not durable yet
+    uint32_t fence_verdict;    // enum lease_fence_verdict
+    uint64_t fence_left_ns;    // estimate
+    struct lease_config lease; // of the slot's user (rule 48)
     char node_name[FORMAT_NODE_NAME_BYTES];
 };
 
@@ -60,6 +61,7 @@ int heartbeat_stop(struct heartbeat *heartbeat, enum heartbeat_state state);
 
 // Orders from the core's thread; they take effect at once (the thread is woken).
 void heartbeat_set_state(struct heartbeat *heartbeat, enum heartbeat_state state);
+void heartbeat_allow_renewal(struct heartbeat *heartbeat); // rule 47
 void heartbeat_set_lamport(struct heartbeat *heartbeat, uint64_t lamport);
 // A LUN has become larger, as this node sees it, or there is another one.
 void heartbeat_set_sight(struct heartbeat *heartbeat, struct lun_sight sight);

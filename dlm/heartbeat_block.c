@@ -30,6 +30,13 @@ static struct block_expectation expectation(const struct geometry *geometry, uin
     };
 }
 
+static uint64_t boot_word(const struct heartbeat_content *content)
+{
+    if (content->io_max_ms == 0)
+        return content->boot_ns;
+    return HEARTBEAT_HAS_BOUND | (content->boot_ns & ~(uint64_t)UINT32_MAX) | content->io_max_ms;
+}
+
 void heartbeat_encode(uint8_t *block, const struct geometry *geometry, uint32_t slot,
                       const struct heartbeat_content *content)
 {
@@ -40,7 +47,7 @@ void heartbeat_encode(uint8_t *block, const struct geometry *geometry, uint32_t 
     disk->incarnation = le64_make(content->incarnation);
     disk->beat = le64_make(content->beat);
     disk->lamport = le64_make(content->lamport);
-    disk->boot_ns = le64_make(content->boot_ns);
+    disk->boot_ns = le64_make(boot_word(content));
     disk->wall_ns = le64_make((uint64_t)content->wall_ns);
     disk->state = le32_make((uint32_t)content->state);
     disk->node_id = le32_make(content->node_id);
@@ -80,9 +87,25 @@ int heartbeat_decode(const uint8_t *block, const struct geometry *geometry, uint
         .lease_ms = le32_get(disk->lease_ms),
         .beat_ms = le32_get(disk->beat_ms),
     };
+    if ((content->boot_ns & HEARTBEAT_HAS_BOUND) != 0) {
+        content->io_max_ms = (uint32_t)content->boot_ns;
+        content->boot_ns &= ~(HEARTBEAT_HAS_BOUND | UINT32_MAX);
+    }
     memcpy(content->cluster_id, disk->cluster_id, sizeof(content->cluster_id));
     text_get(content->node_name, disk->node_name, sizeof(content->node_name));
     return 0;
+}
+
+struct lease_sighting heartbeat_sighting(const struct heartbeat_content *content)
+{
+    return (struct lease_sighting){.incarnation = content->incarnation,
+                                   .beat = content->beat,
+                                   .version = content->version,
+                                   .state = content->state,
+                                   .node_id = content->node_id,
+                                   .lease_ms = content->lease_ms,
+                                   .io_max_ms = content->io_max_ms,
+                                   .is_valid = true};
 }
 
 void mailbox_encode(uint8_t *block, const struct geometry *geometry, uint32_t slot,

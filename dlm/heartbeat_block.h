@@ -5,6 +5,7 @@
 
 #include <stdint.h>
 
+#include "dlm/lease.h"
 #include "fs/format/format.h"
 
 enum { HEARTBEAT_REASON_BYTES = 128 };
@@ -22,6 +23,7 @@ struct heartbeat_content {
     int64_t wall_ns;
     enum heartbeat_state state;
     uint32_t node_id, lease_ms, beat_ms;
+    uint32_t io_max_ms; // 0: not published; HEARTBEAT_IO_UNBOUNDED
     uint8_t cluster_id[16];
     char node_name[FORMAT_NODE_NAME_BYTES];
 };
@@ -31,6 +33,9 @@ void heartbeat_encode(uint8_t *block, const struct geometry *geometry, uint32_t 
 // 0 or -ERROR_BLOCK_*. Text is terminated.
 int heartbeat_decode(const uint8_t *block, const struct geometry *geometry, uint32_t slot,
                      struct heartbeat_content *content);
+
+// The part of a valid block that a watcher of the slot needs.
+struct lease_sighting heartbeat_sighting(const struct heartbeat_content *content);
 
 struct mailbox_content {
     uint64_t victim_incarnation, writer_incarnation, version;

@@ -20,9 +20,13 @@ enum phase {
     PHASE_NOTE_BACK, // of a note
     PHASE_FREE_LOOK, // at a slot that is to be freed
     PHASE_FREE,
+    PHASE_PROBE_MAILBOX, // the lease has expired, and the claim allows renewing it
+    PHASE_PROBE_SLOT,
+    PHASE_PROBE_BEAT,
+    PHASE_RENEW_CLAIM, // a beat was acknowledged and the mailbox was clean after it
 };
 
-enum { RETRIES_PER_BEAT = 5 };
+enum { RETRIES_PER_BEAT = 5, FAILED_BEAT_MARGIN_NS = 2000000000 };
 
 void heartbeat_machine_init(struct heartbeat_machine *machine,
                             const struct heartbeat_config *config, uint8_t *buffer, uint64_t now_ns)
@@ -49,6 +53,8 @@ int heartbeat_end_error(enum heartbeat_end end)
         return -ERROR_LEASE_POISONED;
     case HEARTBEAT_END_SHUT_OUT:
         return -ERROR_SHUT_OUT;
+    case HEARTBEAT_END_STALL:
+        return -ERROR_STALL_TIMEOUT;
     case HEARTBEAT_END_LEASE:
     case HEARTBEAT_END_SLOT:
     case HEARTBEAT_END_CORE:
@@ -82,6 +88,13 @@ static bool may_write(const struct heartbeat_machine *machine, uint64_t now_ns)
     return now_ns < until_ns || SABOTAGE(lease_revives);
 }
 
+// The lease has expired and may be renewed.
+static bool is_lapsed(const struct heartbeat_machine *machine, uint64_t now_ns)
+{
+    const struct lease *lease = &machine->lease;
+    return lease->is_renewable && lease->until_ns != 0 && now_ns >= lease->until_ns;
+}
+
 static void check_lease(struct heartbeat_machine *machine, uint64_t now_ns)
 {
     if (machine->end != HEARTBEAT_ALIVE || machine->is_silent)
@@ -90,6 +103,10 @@ static void check_lease(struct heartbeat_machine *machine, uint64_t now_ns)
     if (lease_has_run_out(&machine->lease, now_ns) || is_late)
         heartbeat_machine_end(machine, HEARTBEAT_END_LEASE,
                               "the heartbeat could not be written for the length of the lease");
+    uint64_t timeout_ns = machine->config.lease.stall_timeout_ns;
+    if (is_lapsed(machine, now_ns) && timeout_ns != 0 &&
+        now_ns >= machine->lease.until_ns + timeout_ns)
+        heartbeat_machine_end(machine, HEARTBEAT_END_STALL, "the heartbeat could not be written");
 }
 
 // --- asking ----------------------------------------------------------------------------------
@@ -99,12 +116,13 @@ static const struct heartbeat_io *ask(struct heartbeat_machine *machine,
 {
     bool is_mailbox = type == HEARTBEAT_IO_READ_MAILBOX || type == HEARTBEAT_IO_WRITE_MAILBOX ||
                       type == HEARTBEAT_IO_WRITE_NOTE || type == HEARTBEAT_IO_READ_NOTE;
+    uint64_t block = is_mailbox ? geometry_mailbox_block(machine->config.geometry, slot)
+                                : geometry_heartbeat_block(machine->config.geometry, slot);
     machine->io_submitted_ns = now_ns;
     machine->io = (struct heartbeat_io){
         .type = type,
         .slot = slot,
-        .block = is_mailbox ? geometry_mailbox_block(machine->config.geometry, slot)
-                            : geometry_heartbeat_block(machine->config.geometry, slot),
+        .block = type == HEARTBEAT_IO_READ_CLAIM ? FORMAT_CLAIM_BLOCK : block,
         .buffer = machine->buffer,
         .is_write = type == HEARTBEAT_IO_WRITE_BEAT || type == HEARTBEAT_IO_WRITE_MAILBOX ||
                     type == HEARTBEAT_IO_WRITE_NOTE || type == HEARTBEAT_IO_WRITE_FREE,
@@ -139,6 +157,7 @@ static const struct heartbeat_io *ask_beat(struct heartbeat_machine *machine, ui
         .node_id = config->node_id,
         .lease_ms = (uint32_t)(config->lease.lease_ns / 1000000),
         .beat_ms = (uint32_t)(config->lease.beat_ns / 1000000),
+        .io_max_ms = lease_published_io_max_ms(&config->lease),
     };
     memcpy(content.cluster_id, config->cluster_id, sizeof(content.cluster_id));
     memcpy(content.node_name, config->node_name, sizeof(content.node_name));
@@ -250,9 +269,15 @@ static uint64_t wake_ns(const struct heartbeat_machine *machine)
 }
 
 // A beat that was answered with an error may still land, over the last word: not after this moment.
+// The kernel reports an error only after it has aborted the command, so a margin is enough: the
+// whole I/O bound, which is minutes on a SAN, would make every unmount after a path failure
+// unclean.
 static uint64_t failed_may_land_ns(const struct heartbeat_machine *machine)
 {
-    return machine->failed_ns == 0 ? 0 : machine->failed_ns + machine->config.lease.io_max_ns;
+    const struct lease_config *lease = &machine->config.lease;
+    uint64_t margin_ns =
+        lease->io_max_ns < FAILED_BEAT_MARGIN_NS ? lease->io_max_ns : FAILED_BEAT_MARGIN_NS;
+    return machine->failed_ns == 0 ? 0 : machine->failed_ns + margin_ns;
 }
 
 // A last word is allowed to who has ended but whose lease would still run: 'stopped', once. Who has
@@ -284,6 +309,30 @@ static const struct heartbeat_io *next_after_last_word(struct heartbeat_machine 
     return ask(machine, HEARTBEAT_IO_READ_BEAT, machine->config.slot, now_ns);
 }
 
+// Until a beat has published this node's lease, a fencer assumes its own. So a lease that is longer
+// than the default does not extend the time in which the first beat may be written.
+static bool first_probe_is_stale(const struct heartbeat_machine *machine, uint64_t now_ns)
+{
+    return machine->state_durable == HEARTBEAT_FREE &&
+           now_ns >= machine->probe_ns + lease_config_default(0).lease_ns;
+}
+
+// A last word is not written without a lease: the node leaves uncleanly and is recovered.
+static const struct heartbeat_io *next_probe(struct heartbeat_machine *machine, uint64_t now_ns)
+{
+    uint64_t window_ns = lease_probe_window_ns(&machine->config.lease);
+    bool is_probed = machine->phase == PHASE_PROBE_BEAT &&
+                     (now_ns < machine->probe_ns + window_ns || SABOTAGE(lease_probe_never_stale));
+    machine->phase = PHASE_IDLE;
+    if (is_final(machine->state))
+        return ask_sleep(machine, UINT64_MAX);
+    if (now_ns < machine->next_beat_ns)
+        return ask_sleep(machine, machine->next_beat_ns);
+    if (is_probed || SABOTAGE(lease_renewed_unprobed))
+        return ask_beat(machine, now_ns);
+    return ask(machine, HEARTBEAT_IO_READ_CLAIM, machine->config.slot, now_ns);
+}
+
 const struct heartbeat_io *heartbeat_machine_next(struct heartbeat_machine *machine,
                                                   uint64_t now_ns)
 {
@@ -308,16 +357,29 @@ const struct heartbeat_io *heartbeat_machine_next(struct heartbeat_machine *mach
             return ask_sleep(machine, machine->next_beat_ns);
         return ask(machine, HEARTBEAT_IO_READ_BEAT, machine->config.slot, now_ns);
     case PHASE_MAILBOX:
+    case PHASE_PROBE_MAILBOX:
         return ask(machine, HEARTBEAT_IO_READ_MAILBOX, machine->config.slot, now_ns);
+    case PHASE_RENEW_CLAIM:
+        return ask(machine, HEARTBEAT_IO_READ_CLAIM, machine->config.slot, now_ns);
+    case PHASE_PROBE_SLOT:
     case PHASE_READ_BACK:
         return ask(machine, HEARTBEAT_IO_READ_BEAT, machine->config.slot, now_ns);
     case PHASE_NOTE_BACK:
         return ask(machine, HEARTBEAT_IO_READ_NOTE, machine->order_slot, now_ns);
     case PHASE_FREE:
+        if (is_lapsed(machine, now_ns))
+            break; // the order stays, and begins with a new look
         return ask_free(machine, machine->order_slot, now_ns);
+    case PHASE_PROBE_BEAT:
     case PHASE_FREE_LOOK:
     case PHASE_IDLE:
         break;
+    }
+    if (is_lapsed(machine, now_ns))
+        return next_probe(machine, now_ns);
+    if (first_probe_is_stale(machine, now_ns)) {
+        machine->phase = PHASE_FIRST_MAILBOX;
+        return ask(machine, HEARTBEAT_IO_READ_MAILBOX, machine->config.slot, now_ns);
     }
     if (is_final(machine->state) && now_ns < failed_may_land_ns(machine))
         return ask_sleep(machine, failed_may_land_ns(machine));
@@ -397,6 +459,8 @@ static void completed_first_slot(struct heartbeat_machine *machine, int result, 
         heartbeat_decode(machine->buffer, machine->config.geometry, machine->config.slot, &content);
     if (result == 0 && (content.state == HEARTBEAT_FREE || is_replaced(machine, &content)))
         return;
+    if (result == 0 && machine->beat > 0 && content.incarnation == machine->config.incarnation)
+        return;                                // a beat that was answered with an error has landed
     if (SABOTAGE(membership_joiner_forgotten)) // this look would undo what it breaks
         return;
     if (!SABOTAGE(heartbeat_slot_unread))
@@ -440,12 +504,27 @@ static void poisoned(struct heartbeat_machine *machine, const struct mailbox_con
 static void completed_first_mailbox(struct heartbeat_machine *machine, int result, uint64_t now_ns)
 {
     machine->phase = PHASE_FIRST_SLOT;
+    machine->probe_ns = machine->io_submitted_ns;
     if (error_is_check(result))
         machine->phase = PHASE_REPAIR_MAILBOX;
     else if (result < 0) {
         machine->phase = PHASE_FIRST_MAILBOX;
         machine->next_beat_ns = retry_ns(machine, now_ns);
     }
+}
+
+static void retry_round(struct heartbeat_machine *machine, uint64_t now_ns)
+{
+    machine->phase = PHASE_IDLE;
+    machine->next_beat_ns = retry_ns(machine, now_ns);
+}
+
+static void end_round(struct heartbeat_machine *machine, uint64_t now_ns)
+{
+    machine->phase = PHASE_IDLE;
+    machine->mailbox_rounds++;
+    lease_extend(&machine->lease, machine->mailbox_clean_ns, now_ns);
+    check_lease(machine, now_ns);
 }
 
 // A mailbox that cannot be read is not clean: the lease does not move.
@@ -463,15 +542,62 @@ static void completed_mailbox(struct heartbeat_machine *machine, int result, uin
         completed_first_mailbox(machine, result, now_ns);
         return;
     }
-    machine->phase = PHASE_IDLE;
     if (result != 0) {
-        machine->next_beat_ns = retry_ns(machine, now_ns);
+        retry_round(machine, now_ns);
+        return;
+    }
+    if (machine->phase == PHASE_PROBE_MAILBOX) {
+        machine->probe_ns = machine->io_submitted_ns;
+        machine->phase = PHASE_PROBE_SLOT;
         return;
     }
     machine->mailbox_clean_ns = machine->io_submitted_ns;
-    machine->mailbox_rounds++;
-    lease_extend(&machine->lease, machine->io_submitted_ns, now_ns);
-    check_lease(machine, now_ns);
+    if (is_lapsed(machine, now_ns))
+        machine->phase = PHASE_RENEW_CLAIM;
+    else
+        end_round(machine, now_ns);
+}
+
+// Mounts fence by notes, which the mailbox shows. Tools do not, and an idle claim is one that a
+// tool or another mount has had.
+static bool claim_is_of_a_mount(const struct heartbeat_machine *machine)
+{
+    const struct block_expectation expected = {.format_id = machine->config.geometry->format_id,
+                                               .address = FORMAT_CLAIM_BLOCK,
+                                               .type = BLOCK_TYPE_CLAIM};
+    if (format_block_verify(machine->buffer, &expected) != 0)
+        return false;
+    uint32_t purpose = le32_get(((const struct claim_disk *)(void *)machine->buffer)->purpose);
+    return purpose == (machine->config.node_id == 0 ? CLAIM_LOCAL : CLAIM_CLUSTER);
+}
+
+static void completed_claim(struct heartbeat_machine *machine, int result, uint64_t now_ns)
+{
+    if (result != 0)
+        retry_round(machine, now_ns);
+    else if (!claim_is_of_a_mount(machine))
+        heartbeat_machine_end(machine, HEARTBEAT_END_SLOT,
+                              "another program took the volume while the LUN was stalled");
+    else if (machine->phase == PHASE_RENEW_CLAIM)
+        end_round(machine, now_ns);
+    else
+        machine->phase = PHASE_PROBE_MAILBOX;
+}
+
+static void completed_probe_slot(struct heartbeat_machine *machine, int result, uint64_t now_ns)
+{
+    struct heartbeat_content content;
+    if (result != 0) {
+        retry_round(machine, now_ns);
+        return;
+    }
+    machine->phase = PHASE_PROBE_BEAT;
+    result =
+        heartbeat_decode(machine->buffer, machine->config.geometry, machine->config.slot, &content);
+    if (result != 0 || content.incarnation != machine->config.incarnation ||
+        content.state == HEARTBEAT_FREE)
+        heartbeat_machine_end(machine, HEARTBEAT_END_SLOT,
+                              "this node was recovered while the LUN was stalled");
 }
 
 static void completed_note(struct heartbeat_machine *machine, int result, uint64_t now_ns)
@@ -521,12 +647,7 @@ static void completed_look(struct heartbeat_machine *machine, int result, uint64
         return; // not seen is not silence: nothing is concluded from it
     if (heartbeat_decode(machine->buffer, machine->config.geometry, machine->io.slot, &content) ==
         0) {
-        sighting = (struct lease_sighting){.incarnation = content.incarnation,
-                                           .beat = content.beat,
-                                           .version = content.version,
-                                           .state = content.state,
-                                           .node_id = content.node_id,
-                                           .is_valid = true};
+        sighting = heartbeat_sighting(&content);
         memcpy(slot->node_name, content.node_name, sizeof(slot->node_name));
     }
     lease_watch_observe(&slot->watch, &sighting, machine->io_submitted_ns, now_ns);
@@ -591,6 +712,8 @@ void heartbeat_machine_completed(struct heartbeat_machine *machine, int result, 
     case HEARTBEAT_IO_READ_BEAT:
         if (machine->phase == PHASE_FIRST_SLOT)
             completed_first_slot(machine, result, now_ns);
+        else if (machine->phase == PHASE_PROBE_SLOT)
+            completed_probe_slot(machine, result, now_ns);
         else
             completed_read_back(machine, result, now_ns);
         break;
@@ -612,6 +735,9 @@ void heartbeat_machine_completed(struct heartbeat_machine *machine, int result, 
     case HEARTBEAT_IO_READ_NOTE:
         completed_note_back(machine, result, now_ns);
         break;
+    case HEARTBEAT_IO_READ_CLAIM:
+        completed_claim(machine, result, now_ns);
+        break;
     case HEARTBEAT_IO_WRITE_FREE:
         completed_free(machine, result, now_ns);
         break;
@@ -631,6 +757,11 @@ void heartbeat_machine_set_state(struct heartbeat_machine *machine, enum heartbe
         machine->state_durable = state;
         machine->is_silent = true;
     }
+}
+
+void heartbeat_machine_allow_renewal(struct heartbeat_machine *machine)
+{
+    machine->lease.is_renewable = true;
 }
 
 void heartbeat_machine_watch(struct heartbeat_machine *machine, uint32_t slot, bool on)

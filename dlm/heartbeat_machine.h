@@ -9,10 +9,17 @@
 //        ▼                 ▼
 //   read it back      ended: beats no more; 'stopped' once the core has drained
 //   ├ it is there: acknowledged
-//   └ else try again; lease over: ended
+//   └ else try again
 //
-// Past its own lease a node writes nothing at all, neither a beat nor a note: the slot may be
-// somebody else's by then.
+// Past its own lease a node writes nothing, because the slot may belong to another node by then. It
+// ends, or if renewal is allowed (rule 47) it probes until the stall timeout:
+//
+//   read the claim ─► read my mailbox ─► read my block ─► write my block ─► read my mailbox
+//                     └────────── at most W ────────────┘     ─► read the claim ─► lease is valid
+//
+// The mailbox is read before the block, because a note against a later owner of the slot would
+// overwrite ours. The claim is read because fsck, mkfs and lunfs take a silent volume without a
+// note: they write the claim and then read the heartbeats, so one side sees the other.
 #pragma once
 
 #include <stdbool.h>
@@ -50,6 +57,7 @@ enum heartbeat_io_type {
     HEARTBEAT_IO_READ_SLOT,     // the heartbeat block of `slot`
     HEARTBEAT_IO_WRITE_NOTE,    // `buffer` to the mailbox of `slot`
     HEARTBEAT_IO_READ_NOTE,     // ... read back
+    HEARTBEAT_IO_READ_CLAIM,    // before an expired lease is renewed
     HEARTBEAT_IO_WRITE_FREE,    // `buffer` to the heartbeat block of a recovered `slot`
 };
 
@@ -67,6 +75,7 @@ enum heartbeat_end {
     HEARTBEAT_ALIVE,
     HEARTBEAT_END_POISONED, // a note names our incarnation: -ERROR_LEASE_POISONED
     HEARTBEAT_END_LEASE,    // beats failed past the lease: -ERROR_LEASE_LOST
+    HEARTBEAT_END_STALL,    // ... and past the stall timeout: -ERROR_STALL_TIMEOUT
     HEARTBEAT_END_SLOT,     // somebody else's incarnation stands in our block: -ERROR_LEASE_LOST
     HEARTBEAT_END_CORE,     // the core hung for more than L/2: -ERROR_LEASE_LOST
     HEARTBEAT_END_SHUT_OUT, // the LUN refuses our writes (-EBADE): -ERROR_SHUT_OUT
@@ -119,6 +128,7 @@ struct heartbeat_machine {
     uint32_t watch_cursor;
     uint32_t phase; // private
     uint64_t started_ns;
+    uint64_t probe_ns;     // submission of the mailbox read of the current probe
     bool last_word_is_out; // FREE or STOPPED was submitted: nothing is written any more
     bool is_silent;        // beats no more: ended or stopped
     uint32_t failures;     // beats in a row that failed
@@ -144,6 +154,8 @@ struct heartbeat_noticed {
 struct heartbeat_noticed heartbeat_machine_notice(const struct heartbeat_machine *machine);
 // Orders; each takes effect with the next I/O.
 void heartbeat_machine_set_state(struct heartbeat_machine *machine, enum heartbeat_state state);
+// From now on an expired lease may be renewed. All members must know rule 47.
+void heartbeat_machine_allow_renewal(struct heartbeat_machine *machine);
 void heartbeat_machine_watch(struct heartbeat_machine *machine, uint32_t slot, bool on);
 // Writes a note to the slot's mailbox, reads it back, judges by the lease; `slot` is watched too.
 // Rule 26: a node that yields (yield_until_ns not 0) writes its note only after that moment, and

@@ -21,6 +21,19 @@ struct lease_config lease_config_default(uint64_t io_max_ns)
     return lease_config_of(5000000000u, io_max_ns);
 }
 
+uint64_t lease_probe_window_ns(const struct lease_config *config)
+{
+    return config->lease_ns / 2;
+}
+
+uint32_t lease_published_io_max_ms(const struct lease_config *config)
+{
+    uint64_t ms = (config->io_max_ns + 999999) / 1000000;
+    if (config->is_unbounded || ms >= HEARTBEAT_IO_UNBOUNDED)
+        return HEARTBEAT_IO_UNBOUNDED;
+    return ms > 0 ? (uint32_t)ms : 1;
+}
+
 // --- the holder's side -----------------------------------------------------------------------
 
 void lease_init(struct lease *lease, const struct lease_config *config)
@@ -36,7 +49,8 @@ void lease_beat_acknowledged(struct lease *lease, uint64_t submitted_ns, uint64_
 bool lease_has_run_out(struct lease *lease, uint64_t now_ns)
 {
     // 0: none was ever held, so none can have run out.
-    if (lease->until_ns != 0 && now_ns >= lease->until_ns && !SABOTAGE(lease_revives))
+    if (lease->until_ns != 0 && now_ns >= lease->until_ns && !lease->is_renewable &&
+        !SABOTAGE(lease_revives))
         lease->is_over = true;
     return lease->is_over;
 }
@@ -73,6 +87,24 @@ void lease_watch_init(struct lease_watch *watch)
     memset(watch, 0, sizeof(*watch));
 }
 
+struct lease_config lease_config_of_peer(const struct lease_config *own,
+                                         const struct lease_sighting *sighting)
+{
+    struct lease_config peer = *own;
+    if (!sighting->is_valid || sighting->state == HEARTBEAT_FREE || SABOTAGE(fence_own_lease))
+        return peer;
+    if (sighting->lease_ms != 0) {
+        peer.lease_ns = (uint64_t)sighting->lease_ms * 1000000;
+        peer.drift_ns = peer.lease_ns / 10;
+    }
+    if (sighting->io_max_ms == 0 || SABOTAGE(fence_own_io_bound))
+        return peer;
+    peer.is_unbounded = sighting->io_max_ms == HEARTBEAT_IO_UNBOUNDED;
+    if (!peer.is_unbounded)
+        peer.io_max_ns = (uint64_t)sighting->io_max_ms * 1000000;
+    return peer;
+}
+
 static bool sighting_equal(const struct lease_sighting *a, const struct lease_sighting *b)
 {
     return a->is_valid == b->is_valid && a->incarnation == b->incarnation && a->beat == b->beat &&
@@ -87,6 +119,8 @@ bool lease_watch_observe(struct lease_watch *watch, const struct lease_sighting 
     if (!is_first && sighting_equal(&watch->last, sighting))
         return false;
     watch->last = *sighting;
+    if (sighting->is_valid)
+        watch->last_valid = *sighting;
     watch->changed_ns = completed_ns;
     if (!is_first)
         watch->change_count++;
@@ -126,6 +160,23 @@ static bool victim_says_over(const struct lease_sighting *last, uint64_t incarna
            (last->state == HEARTBEAT_STOPPED || last->state == HEARTBEAT_FREE);
 }
 
+// When the victim's last write has landed, if its block does not change any more.
+static uint64_t fence_over_ns(const struct lease_config *own, const struct lease_watch *watch,
+                              uint64_t incarnation, uint64_t changed_ns, uint64_t note_ns)
+{
+    const struct lease_sighting *seen = &watch->last_valid;
+    struct lease_config victim = lease_config_of_peer(own, seen);
+    uint64_t silence_ns = lease_silence_ns(&victim), after_note_ns = 0;
+    // The block still shows the life before: the victim has not beaten yet. Its first look into the
+    // mailbox (before its first beat) finds the note, or began before it.
+    if (seen->is_valid && seen->incarnation != incarnation)
+        after_note_ns = silence_ns;
+    else if ((!seen->is_valid || seen->io_max_ms != 0) && !SABOTAGE(fence_ignores_probe))
+        after_note_ns = lease_probe_window_ns(&victim) + victim.drift_ns + victim.io_max_ns;
+    uint64_t by_beat_ns = changed_ns + silence_ns, by_note_ns = note_ns + after_note_ns;
+    return by_beat_ns > by_note_ns ? by_beat_ns : by_note_ns;
+}
+
 enum lease_fence_verdict lease_fence_judge(const struct lease_fence *fence,
                                            const struct lease_config *config,
                                            const struct lease_watch *watch)
@@ -140,20 +191,16 @@ enum lease_fence_verdict lease_fence_judge(const struct lease_fence *fence,
         return LEASE_FENCE_ABORTED;
     if (fence->note_durable_ns == 0 || watch->seen_ns < fence->note_durable_ns)
         return LEASE_FENCE_WAITING;
-    uint64_t silent_ns = lease_watch_silent_ns(watch);
-    // The block still shows the life before: the victim has not beaten yet. Its first look into the
-    // mailbox (before its first beat) finds the note, or began before it.
-    uint64_t since_note_ns = watch->seen_ns - fence->note_durable_ns;
-    if (is_another && since_note_ns < silent_ns)
-        silent_ns = since_note_ns;
-    return silent_ns < lease_silence_ns(config) ? LEASE_FENCE_WAITING : LEASE_FENCE_DONE;
+    uint64_t over_ns =
+        fence_over_ns(config, watch, fence->incarnation, watch->changed_ns, fence->note_durable_ns);
+    return watch->seen_ns < over_ns ? LEASE_FENCE_WAITING : LEASE_FENCE_DONE;
 }
 
 uint64_t lease_fence_left_ns(const struct lease_fence *fence, const struct lease_config *config,
                              const struct lease_watch *watch, uint64_t now_ns)
 {
-    (void)fence;
     uint64_t from_ns = watch->changed_ns ? watch->changed_ns : now_ns;
-    uint64_t over_ns = from_ns + lease_silence_ns(config);
+    uint64_t note_ns = fence->note_durable_ns ? fence->note_durable_ns : now_ns;
+    uint64_t over_ns = fence_over_ns(config, watch, fence->incarnation, from_ns, note_ns);
     return over_ns > now_ns ? over_ns - now_ns : 0;
 }

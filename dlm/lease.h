@@ -10,7 +10,9 @@
 //      submitted │   mailbox clean:            lease ends here, whatever a1 and m1 were
 //                acknowledged  until = s1+L
 //
-// Once it has run out it never comes back: `lease_extend` refuses for good (the node is to end).
+// An expired lease allows no I/O, but it can be renewed (rule 47). The holder first probes: it
+// reads its mailbox and its slot. If it is not fenced it writes a beat, at most W = L/2 after the
+// probe began, and the usual round follows.
 //
 // The fencer's side. The victim's last beat landed before the read that showed it completed (c).
 // Its lease is over L after that on its own clock, at most L + drift on ours, and what it had
@@ -26,19 +28,23 @@
 // the same round and ends; its last beat then moves c. A change of any kind moves c. Without a
 // note nothing is fenced, however long the silence.
 //
-// Why the wait counts from c and not from the note: the victim's lease cannot outlive its last
-// beat by more than L, note or no note, because an expired lease never revives. The note is there
-// for victims that still beat.
+// A victim that renews its lease wrote its beat and then found no note, so that beat landed before
+// the note did, and the read r shows it. A victim that probed just before the note may still write
+// one beat, so the wait also lasts until W + drift + io_max after the note.
+//
+// L and io_max are the victim's, as its heartbeat block publishes them (rule 48).
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 struct lease_config {
-    uint64_t beat_ns;   // between two heartbeats
-    uint64_t lease_ns;  // L
-    uint64_t drift_ns;  // how much slower another node's clock may run over L
-    uint64_t io_max_ns; // an I/O that was submitted has landed or never will after this
+    uint64_t beat_ns;          // between two heartbeats
+    uint64_t lease_ns;         // L
+    uint64_t drift_ns;         // how much slower another node's clock may run over L
+    uint64_t io_max_ns;        // an I/O that was submitted has landed or never will after this
+    bool is_unbounded;         // ... unless this is set: then io_max_ns is only an estimate
+    uint64_t stall_timeout_ns; // how long an expired lease may still be renewed; 0: without limit
 };
 
 // beat 1 s, L 5 s, drift 10 % of L; `io_max_ns` comes from the device (its timeouts).
@@ -46,12 +52,18 @@ struct lease_config lease_config_default(uint64_t io_max_ns);
 // For another L: beat L/5, drift L/10.
 struct lease_config lease_config_of(uint64_t lease_ns, uint64_t io_max_ns);
 
+// W: a beat that renews an expired lease is submitted this soon after its probe began.
+uint64_t lease_probe_window_ns(const struct lease_config *config);
+// The value for the heartbeat block: never 0; HEARTBEAT_IO_UNBOUNDED.
+uint32_t lease_published_io_max_ms(const struct lease_config *config);
+
 // --- the holder's side -----------------------------------------------------------------------
 
 struct lease {
     uint64_t lease_ns;
     uint64_t until_ns;     // 0: none yet
     uint64_t submitted_ns; // of the last acknowledged beat that no mailbox read followed; 0: none
+    bool is_renewable;     // expiry does not end it
     bool is_over;          // ran out, or given up: never valid again
 };
 
@@ -60,10 +72,10 @@ void lease_init(struct lease *lease, const struct lease_config *config);
 // before its first submission.
 void lease_beat_acknowledged(struct lease *lease, uint64_t submitted_ns, uint64_t acknowledged_ns);
 // A mailbox read that was submitted at `read_submitted_ns` found no note for us. True if the lease
-// moved on. False, and over for good, if it had run out by `now_ns`.
+// moved on. False, and over for good, if it is not renewable and had run out by `now_ns`.
 bool lease_extend(struct lease *lease, uint64_t read_submitted_ns, uint64_t now_ns);
 bool lease_is_valid(const struct lease *lease, uint64_t now_ns);
-// Notices that the time is over; true from then on.
+// Notices that the time of a lease that is not renewable is over; true from then on.
 bool lease_has_run_out(struct lease *lease, uint64_t now_ns);
 // Gives the lease up at once (poison, end of the mount).
 void lease_end(struct lease *lease);
@@ -77,17 +89,23 @@ struct lease_sighting {
     uint64_t version; // of the block
     uint32_t state;   // enum heartbeat_state
     uint32_t node_id;
+    uint32_t lease_ms;  // 0: not published
+    uint32_t io_max_ms; // 0: not published; HEARTBEAT_IO_UNBOUNDED
     bool is_valid;
 };
 
 struct lease_watch {
     struct lease_sighting last;
+    struct lease_sighting last_valid; // keeps the published times if the block becomes unreadable
     uint64_t changed_ns; // completion of the first read that showed `last`; 0: never read
     uint64_t seen_ns;    // submission of the latest read that showed `last`
     uint32_t change_count;
 };
 
 void lease_watch_init(struct lease_watch *watch);
+// The times that hold for the writer of `sighting`: those that it published, else those of `own`.
+struct lease_config lease_config_of_peer(const struct lease_config *own,
+                                         const struct lease_sighting *sighting);
 // How long nothing must have moved in a slot until no lease of its user can be valid and what it
 // submitted has landed: L + drift + io_max.
 uint64_t lease_silence_ns(const struct lease_config *config);

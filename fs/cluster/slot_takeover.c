@@ -25,12 +25,7 @@ static int look(const struct slot_takeover *takeover, struct watches *watches, u
                                      slot, watches->buffer, &content);
     if (result != 0)
         return result;
-    struct lease_sighting sighting = {.incarnation = content.incarnation,
-                                      .beat = content.beat,
-                                      .version = content.version,
-                                      .state = content.state,
-                                      .node_id = content.node_id,
-                                      .is_valid = true};
+    struct lease_sighting sighting = heartbeat_sighting(&content);
     struct lease_watch *watch = &watches->slots[slot];
     lease_watch_observe(watch, &sighting, submitted_ns, boot_ns(takeover));
     return watch->change_count == 0 ? 0 : -ERROR_CLAIM_HELD;
@@ -44,7 +39,9 @@ static int look_at_all(const struct slot_takeover *takeover, struct watches *wat
         int result = look(takeover, watches, slot);
         if (result != 0)
             return result;
-        if (lease_watch_silent_ns(&watches->slots[slot]) < lease_silence_ns(&takeover->lease))
+        const struct lease_watch *watch = &watches->slots[slot];
+        struct lease_config lease = lease_config_of_peer(&takeover->lease, &watch->last);
+        if (lease_watch_silent_ns(watch) < lease_silence_ns(&lease))
             *all_silent = false;
     }
     return 0;
@@ -72,6 +69,24 @@ static uint32_t choose(const struct slot_takeover *takeover, const struct slot_s
     return 0;
 }
 
+// The slot's owner may only be stalled. Without a note it could renew its lease after the last
+// look.
+static int write_note(const struct slot_takeover *takeover, const struct slot_survey *survey,
+                      uint32_t slot, uint8_t *buffer)
+{
+    const struct mailbox_content note = {
+        .victim_incarnation = survey->slots[slot].heartbeat.incarnation,
+        .writer_slot = slot,
+        .writer_node_id = takeover->node_id,
+        .reason = "its slot is taken over",
+    };
+    uint64_t offset = geometry_mailbox_block(takeover->geometry, slot) * BLOCK_BYTES;
+    mailbox_encode(buffer, takeover->geometry, slot, &note);
+    int result =
+        block_device_write(takeover->device, takeover->scheduler, offset, buffer, BLOCK_BYTES);
+    return result != 0 ? result : block_device_flush(takeover->device, takeover->scheduler);
+}
+
 int slot_takeover_wait(const struct slot_takeover *takeover, const struct slot_survey *survey,
                        uint32_t *slot)
 {
@@ -81,10 +96,13 @@ int slot_takeover_wait(const struct slot_takeover *takeover, const struct slot_s
     for (uint32_t i = 0; i < FORMAT_SLOT_COUNT_MAX; i++)
         lease_watch_init(&watches->slots[i]);
     watches->buffer = block_buffer_new(BLOCK_BYTES);
-    int result = watch_until_silent(takeover, watches);
+    uint32_t chosen = choose(takeover, survey);
+    int result = write_note(takeover, survey, chosen, watches->buffer);
+    if (result == 0)
+        result = watch_until_silent(takeover, watches);
     free(watches->buffer);
     free(watches);
     if (result == 0)
-        *slot = choose(takeover, survey);
+        *slot = chosen;
     return result;
 }

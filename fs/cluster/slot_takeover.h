@@ -4,14 +4,14 @@
 // would get one only by doing so. It takes one over:
 //
 //   claim held (rule 15)                         nobody outside this cluster begins anything
+//   a note to the chosen slot                    its owner cannot renew its lease (rule 47)
 //   every slot silent for L + drift + io_max     no lease is valid, nothing is in flight
 //   the first beat, over the dead one's block    from here on a lease of our own
 //   its journal replayed, clean mark durable     under that lease, through recovery's gate
 //   founded                                      the other slots: fenced and replayed as always
 //
-// Why no note is written: whoever still beat would be seen, and a lease that is over never revives
-// (dlm/lease.h). Any move of any slot ends the try. A death after the first beat leaves a slot in
-// use with a journal that is not clean, which is what it was; replay can be repeated.
+// Any move of any slot ends the try. A death after the first beat leaves a slot in use with a
+// journal that is not clean, which is what it was; replay can be repeated.
 #pragma once
 
 #include <stdint.h>

@@ -128,6 +128,8 @@ static void set_lease(struct worker *worker)
         lease_config_of((uint64_t)options->lease_ms * 1000000, timeouts.io_max_ms * 1000000);
     worker->lease.beat_ns = (uint64_t)options->beat_ms * 1000000;
     worker->allows_lease = timeouts.is_bounded || options->allow_unbounded;
+    worker->lease.is_unbounded = !worker->allows_lease;
+    worker->lease.stall_timeout_ns = (uint64_t)options->stall_timeout_ms * 1000000;
     log_notice(&worker->log.log,
                "%s: %s, %s cache; beat %u ms, lease %u ms, drift %llu ms, I/O at most %llu ms (%s)",
                worker->context->device->path, worker->context->device->layers,

@@ -267,12 +267,18 @@ enum heartbeat_state {
     HEARTBEAT_STOPPED = 4,   // drained for good, still to be recovered; ends a fencer's wait
 };
 
+// Feature bit in `boot_ns`: its low 32 bits are the writer's I/O bound in milliseconds, and the
+// writer may renew a lease that has expired (rule 47). The bound is not in `reserved` because the
+// fsck and the scrub of older releases report reserved bytes that are in use as damage.
+#define HEARTBEAT_HAS_BOUND    (UINT64_C(1) << 63)
+#define HEARTBEAT_IO_UNBOUNDED UINT32_MAX
+
 struct heartbeat_disk {
     struct block_header_disk header; // 0    owner: the slot
     le64_t incarnation;              // 64   raised at each mount in this slot
     le64_t beat;                     // 72   counts up
     le64_t lamport;                  // 80   no version above lamport + slack was given out
-    le64_t boot_ns;                  // 88   of the writer, for people
+    le64_t boot_ns;                  // 88   of the writer, for people; HEARTBEAT_HAS_BOUND
     le64_t wall_ns;                  // 96
     le32_t state;                    // 104  enum heartbeat_state
     le32_t node_id;                  // 108  corosync's; 0: local mount

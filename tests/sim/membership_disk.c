@@ -52,6 +52,19 @@ static uint8_t *block_of(const struct sim_life *life, const struct heartbeat_io 
     return is_mailbox ? sim->disk.mailboxes[io->slot] : sim->disk.heartbeats[io->slot];
 }
 
+// Only mounts use this volume: no tool ever takes its claim.
+static void encode_cluster_claim(const struct sim *sim, uint8_t *block)
+{
+    const struct block_expectation is = {.format_id = sim->geometry.format_id,
+                                         .address = FORMAT_CLAIM_BLOCK,
+                                         .type = BLOCK_TYPE_CLAIM};
+    struct claim_disk claim = {0};
+    format_block_init(&claim, &is);
+    claim.purpose = le32_make(CLAIM_CLUSTER);
+    format_block_seal(&claim, 1);
+    memcpy(block, &claim, sizeof(claim));
+}
+
 static void io_free(struct disk_io *io)
 {
     LIST_REMOVE(io, link);
@@ -97,6 +110,8 @@ static void io_lands(struct world_event *event)
         memcpy(block, io->bytes, BLOCK_BYTES);
         if (block == sim->disk.mailboxes[io->io.slot])
             note_landed(io);
+    } else if (io->io.type == HEARTBEAT_IO_READ_CLAIM) {
+        encode_cluster_claim(sim, io->bytes);
     } else {
         memcpy(io->bytes, block_of(io->life, &io->io), BLOCK_BYTES);
     }
@@ -164,6 +179,9 @@ static void io_submit(struct disk_io *io)
     if (now_ns < io->life->slow_until_ns)
         latency_ns = SIM_IO_MAX_NS;
     uint64_t longest_ns = latency_ns < SIM_IO_MAX_NS * 9 / 10 ? latency_ns : SIM_IO_MAX_NS * 9 / 10;
+    uint64_t bound_ns = io->life->heartbeat->config.lease.io_max_ns;
+    if (io->kind == IO_DATA && bound_ns > SIM_IO_MAX_NS && !sim->is_healing)
+        latency_ns = longest_ns = bound_ns * 9 / 10; // a slow path, as its node publishes
     bool is_stall = fails && io->life->stall_has_begun;
     io->will_land = !fails || (!is_stall && sim_one_in(sim, 2)); // an error may hide a success
     if (fails && !io->is_write)

@@ -7,10 +7,20 @@
 
 #include "fs/base/check.h"
 
+// Some nodes have a longer lease, or a slower path, than those that fence them (rule 48).
+static struct lease_config draw_lease(struct sim *sim)
+{
+    uint64_t kind = sim->totem.is_two_node || sim->is_healing ? 2 : sim_below(sim, 8);
+    struct lease_config lease =
+        lease_config_of(SIM_LEASE_NS * (kind == 0 ? 3 : 1), SIM_IO_MAX_NS * (kind == 1 ? 8 : 1));
+    lease.beat_ns = SIM_LEASE_NS / 5;
+    return lease;
+}
+
 void life_start_heartbeat(struct sim_life *life, uint32_t slot)
 {
     struct heartbeat_config config = {
-        .lease = lease_config_of(SIM_LEASE_NS, SIM_IO_MAX_NS),
+        .lease = draw_lease(life->sim),
         .geometry = &life->sim->geometry,
         .slot = slot,
         .node_id = life->process.node_id,
@@ -23,6 +33,8 @@ void life_start_heartbeat(struct sim_life *life, uint32_t slot)
     life->buffer = block_buffer_new(BLOCK_BYTES);
     CHECK(life->heartbeat != NULL);
     heartbeat_machine_init(life->heartbeat, &config, life->buffer, life_now(life));
+    if (!sim_one_in(life->sim, 4)) // else it shares the volume with a node of protocol version 1
+        heartbeat_machine_allow_renewal(life->heartbeat);
     for (uint32_t i = 0; i < SIM_SLOTS; i++)
         heartbeat_machine_watch(life->heartbeat, i, i != slot);
     life_arm_in(life, &life->beat, 0);
@@ -40,6 +52,21 @@ static void free_one_slot(struct sim_life *life, const struct membership_node *n
     check_replay_begins(life, node);
     sim->disk.is_dirty[node->slot] = false;
     heartbeat_encode(sim->disk.heartbeats[node->slot], &sim->geometry, node->slot, &content);
+}
+
+static uint64_t longest_silence_ns(struct sim *sim)
+{
+    const struct lease_config own = lease_config_of(SIM_LEASE_NS, SIM_IO_MAX_NS);
+    uint64_t longest_ns = 0;
+    for (uint32_t i = 0; i < SIM_SLOTS; i++) {
+        struct heartbeat_content content;
+        CHECK(disk_slot(sim, i, &content));
+        struct lease_sighting sighting = heartbeat_sighting(&content);
+        struct lease_config lease = lease_config_of_peer(&own, &sighting);
+        if (lease_silence_ns(&lease) > longest_ns)
+            longest_ns = lease_silence_ns(&lease);
+    }
+    return longest_ns;
 }
 
 void life_found_fires(struct world_event *event)
@@ -71,7 +98,7 @@ void life_found_fires(struct world_event *event)
             slot = i;
     }
     if (slot == MEMBERSHIP_NO_SLOT) {
-        life_arm_in(life, event, SIM_LEASE_NS + SIM_LEASE_NS / 5 + SIM_IO_MAX_NS);
+        life_arm_in(life, event, longest_silence_ns(sim) + SIM_LEASE_NS / 10);
         if (life->has_waited)
             free_one_slot(life, &dead[0]);
         life->has_waited = true;

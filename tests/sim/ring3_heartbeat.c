@@ -220,6 +220,11 @@ void heartbeat_set_state(struct heartbeat *heartbeat, enum heartbeat_state state
     ring3_heartbeat_poke(heartbeat);
 }
 
+void heartbeat_allow_renewal(struct heartbeat *heartbeat)
+{
+    heartbeat_machine_allow_renewal(&heartbeat->machine);
+}
+
 void heartbeat_set_lamport(struct heartbeat *heartbeat, uint64_t lamport)
 {
     heartbeat->machine.lamport = lamport;
@@ -294,6 +299,7 @@ void heartbeat_slot_get(struct heartbeat *heartbeat, uint32_t slot,
         .fences = seen->fences,
         .frees = seen->frees,
         .fence_verdict = seen->fence_verdict,
+        .lease = lease_config_of_peer(&machine->config.lease, &seen->watch.last_valid),
         .fence_left_ns = lease_fence_left_ns(&seen->fence, &machine->config.lease, &seen->watch,
                                              now_ns(heartbeat)),
     };

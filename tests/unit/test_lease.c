@@ -222,6 +222,72 @@ static void test_time_left(void **state)
     assert_int_equal(lease_fence_left_ns(&fence, &config, &watch, ms(9000)), 0);
 }
 
+// --- rules 47 and 48 -------------------------------------------------------------------------
+
+static void test_renewable_lease_is_invalid_until_the_next_round(void **state)
+{
+    (void)state;
+    struct lease lease = lease_new();
+    lease.is_renewable = true;
+    lease_beat_acknowledged(&lease, ms(1), ms(2));
+    assert_true(lease_extend(&lease, ms(2), ms(3)));
+    lease_beat_acknowledged(&lease, ms(1000), ms(60000)); // held by the path
+    assert_false(lease_extend(&lease, ms(60000), ms(60001)));
+    assert_false(lease_is_valid(&lease, ms(60001)));
+    lease_beat_acknowledged(&lease, ms(60010), ms(60011));
+    assert_true(lease_extend(&lease, ms(60011), ms(60012)));
+    assert_true(lease_is_valid(&lease, ms(65009)));
+}
+
+// The first read that proves the fence, for a victim whose last beat was seen at 1001.
+static uint64_t fenced_at_ms(uint32_t lease_ms, uint32_t io_max_ms, uint64_t note_ms)
+{
+    struct lease_watch watch;
+    struct lease_fence fence;
+    struct lease_sighting sighting = beat(1, HEARTBEAT_RUNNING);
+    sighting.lease_ms = lease_ms;
+    sighting.io_max_ms = io_max_ms;
+    lease_watch_init(&watch);
+    lease_fence_init(&fence, 7);
+    lease_fence_note_durable(&fence, ms(note_ms));
+    uint64_t at_ms = 1000;
+    for (; judge(&fence, &watch) == LEASE_FENCE_WAITING; at_ms++)
+        lease_watch_observe(&watch, &sighting, ms(at_ms), ms(at_ms + 1));
+    return at_ms - 1;
+}
+
+static void test_fence_waits_for_the_times_of_the_victim(void **state)
+{
+    (void)state;
+    assert_int_equal(fenced_at_ms(60000, 1000, 2000), 1001 + 60000 + 6000 + 1000);
+    assert_int_equal(fenced_at_ms(5000, 90000, 2000), 1001 + 5000 + 500 + 90000);
+    assert_int_equal(fenced_at_ms(3000, 100, 1100), 1001 + 3000 + 300 + 100);
+    // An older release publishes its lease alone, and never renews it.
+    assert_int_equal(fenced_at_ms(60000, 0, 2000), 1001 + 60000 + 6000 + 1000);
+    assert_int_equal(fenced_at_ms(5000, 0, 100000), 100000);
+}
+
+static void test_fence_waits_for_a_beat_after_a_probe(void **state)
+{
+    (void)state;
+    assert_int_equal(fenced_at_ms(5000, 1000, 100000), 100000 + 2500 + 500 + 1000);
+}
+
+static void test_bound_of_the_victim_decides_whether_a_lease_counts(void **state)
+{
+    (void)state;
+    struct lease_config own = lease_config_default(ms(1000));
+    struct lease_sighting sighting = beat(1, HEARTBEAT_RUNNING);
+    sighting.io_max_ms = HEARTBEAT_IO_UNBOUNDED;
+    assert_true(lease_config_of_peer(&own, &sighting).is_unbounded);
+    own.is_unbounded = true;
+    assert_int_equal(lease_published_io_max_ms(&own), HEARTBEAT_IO_UNBOUNDED);
+    sighting.io_max_ms = 30000;
+    assert_false(lease_config_of_peer(&own, &sighting).is_unbounded);
+    sighting.io_max_ms = 0;
+    assert_true(lease_config_of_peer(&own, &sighting).is_unbounded);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -238,6 +304,10 @@ int main(void)
         cmocka_unit_test(test_another_incarnation_aborts),
         cmocka_unit_test(test_a_victim_that_never_beat_is_waited_for_from_the_note),
         cmocka_unit_test(test_time_left),
+        cmocka_unit_test(test_renewable_lease_is_invalid_until_the_next_round),
+        cmocka_unit_test(test_fence_waits_for_the_times_of_the_victim),
+        cmocka_unit_test(test_fence_waits_for_a_beat_after_a_probe),
+        cmocka_unit_test(test_bound_of_the_victim_decides_whether_a_lease_counts),
     };
     return cmocka_run_group_tests_name("lease", tests, NULL, NULL);
 }

@@ -9,15 +9,22 @@
 #include "dlm/lease.h"
 #include "fs/base/error.h"
 #include "fs/base/sabotage.h"
+#include "fs/format/format_ticket.h"
 
 #define MILLISECOND_NS ((uint64_t)1000000)
 #define STEP_NS_MAX    (250 * MILLISECOND_NS) // of a watch
 
 enum {
-    QUICK_WRITE_MS = 25, // from reading idle to having written
-    QUICK_WAIT_MS = 50,  // from there to reading back; more than QUICK_WRITE_MS
     BEAT_MS = 1000,      // of a holder of ours
     BEAT_MS_MAX = 60000, // of others, whatever their blocks say
+    // A program without the ticket writes within 25 ms of reading idle and reads back 50 ms later.
+    OLD_SETTLE_MS = 50,
+    OLD_WINDOW_MS = 45,
+    // The slow path never succeeds sooner than this after its write.
+    SLOW_WINDOW_MS = 2 * BEAT_MS,
+    // Allowance for slow heartbeats in a watch that safety does not depend on.
+    FENCED_IO_MS = 1000,
+    READ_ONLY_IO_MS = 3000,
 };
 
 // What stood in the claim block and the heartbeats at one look.
@@ -26,6 +33,7 @@ struct look {
     enum claim_purpose purpose;
     uint32_t beat_ms; // the slowest of all that may still beat
     bool slots_are_free;
+    bool has_notice; // ours, in the claim block; `claim` is without any
     _Alignas(8) uint8_t claim[BLOCK_BYTES];
     struct heartbeat_content content[FORMAT_SLOT_COUNT_MAX];
     struct lease_sighting slots[FORMAT_SLOT_COUNT_MAX];
@@ -39,6 +47,10 @@ struct watch {
     struct look before, now;
     bool owns_claim; // `ours` stands in the block, if nobody has written since
     _Alignas(8) uint8_t ours[BLOCK_BYTES];
+    bool may_restore; // `replaced` is known to be what our write replaced
+    _Alignas(8) uint8_t replaced[BLOCK_BYTES];
+    uint64_t io_ns;          // how long a watch allows for one I/O
+    struct claim_wait *wait; // for status reports; may be NULL
 };
 
 // --- clock -----------------------------------------------------------------------------------
@@ -68,12 +80,29 @@ static int read_block(const struct claim_config *config, uint64_t block, void *b
                              BLOCK_BYTES);
 }
 
+static int read_claim(const struct claim_config *config, void *buffer)
+{
+    int result = read_block(config, FORMAT_CLAIM_BLOCK, buffer);
+    if (result == 0)
+        format_claim_notice_strip(buffer);
+    return result;
+}
+
+static int write_block(const struct claim_config *config, uint64_t block, const void *buffer)
+{
+    return block_device_write(config->device, config->scheduler, block * BLOCK_BYTES, buffer,
+                              BLOCK_BYTES);
+}
+
+static int write_durably(const struct claim_config *config, uint64_t block, const void *buffer)
+{
+    int result = write_block(config, block, buffer);
+    return result != 0 ? result : block_device_flush(config->device, config->scheduler);
+}
+
 static int write_claim(const struct claim_config *config, const void *buffer)
 {
-    int result =
-        block_device_write(config->device, config->scheduler,
-                           (uint64_t)FORMAT_CLAIM_BLOCK * BLOCK_BYTES, buffer, BLOCK_BYTES);
-    return result != 0 ? result : block_device_flush(config->device, config->scheduler);
+    return write_durably(config, FORMAT_CLAIM_BLOCK, buffer);
 }
 
 static bool claim_is_valid(const struct claim_config *config, const void *block)
@@ -135,7 +164,7 @@ static int look_at_slot(struct watch *watch, uint32_t slot)
     return 0;
 }
 
-static int look(struct watch *watch)
+static int look_at_claim(struct watch *watch)
 {
     struct look *look = &watch->now;
     int result = read_block(watch->config, FORMAT_CLAIM_BLOCK, watch->buffer);
@@ -143,11 +172,20 @@ static int look(struct watch *watch)
         return result;
     const struct claim_disk *disk = (const struct claim_disk *)look->claim;
     memcpy(look->claim, watch->buffer, BLOCK_BYTES);
+    look->has_notice = format_claim_notice_is_of(look->claim, watch->config->holder);
+    format_claim_notice_strip(look->claim);
     look->claim_is_valid = claim_is_valid(watch->config, look->claim);
     look->purpose = look->claim_is_valid ? (enum claim_purpose)le32_get(disk->purpose) : CLAIM_IDLE;
     look->beat_ms = BEAT_MS;
     if (look->claim_is_valid && le32_get(disk->beat_ms) > look->beat_ms)
         look->beat_ms = le32_get(disk->beat_ms);
+    return 0;
+}
+
+static int look(struct watch *watch)
+{
+    struct look *look = &watch->now;
+    int result = look_at_claim(watch);
     look->slots_are_free = true;
     for (uint32_t slot = 0; slot < watch->config->geometry->slot_count && result == 0; slot++)
         result = look_at_slot(watch, slot);
@@ -210,10 +248,13 @@ static void compare(struct watch *watch)
             add_slot_user(watch, slot);
 }
 
-static void tell_progress(const struct claim_config *config, const char *what)
+static void tell_progress(const struct watch *watch, const char *reason, uint64_t until_ns)
 {
+    const struct claim_config *config = watch->config;
+    if (watch->wait != NULL)
+        *watch->wait = (struct claim_wait){reason, until_ns};
     if (config->clock.progress != NULL)
-        config->clock.progress(config->clock.context, what);
+        config->clock.progress(config->clock.context, reason);
 }
 
 static bool is_cancelled(const struct claim_config *config)
@@ -232,11 +273,13 @@ static bool is_cleanly_left(const struct look *look)
 // has moved, a beat more shows the others too. If the last user leaves cleanly meanwhile (an umount
 // just before us), what moved was its leave, and there is nothing to watch any more. Not once we
 // wrote a claim: idle is then what a rival wrote that backed off, over ours.
-static int watch_for_life(struct watch *watch)
+static int watch_for_life(struct watch *watch, const char *reason, uint64_t not_before_ns)
 {
     const struct claim_config *config = watch->config;
     uint64_t beat_ns = watch->now.beat_ms * MILLISECOND_NS;
-    uint64_t until_ns = now_ns(config) + 2 * beat_ns + config->io_max_ns;
+    uint64_t until_ns = now_ns(config) + 2 * beat_ns + watch->io_ns;
+    if (until_ns < not_before_ns)
+        until_ns = not_before_ns;
     bool has_shortened = false;
     watch->before = watch->now;
     for (;;) {
@@ -259,7 +302,7 @@ static int watch_for_life(struct watch *watch)
         }
         if (is_cancelled(config))
             return -ECANCELED;
-        tell_progress(config, "looking whether anybody uses the volume");
+        tell_progress(watch, reason, until_ns);
         uint64_t step_ns = beat_ns / 4 < STEP_NS_MAX ? beat_ns / 4 : STEP_NS_MAX;
         wait_ns(config,
                 until_ns > at_ns && until_ns - at_ns < step_ns ? until_ns - at_ns : step_ns);
@@ -271,6 +314,7 @@ static struct watch *watch_new(const struct claim_config *config, struct claim_u
     struct watch *watch = block_buffer_new(sizeof(*watch));
     watch->config = config;
     watch->users = users;
+    watch->io_ns = config->io_max_ns;
     watch->buffer = block_buffer_new(BLOCK_BYTES);
     users->count = 0;
     return watch;
@@ -284,53 +328,192 @@ static void watch_free(struct watch *watch)
 
 // --- taking ----------------------------------------------------------------------------------
 
-static int write_ours(struct claim *claim, struct watch *watch)
+static void limit_io(struct watch *watch, uint64_t ms)
 {
+    if (watch->io_ns > ms * MILLISECOND_NS)
+        watch->io_ns = ms * MILLISECOND_NS;
+}
+
+// `written_ns`: when other hosts could read it.
+static int write_ours(struct claim *claim, struct watch *watch, uint64_t *written_ns)
+{
+    const struct claim_config *config = &claim->config;
+    if (watch->now.claim_is_valid) {
+        claim->beat = le64_get(((const struct claim_disk *)watch->now.claim)->beat);
+        claim->version = format_block_version(watch->now.claim);
+    }
     claim->beat++;
     claim->version++;
-    encode_claim(claim, claim->config.purpose, watch->buffer);
+    encode_claim(claim, config->purpose, watch->buffer);
     memcpy(watch->ours, watch->buffer, BLOCK_BYTES);
-    claim->beaten_ns = now_ns(&claim->config);
-    int result = write_claim(&claim->config, watch->buffer);
+    claim->beaten_ns = now_ns(config);
+    int result = write_block(config, FORMAT_CLAIM_BLOCK, watch->buffer);
+    *written_ns = now_ns(config);
+    if (result == 0)
+        result = block_device_flush(config->device, config->scheduler);
     watch->owns_claim = result == 0;
     return result;
 }
 
-// 1: ours; 0: it took too long or another one wrote, try the long way.
-static int try_quickly(struct claim *claim, struct watch *watch, uint64_t read_at_ns)
+// --- the fast path (rule 59) -------------------------------------------------------------------
+
+static int write_ticket(struct watch *watch)
 {
-    int result = write_ours(claim, watch);
-    if (result != 0)
-        return result;
-    if (now_ns(&claim->config) > read_at_ns + QUICK_WRITE_MS * MILLISECOND_NS)
-        return 0;
-    if (SABOTAGE(claim_unread))
-        return 1;
-    wait_ns(&claim->config, QUICK_WAIT_MS * MILLISECOND_NS);
-    result = look(watch);
-    if (result != 0)
-        return result;
-    return memcmp(watch->now.claim, watch->ours, BLOCK_BYTES) == 0 && watch->now.slots_are_free;
+    format_ticket_encode(watch->buffer, watch->config->holder);
+    return write_durably(watch->config, FORMAT_TICKET_BLOCK, watch->buffer);
 }
 
-// Backs off: what we wrote is taken away again, unless another one has written since.
+// 1 if no other program has written its ticket since ours, else 0 or an error.
+static int ticket_is_ours(struct watch *watch)
+{
+    int result = read_block(watch->config, FORMAT_TICKET_BLOCK, watch->buffer);
+    if (result != 0)
+        return result;
+    return format_ticket_is_of(watch->buffer, watch->config->holder) ||
+           SABOTAGE(claim_ticket_unread);
+}
+
+static bool can_write_notice(const struct claim_config *config)
+{
+    return config->device->sector_bytes <= FORMAT_CLAIM_NOTICE_BYTES;
+}
+
+// Closes the fast path of programs without the ticket, and lets those finish that are on it.
+static int write_notice(struct watch *watch)
+{
+    const struct claim_config *config = watch->config;
+    uint64_t offset = (uint64_t)FORMAT_CLAIM_BLOCK * BLOCK_BYTES + FORMAT_CLAIM_NOTICE_OFFSET;
+    format_claim_notice_encode(watch->buffer, config->holder);
+    int result = block_device_write(config->device, config->scheduler, offset, watch->buffer,
+                                    FORMAT_CLAIM_NOTICE_BYTES);
+    if (result == 0 && !SABOTAGE(claim_notice_unsettled))
+        wait_ns(config, OLD_SETTLE_MS * MILLISECOND_NS);
+    return result;
+}
+
+static bool is_idle(const struct look *look)
+{
+    return (look->claim_is_valid && look->purpose == CLAIM_IDLE) || SABOTAGE(claim_in_use_is_idle);
+}
+
+// After our write: 1 if the claim is ours. A rival may have written over it. Behind the notice that
+// rival cannot have won, and the first beat corrects it.
+static int verify_quickly(struct claim *claim, struct watch *watch, bool had_notice)
+{
+    if (!had_notice)
+        wait_ns(&claim->config, OLD_SETTLE_MS * MILLISECOND_NS);
+    int result = ticket_is_ours(watch);
+    if (result != 1)
+        return result;
+    result = look(watch);
+    if (result != 0 || !watch->now.slots_are_free)
+        return result;
+    if (memcmp(watch->now.claim, watch->ours, BLOCK_BYTES) == 0)
+        return 1;
+    watch->owns_claim = false;
+    result = had_notice ? claim_beat(claim) : -ERROR_CLAIM_HELD;
+    if (result == -ERROR_CLAIM_HELD)
+        return 0;
+    return result == 0 ? 1 : result;
+}
+
+// 1: ours; 0: not proved, take the slow path; or an error.
+static int try_quickly(struct claim *claim, struct watch *watch)
+{
+    const struct claim_config *config = &claim->config;
+    int result = write_ticket(watch);
+    if (result == 0 && can_write_notice(config))
+        result = write_notice(watch);
+    uint64_t read_ns = now_ns(config), written_ns;
+    if (result == 0)
+        result = look_at_claim(watch);
+    if (result != 0 || !is_idle(&watch->now))
+        return result;
+    bool had_notice = watch->now.has_notice;
+    result = write_ours(claim, watch, &written_ns);
+    if (result != 0)
+        return result;
+    // A later write may have replaced the claim of a program that won without a ticket.
+    uint64_t window_ms = had_notice ? SLOW_WINDOW_MS : OLD_WINDOW_MS;
+    if (written_ns - read_ns >= window_ms * MILLISECOND_NS && !SABOTAGE(claim_late_write_counts))
+        return 0;
+    return SABOTAGE(claim_unread) ? 1 : verify_quickly(claim, watch, had_notice);
+}
+
+// --- the slow path -----------------------------------------------------------------------------
+
+// Puts back what our write replaced, unless another program has written since. A stalled node then
+// finds its own claim again, and a volume that was in use does not look idle.
 static void back_off(struct claim *claim, struct watch *watch)
 {
-    if (!watch->owns_claim || look(watch) != 0 ||
+    if (!watch->owns_claim || !watch->may_restore || look_at_claim(watch) != 0 ||
         memcmp(watch->now.claim, watch->ours, BLOCK_BYTES) != 0)
         return;
     claim->version++;
-    encode_claim(claim, CLAIM_IDLE, watch->buffer);
+    memcpy(watch->buffer, watch->replaced, BLOCK_BYTES);
+    if (claim_is_valid(&claim->config, watch->buffer))
+        format_block_seal(watch->buffer, claim->version);
+    else
+        encode_claim(claim, CLAIM_IDLE, watch->buffer);
     write_claim(&claim->config, watch->buffer);
+}
+
+static bool is_mount(const struct claim_config *config)
+{
+    return config->purpose == CLAIM_CLUSTER || config->purpose == CLAIM_LOCAL;
+}
+
+// A mount fences each slot that is in use, which covers that node's writes in flight. fsck, mkfs
+// and lunfs have no slot, so their writes in flight must be waited for.
+static bool reservation_replaces_wait(const struct watch *watch)
+{
+    const struct look *look = &watch->now;
+    return watch->config->fences_by_reservation && look->claim_is_valid &&
+           (look->purpose == CLAIM_IDLE || look->purpose == CLAIM_CLUSTER ||
+            look->purpose == CLAIM_LOCAL);
+}
+
+// How long the slots must stay unchanged before a program that does not fence them may write.
+static uint64_t silence_ns(const struct watch *watch)
+{
+    uint64_t longest_ns = 0;
+    for (uint32_t slot = 0; slot < watch->config->geometry->slot_count; slot++) {
+        const struct heartbeat_content *content = &watch->now.content[slot];
+        if (content->state == HEARTBEAT_FREE || content->state == HEARTBEAT_STOPPED)
+            continue;
+        struct lease_config lease =
+            lease_config_of(content->lease_ms * MILLISECOND_NS, watch->config->io_max_ns);
+        if (lease_silence_ns(&lease) > longest_ns)
+            longest_ns = lease_silence_ns(&lease);
+    }
+    return longest_ns;
 }
 
 static int try_patiently(struct claim *claim, struct watch *watch)
 {
-    int result = watch_for_life(watch);
-    if (result == 0)
-        result = write_ours(claim, watch);
+    static const char unclean[] =
+        "the volume was not unmounted cleanly: checking that no host uses it (step 1 of 2)";
+    static const char contended[] =
+        "another program may have opened the volume at the same time: checking (step 1 of 2)";
+    static const char landing[] = "waiting for other hosts' writes in flight (step 2 of 2)";
+    const struct claim_config *config = &claim->config;
+    uint64_t written_ns;
+    int result = look(watch);
+    if (result != 0)
+        return result;
+    if (reservation_replaces_wait(watch))
+        limit_io(watch, FENCED_IO_MS);
+    uint64_t silent_ns = is_mount(config) ? 0 : now_ns(config) + silence_ns(watch);
+    result = watch_for_life(watch, watch->owns_claim ? contended : unclean, 0);
+    if (result != 0)
+        return result;
+    if (!watch->owns_claim && is_cleanly_left(&watch->now))
+        return -EAGAIN;
+    watch->may_restore = !watch->owns_claim;
+    memcpy(watch->replaced, watch->now.claim, BLOCK_BYTES);
+    result = write_ours(claim, watch, &written_ns);
     if (result == 0 && !SABOTAGE(claim_unread))
-        result = watch_for_life(watch);
+        result = watch_for_life(watch, landing, silent_ns);
     if (result == -ERROR_CLAIM_HELD || result == -ECANCELED)
         back_off(claim, watch);
     return result;
@@ -350,29 +533,25 @@ static int name_refusal(const struct claim_config *config, const struct claim_us
 
 static int take(struct claim *claim, struct watch *watch)
 {
-    uint64_t read_at_ns = now_ns(&claim->config);
     int result = look(watch);
     if (result != 0)
         return result;
-    const struct claim_disk *disk = (const struct claim_disk *)watch->now.claim;
-    if (watch->now.claim_is_valid) {
-        claim->beat = le64_get(disk->beat);
-        claim->version = format_block_version(watch->now.claim);
-    }
-    if (is_cleanly_left(&watch->now)) {
-        watch->before = watch->now;
-        result = try_quickly(claim, watch, read_at_ns);
+    do { // again if the last user left cleanly during the watch
+        result = is_cleanly_left(&watch->now) ? try_quickly(claim, watch) : 0;
         if (result != 0)
             return result < 0 ? result : 0;
-    }
-    return try_patiently(claim, watch);
+        result = try_patiently(claim, watch);
+    } while (result == -EAGAIN && is_cleanly_left(&watch->now) && !is_cancelled(&claim->config));
+    return result == -EAGAIN && is_cancelled(&claim->config) ? -ECANCELED : result;
 }
 
 int claim_acquire(struct claim *claim, const struct claim_config *config, struct claim_users *users)
 {
     struct watch *watch = watch_new(config, users);
     *claim = (struct claim){.config = *config};
+    watch->wait = &claim->wait;
     int result = take(claim, watch);
+    claim->wait = (struct claim_wait){0};
     claim->is_held = result == 0;
     watch_free(watch);
     return name_refusal(config, users, result);
@@ -381,9 +560,10 @@ int claim_acquire(struct claim *claim, const struct claim_config *config, struct
 int claim_watch_live(const struct claim_config *config, struct claim_users *users)
 {
     struct watch *watch = watch_new(config, users);
+    limit_io(watch, READ_ONLY_IO_MS);
     int result = look(watch);
     if (result == 0 && !is_cleanly_left(&watch->now))
-        result = watch_for_life(watch);
+        result = watch_for_life(watch, "checking that no host uses the volume", 0);
     watch_free(watch);
     return result;
 }
@@ -412,13 +592,27 @@ static bool is_ours(const struct claim_config *config, const uint8_t *block)
     return memcmp(disk->holder, config->holder, sizeof(disk->holder)) == 0;
 }
 
+// A mount with a valid lease has its slot in use, so idle means only that a rival backed off.
+static bool may_reclaim(const struct claim_config *config, const uint8_t *block)
+{
+    return config->lease_until_ns != NULL && now_ns(config) < atomic_load(config->lease_until_ns) &&
+           claim_is_valid(config, block) &&
+           le32_get(((const struct claim_disk *)block)->purpose) == CLAIM_IDLE;
+}
+
+static bool lease_has_expired(const struct claim_config *config)
+{
+    uint64_t until_ns = config->lease_until_ns != NULL ? atomic_load(config->lease_until_ns) : 0;
+    return until_ns != 0 && now_ns(config) >= until_ns;
+}
+
 int claim_adopt(struct claim *claim, const struct claim_config *config)
 {
     uint8_t *block = block_buffer_new(BLOCK_BYTES);
-    int result = read_block(config, FORMAT_CLAIM_BLOCK, block);
+    int result = read_claim(config, block);
     *claim = (struct claim){.config = *config};
-    if (result == 0 && !is_ours(config, block))
-        result = -ERROR_CLUSTER_NAME;
+    if (result == 0 && !is_ours(config, block) && !may_reclaim(config, block))
+        result = lease_has_expired(config) ? -EAGAIN : -ERROR_CLUSTER_NAME;
     if (result == 0) {
         claim->beat = le64_get(((const struct claim_disk *)block)->beat);
         claim->version = format_block_version(block);
@@ -434,8 +628,10 @@ int claim_beat(struct claim *claim)
     const struct claim_config *config = &claim->config;
     uint8_t *block = block_buffer_new(BLOCK_BYTES);
     uint64_t began_ns = now_ns(config);
-    int result = read_block(config, FORMAT_CLAIM_BLOCK, block);
-    if (result == 0 && is_ours(config, block)) {
+    int result = lease_has_expired(config) ? -EAGAIN : read_claim(config, block);
+    if (result == 0 && lease_has_expired(config))
+        result = -EAGAIN;
+    if (result == 0 && (is_ours(config, block) || may_reclaim(config, block))) {
         claim->beat = le64_get(((const struct claim_disk *)block)->beat);
         claim->version = format_block_version(block);
     } else if (result == 0 && !SABOTAGE(claim_beats_on) &&
@@ -458,7 +654,7 @@ int claim_beat(struct claim *claim)
 int claim_confirm(const struct claim *claim)
 {
     uint8_t *block = block_buffer_new(BLOCK_BYTES);
-    int result = read_block(&claim->config, FORMAT_CLAIM_BLOCK, block);
+    int result = read_claim(&claim->config, block);
     const struct claim_disk *disk = (const struct claim_disk *)block;
     if (result == 0 && (!is_ours(&claim->config, block) ||
                         memcmp(disk->holder, claim->config.holder, sizeof(disk->holder)) != 0))
@@ -470,7 +666,7 @@ int claim_confirm(const struct claim *claim)
 int claim_release(struct claim *claim)
 {
     uint8_t *block = block_buffer_new(BLOCK_BYTES);
-    int result = read_block(&claim->config, FORMAT_CLAIM_BLOCK, block);
+    int result = read_claim(&claim->config, block);
     claim->is_held = false;
     if (result == 0 && is_ours(&claim->config, block)) {
         claim->version = format_block_version(block) + 1;
@@ -490,6 +686,16 @@ const char *claim_purpose_text(enum claim_purpose purpose)
         [CLAIM_FSCK] = "fsck.lunfs", [CLAIM_MKFS] = "mkfs.lunfs",   [CLAIM_TOOL] = "lunfs",
     };
     return (unsigned)purpose <= CLAIM_PURPOSE_LAST ? names[purpose] : "unknown";
+}
+
+void claim_wait_to_text(const struct claim *claim, struct text *text)
+{
+    if (claim->wait.reason == NULL)
+        return;
+    uint64_t at_ns = now_ns(&claim->config);
+    uint64_t left_ns = claim->wait.until_ns > at_ns ? claim->wait.until_ns - at_ns : 0;
+    text_add(text, "%s, %llu s left\n", claim->wait.reason,
+             (unsigned long long)((left_ns + 999999999u) / 1000000000u));
 }
 
 void claim_users_to_text(const struct claim_users *users, struct text *text)

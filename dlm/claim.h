@@ -3,20 +3,30 @@
 // mount of a cluster take it; it keeps out whoever is not in the same corosync cluster, which no
 // message could.
 //
-//   cleanly left (claim idle, all slots free):      else:
-//     read idle ── write ── 50 ms ── read back        watch 2 beats + io_max: claim or any
-//     heartbeat (read to write done within 25 ms, else the       moves ──► held by ...
-//      other way)                                     write ── 2 beats + io_max ── read back,
-//      nothing
-//                                                      else moved ──► ours
+// A volume that was left cleanly (claim idle, all slots free) is taken without a bound on I/O
+// (rule 59). The ticket and the claim are the two registers of Lamport's fast mutual exclusion:
 //
-// Why 25 and 50: whoever read idle before our write was done has his own write done 25 ms after
-// his read, so before our read back, which then shows him. Who stays insists: a holder writes its
-// claim over a stranger's at each beat; a stranger who tries backs off when he sees that.
+//   write ticket ── write notice ── 50 ms ── read claim: idle ── write claim ── read ticket: ours
+//
+// Of two programs, the one that wrote its ticket first either reads the other's ticket, or has
+// written its claim before the other one reads it. Older programs write no ticket. They read idle,
+// write within 25 ms and read back 50 ms later. The notice, one sector of the claim block, makes
+// the block invalid for them without erasing a claim of theirs, so none of them wins after the
+// 50 ms. With 4096-byte sectors there is no notice: the claim must be written within 45 ms of the
+// read, before an older program can have won, and is read back 50 ms later.
+//
+// In every other case:
+//
+//   watch 2 beats + io_max ── write claim ── watch 2 beats + io_max ── ours, if nothing moved
+//
+// The second watch reads all heartbeats after the claim is durable, so it sees a stalled node that
+// resumed before that. A holder writes its claim over a rival's at each beat, and the rival backs
+// off. A caller that then preempts all reservation keys does not wait for io_max.
 //
 // Works over any block_device: from a coroutine of the daemon, or plainly in a tool.
 #pragma once
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -52,6 +62,17 @@ struct claim_config {
     uint8_t cluster_id[16]; // CLAIM_CLUSTER
     uint64_t io_max_ns;
     char host_name[FORMAT_NODE_NAME_BYTES];
+    // The caller preempts all other keys, calls claim_confirm and fences each slot in use before it
+    // writes anything else.
+    bool fences_by_reservation;
+    // Of a mount: when its lease ends, 0 before the first heartbeat. NULL in tools.
+    const _Atomic uint64_t *lease_until_ns;
+};
+
+// What claim_acquire is waiting for.
+struct claim_wait {
+    const char *reason; // NULL: nothing
+    uint64_t until_ns;
 };
 
 struct claim {
@@ -60,6 +81,7 @@ struct claim {
     uint64_t version;
     uint64_t beaten_ns; // last beat that was acknowledged
     bool is_held;
+    struct claim_wait wait;
 };
 
 // Whose life was seen, for the refusal.
@@ -83,11 +105,12 @@ struct claim_users {
 // Takes the claim: 0; -ECANCELED, nothing of ours left behind; -ERROR_CLAIM_HELD with `users`
 // filled; -ERROR_CLUSTER_NAME: the same, and for CLAIM_CLUSTER all of them are of other clusters;
 // or what the device answered. May take 2 beats + io_max, twice. `beat_ms` of others is read from
-// their blocks, at most 60 s.
+// their blocks, at most 60 s. For purposes other than a mount it also waits until the leases of
+// silent nodes have ended and their writes have landed.
 int claim_acquire(struct claim *claim, const struct claim_config *config,
                   struct claim_users *users);
 // The same for what stands on a device before mkfs writes to it: 0 when nothing moves, without
-// taking anything; -ECANCELED. Reads only.
+// taking anything; -ECANCELED. Reads only, for 2 beats and at most 3 s more.
 int claim_watch_live(const struct claim_config *config, struct claim_users *users);
 // True if the claim is idle and no slot is in use: nothing to wait for, nothing to replay. 0 or 1,
 // or a negative error. Reads only.
@@ -97,7 +120,8 @@ int claim_is_cleanly_left(const struct claim_config *config);
 // there. 0; -ERROR_CLUSTER_NAME if it is not our cluster's.
 int claim_adopt(struct claim *claim, const struct claim_config *config);
 // To be called about once a second by the holder (in a cluster: by the member with the lowest node
-// id). 0; -ERROR_CLAIM_HELD if somebody took it because we were silent too long; or I/O errors.
+// id). 0; -ERROR_CLAIM_HELD if somebody took it because we were silent too long; -EAGAIN, with
+// nothing written, while the lease has expired; or I/O errors, after which it may be called again.
 int claim_beat(struct claim *claim);
 // Whether what stands there is what this very holder wrote, right after it was taken: 0;
 // -ERROR_CLAIM_HELD; or I/O errors. Reads only.
@@ -105,6 +129,8 @@ int claim_confirm(const struct claim *claim);
 // Writes idle. Only after everything else of this user is durable. 0 or -errno.
 int claim_release(struct claim *claim);
 
+// One line that says what claim_acquire is waiting for and how long; nothing if it is not waiting.
+void claim_wait_to_text(const struct claim *claim, struct text *text);
 // "n2 (slot 3, running), fsck.lunfs on host web1"
 void claim_users_to_text(const struct claim_users *users, struct text *text);
 const char *claim_purpose_text(enum claim_purpose purpose);

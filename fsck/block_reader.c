@@ -7,6 +7,7 @@
 #include "fs/base/check.h"
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
+#include "fs/format/format_ticket.h"
 #include "fsck/check.h"
 #include "fsck/chunk_cache.h"
 #include "fsck/flipped_bit.h"
@@ -72,6 +73,8 @@ static int read_alone(struct block_reader *reader, uint64_t block, void *buffer)
     const struct journal_image *image = find_image(reader->check, block);
     int result = image != NULL ? journal_scan_read(reader->check->journals, image, aligned)
                                : read_device(reader, block, 1, aligned);
+    if (block == FORMAT_CLAIM_BLOCK)
+        format_claim_notice_strip(aligned);
     memcpy(buffer, aligned, BLOCK_BYTES);
     free(aligned);
     return result;
@@ -85,7 +88,8 @@ static int read_block(struct block_reader *reader, uint64_t block, void *buffer)
     if (block >= reader->check->device->size_bytes / BLOCK_BYTES)
         return -ERROR_BLOCK_RANGE;
     const uint8_t *kept = change_log_find(&reader->check->changes, block);
-    if (kept == NULL && find_image(reader->check, block) == NULL && reader->check->online == NULL)
+    if (kept == NULL && find_image(reader->check, block) == NULL && reader->check->online == NULL &&
+        block != FORMAT_CLAIM_BLOCK)
         kept = chunk_cache_find(reader->chunks, block);
     if (kept == NULL)
         return read_alone(reader, block, buffer);

@@ -19,6 +19,8 @@ static struct claim_config make_config(struct cluster *cluster)
         .clock = claim_clock_environment(environment),
         .purpose = CLAIM_CLUSTER,
         .io_max_ns = cluster->config.lease.io_max_ns,
+        .fences_by_reservation = cluster->reservation_key != 0,
+        .lease_until_ns = &cluster->config.volume->gate->lease_until_ns,
     };
     uint64_t words[2] = {environment_random_u64(environment), environment_random_u64(environment)};
     memcpy(config.holder, words, sizeof(words));

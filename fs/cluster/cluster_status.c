@@ -92,6 +92,7 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
         fence_means_to_text(cluster->fence, &means);
     text_init(&why, status->why, sizeof(status->why));
     const struct membership_words words = {name_of, add_fencing, cluster};
+    claim_wait_to_text(&cluster->claim, &why);
     membership_status_to_text(cluster->membership, &words, &why);
 }
 

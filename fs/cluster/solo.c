@@ -77,6 +77,7 @@ static int take_claim(struct solo *solo)
         .clock = claim_clock_environment(environment),
         .purpose = CLAIM_LOCAL,
         .io_max_ns = solo->config.lease.io_max_ns,
+        .lease_until_ns = &solo->config.volume->gate->lease_until_ns,
     };
     uint64_t words[2] = {environment_random_u64(environment), environment_random_u64(environment)};
     memcpy(config.holder, words, sizeof(words));
@@ -334,7 +335,9 @@ static void waits_to_text(const struct solo *solo, struct text *text)
 
 void solo_status_to_text(const struct solo *solo, struct text *text)
 {
-    if (solo->step == SOLO_CLAIMING)
+    if (solo->claim.wait.reason != NULL)
+        claim_wait_to_text(&solo->claim, text);
+    else if (solo->step == SOLO_CLAIMING)
         text_add(text, "taking the volume\n");
     else if (solo->step == SOLO_TAKING_OVER)
         text_add(text, "waiting until the leases of all slots are certainly over\n");

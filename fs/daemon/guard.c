@@ -219,6 +219,10 @@ static void hear_report(struct guard *guard)
     if (guard->processes.report < 0)
         return;
     bool has_report = startup_receive(guard->processes.report, &report);
+    if (has_report && report.exit_code == STARTUP_WAITING) {
+        startup_forward_waiting(guard->config->parent_descriptor, &report);
+        return;
+    }
     close(guard->processes.report);
     guard->processes.report = -1;
     if (!has_report)
@@ -228,7 +232,7 @@ static void hear_report(struct guard *guard)
     if (!guard->is_live)
         log_error(guard->log, 0, "not mounted: %s", report.sentence);
     else
-        startup_notify_systemd("READY=1");
+        startup_notify_systemd("READY=1\nSTATUS=mounted");
     startup_send(guard->config->parent_descriptor, report.exit_code, "%s", report.sentence);
 }
 
@@ -435,7 +439,8 @@ static void loop(struct guard *guard)
 // What the waiting parent is told when the worker never said anything.
 static void report_silent_end(struct guard *guard)
 {
-    hear_report(guard);
+    while (guard->processes.report >= 0)
+        hear_report(guard);
     if (!guard->has_reported)
         startup_send(guard->config->parent_descriptor, MOUNT_EXIT_FAILURE,
                      "lunfsd ended before the mount was live (see the log)");

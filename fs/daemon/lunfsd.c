@@ -201,8 +201,12 @@ static void prepare_for_reclaim(struct log *log)
 static int wait_for_report(int descriptor)
 {
     struct startup_report report;
-    if (!startup_receive(descriptor, &report))
-        return fail(MOUNT_EXIT_FAILURE, "ended before the mount was live (see the log)");
+    do {
+        if (!startup_receive(descriptor, &report))
+            return fail(MOUNT_EXIT_FAILURE, "ended before the mount was live (see the log)");
+        if (report.exit_code == STARTUP_WAITING)
+            fail(0, "%s", report.sentence);
+    } while (report.exit_code == STARTUP_WAITING);
     if (report.exit_code != MOUNT_EXIT_OK)
         fail(0, "%s", report.sentence);
     return report.exit_code;

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,6 +36,18 @@ bool startup_receive(int descriptor, struct startup_report *report)
     } while (got < 0 && errno == EINTR);
     report->sentence[sizeof(report->sentence) - 1] = '\0';
     return got == (ssize_t)sizeof(*report);
+}
+
+void startup_forward_waiting(int parent, const struct startup_report *report)
+{
+    // The extension also covers units of the administrator's own that have a start timeout.
+    char state[sizeof(report->sentence) + 64];
+    snprintf(state, sizeof(state), "STATUS=%s\nEXTEND_TIMEOUT_USEC=90000000", report->sentence);
+    startup_notify_systemd(state);
+    // A parent that was stopped does not read, and the guard must not block.
+    struct pollfd room = {.fd = parent, .events = POLLOUT};
+    if (parent >= 0 && poll(&room, 1, 0) == 1)
+        startup_send(parent, STARTUP_WAITING, "%s", report->sentence);
 }
 
 // sd_notify(3), "Notes": a datagram to the socket that the environment names; '@' begins an

@@ -18,6 +18,10 @@ enum mount_exit {
     MOUNT_EXIT_FAILURE = 32, // mount failure
 };
 
+// In place of an exit code: the mount is still waiting, and the sentence says for what. Any number
+// of these may precede the final report.
+enum { STARTUP_WAITING = -1 };
+
 struct startup_report {
     int32_t exit_code; // enum mount_exit
     char sentence[252];
@@ -28,6 +32,9 @@ void startup_send(int descriptor, int exit_code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 // Waits for it; false when the other side is gone without one.
 bool startup_receive(int descriptor, struct startup_report *report);
+
+// In the guard: passes a STARTUP_WAITING report on to systemd's status and to `parent` (-1: none).
+void startup_forward_waiting(int parent, const struct startup_report *report);
 
 // Tells systemd, if it started this process and waits for news (Type=notify): "READY=1".
 void startup_notify_systemd(const char *state);

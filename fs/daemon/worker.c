@@ -29,6 +29,7 @@
 #include "fs/daemon/log_daemon.h"
 #include "fs/daemon/run_lock.h"
 #include "fs/daemon/startup.h"
+#include "fs/daemon/startup_progress.h"
 #include "fs/daemon/worker_luns.h"
 #include "fs/export/export.h"
 #include "fs/files/inode_table.h"
@@ -664,7 +665,11 @@ static void live(void *argument)
         result = make_volume(worker);
     if (result == 0) {
         start_control(worker);
+        struct startup_progress *progress =
+            startup_progress_start(worker->environment, &worker->log.log, &worker->status,
+                                   worker->context->report_descriptor);
         result = join(worker);
+        startup_progress_stop(progress);
     }
     if (result != 0)
         abandon_join(worker);

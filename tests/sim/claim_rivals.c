@@ -8,13 +8,14 @@
 #include "dlm/claim.h"
 #include "dlm/heartbeat_block.h"
 #include "fs/base/check.h"
+#include "fs/base/cleanup.h"
 #include "fs/base/error.h"
 #include "fs/format/format.h"
 #include "mkfs/geometry.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/world.h"
 
-enum { RIVALS_MAX = 4, TURNS = 3, TRIES_MAX = 200, DEVICE_BYTES = 256 << 20 };
+enum { RIVALS_MAX = 4, TURNS = 3, RACES_A_SEED = 8, TRIES_MAX = 200, DEVICE_BYTES = 256 << 20 };
 
 #define MS        ((uint64_t)1000000)
 #define IO_MAX_NS (1000 * MS)
@@ -194,7 +195,89 @@ static void start_rivals(struct rivals *all)
     }
 }
 
-bool claim_rivals_run(uint64_t seed, char failure[CLAIM_RIVALS_FAILURE_BYTES])
+// --- one race for a clean volume, with no bound on I/O (rule 59) ---------------------------------
+
+#define RACE_IO_MAX_NS (3600000 * MS)
+#define RACE_END_NS    (20000 * MS)
+
+static bool race_is_over(void *context)
+{
+    return environment_boot_ns(context) > RACE_END_NS;
+}
+
+static void won_race(struct rival *rival)
+{
+    struct rivals *all = rival->rivals;
+    rival->holds = true;
+    for (uint32_t i = 0; i < all->count; i++)
+        if (&all->rivals[i] != rival && all->rivals[i].holds)
+            fail(all, "won the race beside", rival, &all->rivals[i]);
+}
+
+static void race(void *argument)
+{
+    struct rival *rival = argument;
+    struct rivals *all = rival->rivals;
+    struct claim_config config = config_of(rival);
+    struct claim_users users = {0};
+    config.io_max_ns = RACE_IO_MAX_NS;
+    config.clock.is_cancelled = race_is_over;
+    environment_sleep(&rival->node.environment, draw_ns(all, 100 * MS));
+    if (claim_acquire(&rival->claim, &config, &users) == 0)
+        won_race(rival);
+    else if (all->count == 1 && rival->path->sector_bytes == 512)
+        fail(all, "did not get a clean volume without a rival:", rival, rival);
+}
+
+// The fast path of programs that write no ticket.
+static void race_without_ticket(void *argument)
+{
+    const uint64_t offset = (uint64_t)FORMAT_CLAIM_BLOCK * BLOCK_BYTES;
+    struct rival *rival = argument;
+    struct rivals *all = rival->rivals;
+    struct scheduler *scheduler = all->world.scheduler;
+    CLEANUP_FREE struct claim_disk *ours = block_buffer_new(BLOCK_BYTES);
+    CLEANUP_FREE struct claim_disk *found = block_buffer_new(BLOCK_BYTES);
+    struct block_expectation is = {.format_id = all->geometry.format_id,
+                                   .address = FORMAT_CLAIM_BLOCK,
+                                   .type = BLOCK_TYPE_CLAIM};
+    bool is_late = random_one_in(&all->world.random, 2); // meets a rival on a slow path
+    environment_sleep(&rival->node.environment, draw_ns(all, (is_late ? 3000 : 300) * MS));
+    uint64_t read_ns = all->world.now_ns;
+    CHECK(block_device_read(rival->path, scheduler, offset, ours, BLOCK_BYTES) == 0);
+    if (format_block_verify(ours, &is) != 0 || le32_get(ours->purpose) != CLAIM_IDLE)
+        return;
+    environment_sleep(&rival->node.environment, draw_ns(all, 22 * MS)); // reads the heartbeats
+    ours->purpose = le32_make(CLAIM_FSCK);
+    ours->holder[0] = (uint8_t)(rival - all->rivals);
+    format_block_seal(ours, 2);
+    CHECK(block_device_write(rival->path, scheduler, offset, ours, BLOCK_BYTES) == 0);
+    if (all->world.now_ns > read_ns + 25 * MS)
+        return;
+    environment_sleep(&rival->node.environment, 50 * MS);
+    CHECK(block_device_read(rival->path, scheduler, offset, found, BLOCK_BYTES) == 0);
+    if (memcmp(found, ours, BLOCK_BYTES) == 0)
+        won_race(rival);
+}
+
+static void start_race(struct rivals *all)
+{
+    static const uint64_t latencies_ms[] = {1, 10, 100, 800};
+    all->count = 1 + (uint32_t)draw_ns(all, RIVALS_MAX);
+    for (uint32_t i = 0; i < all->count; i++) {
+        struct rival *rival = &all->rivals[i];
+        bool is_old = i == 1 && random_one_in(&all->world.random, 2);
+        *rival = (struct rival){.rivals = all};
+        world_node_init(&rival->node, &all->world);
+        rival->path = sim_disk_attach(all->disk, "host");
+        sim_disk_slow(rival->path, is_old ? MS : latencies_ms[draw_ns(all, 4)] * MS);
+        coroutine_start(all->world.scheduler, "host", is_old ? race_without_ticket : race, rival);
+    }
+}
+
+// --- both ----------------------------------------------------------------------------------------
+
+static bool run(uint64_t seed, bool is_race, char failure[CLAIM_RIVALS_FAILURE_BYTES])
 {
     struct rivals all = {.failure = failure};
     struct scheduler *scheduler = scheduler_new();
@@ -210,9 +293,17 @@ bool claim_rivals_run(uint64_t seed, char failure[CLAIM_RIVALS_FAILURE_BYTES])
         .slow_ns_max = IO_MAX_NS * 9 / 10,
     };
     options.slow_last = UINT64_MAX;
+    if (is_race) {
+        options.sector_bytes = random_one_in(&all.world.random, 2) ? 512 : 4096;
+        options.slow_one_in = 0;
+        options.latency_ns_max = MS / 5;
+    }
     all.disk = sim_disk_new(&all.world, &options);
     make_volume(&all);
-    start_rivals(&all);
+    if (is_race)
+        start_race(&all);
+    else
+        start_rivals(&all);
     world_run(&all.world);
     for (uint32_t i = 0; i < all.count; i++)
         block_device_close(all.rivals[i].path);
@@ -220,4 +311,12 @@ bool claim_rivals_run(uint64_t seed, char failure[CLAIM_RIVALS_FAILURE_BYTES])
     world_deinit(&all.world);
     scheduler_free(scheduler);
     return failure[0] != '\0';
+}
+
+bool claim_rivals_run(uint64_t seed, char failure[CLAIM_RIVALS_FAILURE_BYTES])
+{
+    bool has_failed = run(seed, false, failure);
+    for (uint64_t i = 0; i < RACES_A_SEED && !has_failed; i++)
+        has_failed = run(seed * RACES_A_SEED + i, true, failure);
+    return has_failed;
 }

@@ -173,7 +173,95 @@ static void test_dead_slot_is_watched_to_the_end(void **state)
     assert_int_equal(watch(&users), 0);
     assert_int_equal(world.now_ms, WATCH_MS);
     assert_int_equal(acquire(&claim, &users), 0);
-    assert_int_equal(world.now_ms, 3 * WATCH_MS); // before the write and after it
+    assert_int_equal(world.now_ms, WATCH_MS + 5000 + 500 + IO_MAX_MS); // lease, drift and I/O
+}
+
+// --- a LUN with long timeouts ----------------------------------------------------------------
+
+enum { HOUR_MS = 3600 * 1000 };
+
+static struct claim_config slow_config_of(enum claim_purpose purpose)
+{
+    struct claim_config config = config_of(purpose, 1);
+    config.io_max_ns = (uint64_t)HOUR_MS * 1000000;
+    return config;
+}
+
+static void test_reservations_replace_the_wait(void **state)
+{
+    struct claim_config config = slow_config_of(CLAIM_CLUSTER);
+    struct claim_users users;
+    struct claim claim;
+    (void)state;
+    config.fences_by_reservation = true;
+    write_claim(CLAIM_CLUSTER, 9);
+    beat(0, HEARTBEAT_RUNNING);
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    assert_int_equal(world.now_ms, 6000);
+    write_claim(CLAIM_FSCK, 20); // has no slot, so no fence covers its writes
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    assert_true(world.now_ms > 2 * (uint64_t)HOUR_MS);
+}
+
+static void test_reading_does_not_wait_for_io(void **state)
+{
+    struct claim_config config = slow_config_of(CLAIM_FSCK);
+    struct claim_users users;
+    (void)state;
+    beat(0, HEARTBEAT_RUNNING);
+    assert_int_equal(claim_watch_live(&config, &users), 0);
+    assert_int_equal(world.now_ms, 5000);
+}
+
+// --- a stalled node --------------------------------------------------------------------------
+
+static void resume_once_claimed(unsigned wait)
+{
+    struct claim_disk disk;
+    (void)wait;
+    read_claim(&disk);
+    if (le32_get(disk.purpose) == CLAIM_FSCK)
+        beat(0, HEARTBEAT_RUNNING);
+}
+
+static void test_node_that_resumes_gets_its_claim_back(void **state)
+{
+    struct claim_users users;
+    struct claim claim;
+    struct claim_disk disk;
+    (void)state;
+    write_claim(CLAIM_LOCAL, 9);
+    beat(0, HEARTBEAT_RUNNING);
+    world.step = resume_once_claimed;
+    assert_int_equal(acquire(&claim, &users), -ERROR_CLAIM_HELD);
+    read_claim(&disk);
+    assert_int_equal(le32_get(disk.purpose), CLAIM_LOCAL);
+    assert_int_equal(disk.holder[0], 0xee);
+}
+
+static void test_no_beat_without_a_lease(void **state)
+{
+    struct claim_config config = config_of(CLAIM_LOCAL, 1);
+    _Atomic uint64_t lease_until_ns = 0;
+    struct claim_users users;
+    struct claim claim;
+    (void)state;
+    config.lease_until_ns = &lease_until_ns;
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    assert_int_equal(claim_beat(&claim), 0); // before the first heartbeat
+    lease_until_ns = boot_ns(NULL) + 1;
+    world.now_ms += 300000;
+    write_claim(CLAIM_IDLE, 50); // an older program has backed off
+    uint64_t writes = world.sparse.write_count;
+    assert_int_equal(claim_beat(&claim), -EAGAIN);
+    assert_int_equal(world.sparse.write_count, writes);
+    lease_until_ns = boot_ns(NULL) + 1;
+    world.sparse.writes_until = writes;
+    assert_int_equal(claim_beat(&claim), -EIO);
+    world.sparse.writes_until = UINT64_MAX;
+    assert_int_equal(claim_beat(&claim), 0);
+    assert_true(claim.is_held);
+    assert_int_equal(claim_confirm(&claim), 0);
 }
 
 // --- somebody there --------------------------------------------------------------------------
@@ -324,6 +412,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_cleanly_left_is_quick, setup, teardown),
         cmocka_unit_test_setup_teardown(test_dead_slot_is_watched_to_the_end, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_reservations_replace_the_wait, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_reading_does_not_wait_for_io, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_node_that_resumes_gets_its_claim_back, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_no_beat_without_a_lease, setup, teardown),
         cmocka_unit_test_setup_teardown(test_running_node_is_named, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_leaves_is_no_user, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_stays_is_a_user, setup, teardown),

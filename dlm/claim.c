@@ -463,26 +463,28 @@ static bool is_mount(const struct claim_config *config)
     return config->purpose == CLAIM_CLUSTER || config->purpose == CLAIM_LOCAL;
 }
 
-// A mount fences each slot that is in use, which covers that node's writes in flight. fsck, mkfs
-// and lunfs have no slot, so their writes in flight must be waited for.
-static bool reservation_replaces_wait(const struct watch *watch)
+// Writes in flight of a mount are covered by its slot, which the next user fences or waits for.
+// fsck, mkfs and lunfs have no slot.
+static bool holder_has_slot(const struct look *look)
 {
-    const struct look *look = &watch->now;
-    return watch->config->fences_by_reservation && look->claim_is_valid &&
-           (look->purpose == CLAIM_IDLE || look->purpose == CLAIM_CLUSTER ||
-            look->purpose == CLAIM_LOCAL);
+    return look->claim_is_valid && (look->purpose == CLAIM_IDLE || look->purpose == CLAIM_CLUSTER ||
+                                    look->purpose == CLAIM_LOCAL);
 }
 
 // How long the slots must stay unchanged before a program that does not fence them may write.
+// UINT64_MAX: a node has published that its writes have no bound.
 static uint64_t silence_ns(const struct watch *watch)
 {
+    const struct lease_config own = lease_config_default(watch->config->io_max_ns);
     uint64_t longest_ns = 0;
     for (uint32_t slot = 0; slot < watch->config->geometry->slot_count; slot++) {
         const struct heartbeat_content *content = &watch->now.content[slot];
         if (content->state == HEARTBEAT_FREE || content->state == HEARTBEAT_STOPPED)
             continue;
-        struct lease_config lease =
-            lease_config_of(content->lease_ms * MILLISECOND_NS, watch->config->io_max_ns);
+        struct lease_sighting sighting = heartbeat_sighting(content);
+        struct lease_config lease = lease_config_of_peer(&own, &sighting);
+        if (lease.is_unbounded)
+            return UINT64_MAX;
         if (lease_silence_ns(&lease) > longest_ns)
             longest_ns = lease_silence_ns(&lease);
     }
@@ -501,19 +503,26 @@ static int try_patiently(struct claim *claim, struct watch *watch)
     int result = look(watch);
     if (result != 0)
         return result;
-    if (reservation_replaces_wait(watch))
+    bool is_fenced =
+        config->hosts_are_fenced || (config->fences_by_reservation && holder_has_slot(&watch->now));
+    if (is_fenced || (holder_has_slot(&watch->now) && !watch->owns_claim))
         limit_io(watch, FENCED_IO_MS);
-    uint64_t silent_ns = is_mount(config) ? 0 : now_ns(config) + silence_ns(watch);
+    uint64_t looked_ns = now_ns(config);
     result = watch_for_life(watch, watch->owns_claim ? contended : unclean, 0);
     if (result != 0)
         return result;
     if (!watch->owns_claim && is_cleanly_left(&watch->now))
         return -EAGAIN;
+    uint64_t silent_ns = is_mount(config) || is_fenced ? 0 : silence_ns(watch);
+    if (silent_ns == UINT64_MAX)
+        return -ERROR_CLAIM_UNBOUNDED;
+    if (!is_fenced)
+        watch->io_ns = config->io_max_ns;
     watch->may_restore = !watch->owns_claim;
     memcpy(watch->replaced, watch->now.claim, BLOCK_BYTES);
     result = write_ours(claim, watch, &written_ns);
     if (result == 0 && !SABOTAGE(claim_unread))
-        result = watch_for_life(watch, landing, silent_ns);
+        result = watch_for_life(watch, landing, looked_ns + silent_ns);
     if (result == -ERROR_CLAIM_HELD || result == -ECANCELED)
         back_off(claim, watch);
     return result;

@@ -17,11 +17,12 @@
 //
 // In every other case:
 //
-//   watch 2 beats + io_max ── write claim ── watch 2 beats + io_max ── ours, if nothing moved
+//   watch 2 beats + 1 s ── write claim ── watch 2 beats + io_max ── ours, if nothing moved
 //
-// The second watch reads all heartbeats after the claim is durable, so it sees a stalled node that
-// resumed before that. A holder writes its claim over a rival's at each beat, and the rival backs
-// off. A caller that then preempts all reservation keys does not wait for io_max.
+// The first watch allows for io_max too if the holder has no slot. The second watch reads all
+// heartbeats after the claim is durable, so it sees a stalled node that resumed before that. A
+// holder writes its claim over a rival's at each beat, and the rival backs off. A caller that then
+// preempts all reservation keys does not wait for io_max.
 //
 // Works over any block_device: from a coroutine of the daemon, or plainly in a tool.
 #pragma once
@@ -65,6 +66,8 @@ struct claim_config {
     // The caller preempts all other keys, calls claim_confirm and fences each slot in use before it
     // writes anything else.
     bool fences_by_reservation;
+    // An administrator states that no other host can write to the LUN any more.
+    bool hosts_are_fenced;
     // Of a mount: when its lease ends, 0 before the first heartbeat. NULL in tools.
     const _Atomic uint64_t *lease_until_ns;
 };
@@ -106,7 +109,8 @@ struct claim_users {
 // filled; -ERROR_CLUSTER_NAME: the same, and for CLAIM_CLUSTER all of them are of other clusters;
 // or what the device answered. May take 2 beats + io_max, twice. `beat_ms` of others is read from
 // their blocks, at most 60 s. For purposes other than a mount it also waits until the leases of
-// silent nodes have ended and their writes have landed.
+// silent nodes have ended and their writes have landed: -ERROR_CLAIM_UNBOUNDED if one of them has
+// no bound.
 int claim_acquire(struct claim *claim, const struct claim_config *config,
                   struct claim_users *users);
 // The same for what stands on a device before mkfs writes to it: 0 when nothing moves, without

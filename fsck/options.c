@@ -6,7 +6,7 @@
 
 #include "fs/format/format.h"
 
-enum { OPTION_UNDO = 256, OPTION_RESTORE };
+enum { OPTION_UNDO = 256, OPTION_RESTORE, OPTION_HOSTS_FENCED };
 
 static const char usage_text[] =
     "usage: fsck.lunfs [-n|-p|-y] [-f] [-v] [--undo FILE] DEVICE|FILE\n"
@@ -23,6 +23,8 @@ static const char usage_text[] =
     "      --undo FILE    before the first change, save in FILE (new, not on the volume) what\n"
     "                     stands in all blocks that will be written to\n"
     "      --restore FILE write that back, if nobody has mounted the volume since\n"
+    "      --hosts-fenced do not wait for writes of hosts that did not unmount: you have\n"
+    "                     powered them off or cut them off from the LUN\n"
     "  -h, --help         this text\n"
     "  -V, --version      the format's version\n"
     "\n"
@@ -63,6 +65,9 @@ static int take_option(int option, struct fsck_options *options, unsigned *answe
     case 'v':
         options->is_verbose = true;
         return -1;
+    case OPTION_HOSTS_FENCED:
+        options->hosts_are_fenced = true;
+        return -1;
     case OPTION_UNDO:
         options->undo_path = optarg;
         return -1;
@@ -93,6 +98,7 @@ int fsck_options_parse(int argc, char **argv, struct fsck_options *options)
         {"help", no_argument, NULL, 'h'},
         {"undo", required_argument, NULL, OPTION_UNDO},
         {"restore", required_argument, NULL, OPTION_RESTORE},
+        {"hosts-fenced", no_argument, NULL, OPTION_HOSTS_FENCED},
         {"version", no_argument, NULL, 'V'},
         {NULL, 0, NULL, 0},
     };

@@ -11,6 +11,7 @@ struct fsck_options {
     bool is_yes;     // -y: put right also what may lose something
     bool is_forced;  // -f: look anyway
     bool is_verbose;
+    bool hosts_are_fenced;
     const char *undo_path;    // --undo; NULL: none
     const char *restore_path; // --restore: nothing else is done; or NULL
 };

@@ -173,6 +173,7 @@ static void make_claim_config(struct check *check, struct claim_config *config)
                   .context = check},
         .purpose = CLAIM_FSCK,
         .io_max_ns = check->io_max_ns,
+        .hosts_are_fenced = check->options->hosts_are_fenced,
     };
     gethostname(config->host_name, sizeof(config->host_name) - 1);
     for (size_t i = 0; i < sizeof(config->holder); i += sizeof(uint64_t)) {
@@ -228,6 +229,8 @@ static int make_sure_nobody_uses_it(struct check *check)
         read_heartbeats_again(check);
     if (result == -ERROR_CLAIM_HELD)
         return refuse_users(check, &users);
+    if (result == -ERROR_CLAIM_UNBOUNDED)
+        return check_fail(check, result, "%s", error_text(result));
     if (result < 0 && result != -ECANCELED)
         return check_fail(check, result, "whether the volume is in use cannot be told: %s",
                           error_text(result));

@@ -230,6 +230,7 @@ static int check_one(struct mkfs_lun *lun, const struct mkfs_options *options,
         .paths = options->paths,
         .path_count = options->path_count,
         .is_forced = options->is_forced,
+        .hosts_are_fenced = options->hosts_are_fenced,
         .only_look = options->is_dry_run,
         .stop = stop,
     };

@@ -14,6 +14,8 @@
 #include "fs/format/lun_find.h"
 #include "fs/format/signatures.h"
 
+#define SILENT_WAIT_NS ((uint64_t)10 * 1000 * 1000 * 1000)
+
 // --- foreign signatures ----------------------------------------------------------------------
 
 static int check_signatures(const char *path, bool is_forced, struct text *why)
@@ -45,9 +47,25 @@ static uint64_t io_max_ns(const struct block_device *device)
     return timeouts.io_max_ms * 1000000;
 }
 
+struct waiting {
+    struct stop_request *stop;
+    const char *path;
+    const char *reported;
+    uint64_t report_ns; // short waits pass in silence
+};
+
 static bool is_cancelled(void *context)
 {
-    return stop_request_has_come(context);
+    return stop_request_has_come(((struct waiting *)context)->stop);
+}
+
+static void show_progress(void *context, const char *what)
+{
+    struct waiting *waiting = context;
+    if (what == waiting->reported || claim_clock_system().boot_ns(NULL) < waiting->report_ns)
+        return;
+    waiting->reported = what;
+    fprintf(stderr, "%s: %s\n", waiting->path, what);
 }
 
 static void make_claim_config(const struct occupied_question *question,
@@ -58,10 +76,11 @@ static void make_claim_config(const struct occupied_question *question,
         .geometry = geometry,
         .clock = claim_clock_system(),
         .purpose = CLAIM_MKFS,
+        .hosts_are_fenced = question->hosts_are_fenced,
         .io_max_ns = io_max_ns(question->device),
     };
     config->clock.is_cancelled = is_cancelled;
-    config->clock.context = question->stop;
+    config->clock.progress = show_progress;
     gethostname(config->host_name, sizeof(config->host_name) - 1);
     ssize_t got = getrandom(config->holder, sizeof(config->holder), 0);
     (void)got; // 16 bytes never come short
@@ -80,9 +99,14 @@ static int take_volume(const struct occupied_question *question, struct occupied
 {
     struct claim_config config;
     struct claim_users users = {0};
+    struct waiting waiting = {.stop = question->stop,
+                              .path = question->path,
+                              .report_ns = claim_clock_system().boot_ns(NULL) + SILENT_WAIT_NS};
     make_claim_config(question, &occupied->geometry, &config);
+    config.clock.context = &waiting;
     int result = question->only_look ? claim_watch_live(&config, &users)
                                      : claim_acquire(&occupied->claim, &config, &users);
+    occupied->claim.config.clock = claim_clock_system(); // `waiting` ends here
     if (result == -ERROR_CLAIM_HELD)
         return refuse_users(&users, why);
     if (result < 0 && result != -ECANCELED) {

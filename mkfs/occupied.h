@@ -27,6 +27,7 @@ struct occupied_question {
     const char *const *paths;
     uint32_t path_count;
     bool is_forced;
+    bool hosts_are_fenced;
     bool only_look;            // nothing is written
     struct stop_request *stop; // may give it up; may be NULL
 };

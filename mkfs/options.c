@@ -24,6 +24,8 @@ static const char usage_text[] =
     "      --stripe              deal the data out to all LUNs in turn, 1 MiB each\n"
     "  -f, --force               also over another file system or partition table;\n"
     "                            never over a lunfs volume in use\n"
+    "      --hosts-fenced        with -f: do not wait for writes of hosts that did not unmount\n"
+    "                            the old volume: you have powered them off\n"
     "  -n, --dry-run             check all, print the plan, write nothing\n"
     "  -q, --quiet               print nothing but errors\n"
     "      --json                print the plan as JSON\n"
@@ -127,7 +129,7 @@ static int take_journal_size(const char *text, struct mkfs_options *options)
     return -1;
 }
 
-enum { OPTION_JSON = 256, OPTION_STRIPE };
+enum { OPTION_JSON = 256, OPTION_STRIPE, OPTION_HOSTS_FENCED };
 
 static int take_option(int option, const char *value, struct mkfs_options *options)
 {
@@ -148,6 +150,9 @@ static int take_option(int option, const char *value, struct mkfs_options *optio
         return -1;
     case 'q':
         options->is_quiet = true;
+        return -1;
+    case OPTION_HOSTS_FENCED:
+        options->hosts_are_fenced = true;
         return -1;
     case OPTION_STRIPE:
         options->is_striped = true;
@@ -175,6 +180,7 @@ int mkfs_options_parse(int argc, char **argv, struct mkfs_options *options)
         {"journal-size", required_argument, NULL, 'J'},
         {"stripe", no_argument, NULL, OPTION_STRIPE},
         {"force", no_argument, NULL, 'f'},
+        {"hosts-fenced", no_argument, NULL, OPTION_HOSTS_FENCED},
         {"dry-run", no_argument, NULL, 'n'},
         {"quiet", no_argument, NULL, 'q'},
         {"json", no_argument, NULL, OPTION_JSON},

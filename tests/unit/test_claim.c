@@ -203,6 +203,25 @@ static void test_reservations_replace_the_wait(void **state)
     assert_true(world.now_ms > 2 * (uint64_t)HOUR_MS);
 }
 
+static void test_tool_waits_for_the_published_bound(void **state)
+{
+    struct claim_config config = config_of(CLAIM_FSCK, 1);
+    struct claim_users users;
+    struct claim claim;
+    (void)state;
+    world.beats[0].io_max_ms = HOUR_MS;
+    beat(0, HEARTBEAT_RUNNING);
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    assert_int_equal(world.now_ms, 5000 + 500 + HOUR_MS);
+    world.beats[0].io_max_ms = HEARTBEAT_IO_UNBOUNDED;
+    beat(0, HEARTBEAT_RUNNING);
+    assert_int_equal(claim_acquire(&claim, &config, &users), -ERROR_CLAIM_UNBOUNDED);
+    config.hosts_are_fenced = true;
+    world.now_ms = 0;
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    assert_int_equal(world.now_ms, 6000);
+}
+
 static void test_reading_does_not_wait_for_io(void **state)
 {
     struct claim_config config = slow_config_of(CLAIM_FSCK);
@@ -351,10 +370,10 @@ static bool we_have_written(void)
 // cleanly, and ours is not there any more.
 static void write_and_back_off(unsigned wait)
 {
-    if (wait == 0)
-        beat(0, HEARTBEAT_FREE);
+    (void)wait;
     if (!we_have_written())
         return;
+    beat(0, HEARTBEAT_FREE);
     write_claim(CLAIM_IDLE, 100);
     world.step = NULL;
 }
@@ -413,6 +432,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_cleanly_left_is_quick, setup, teardown),
         cmocka_unit_test_setup_teardown(test_dead_slot_is_watched_to_the_end, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reservations_replace_the_wait, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_tool_waits_for_the_published_bound, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reading_does_not_wait_for_io, setup, teardown),
         cmocka_unit_test_setup_teardown(test_node_that_resumes_gets_its_claim_back, setup,
                                         teardown),

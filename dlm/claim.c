@@ -373,6 +373,13 @@ static int ticket_is_ours(struct watch *watch)
            SABOTAGE(claim_ticket_unread);
 }
 
+// So that a check which finds nothing leaves the volume as it was. A failure changes nothing else.
+static void erase_ticket(struct watch *watch)
+{
+    memset(watch->buffer, 0, BLOCK_BYTES);
+    write_block(watch->config, FORMAT_TICKET_BLOCK, watch->buffer);
+}
+
 static bool can_write_notice(const struct claim_config *config)
 {
     return config->device->sector_bytes <= FORMAT_CLAIM_NOTICE_BYTES;
@@ -437,7 +444,10 @@ static int try_quickly(struct claim *claim, struct watch *watch)
     uint64_t window_ms = had_notice ? SLOW_WINDOW_MS : OLD_WINDOW_MS;
     if (written_ns - read_ns >= window_ms * MILLISECOND_NS && !SABOTAGE(claim_late_write_counts))
         return 0;
-    return SABOTAGE(claim_unread) ? 1 : verify_quickly(claim, watch, had_notice);
+    result = SABOTAGE(claim_unread) ? 1 : verify_quickly(claim, watch, had_notice);
+    if (result == 1)
+        erase_ticket(watch);
+    return result;
 }
 
 // --- the slow path -----------------------------------------------------------------------------

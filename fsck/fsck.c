@@ -46,7 +46,7 @@ static uint64_t io_max_ns(const struct block_device *device)
     struct device_timeouts timeouts;
     TEXT(layers, 512);
     device_timeouts_read(block_device_file_descriptor(device), &timeouts, &layers);
-    return timeouts.io_max_ms * 1000000;
+    return timeouts.try_ms * 1000000;
 }
 
 int main(int argc, char **argv)

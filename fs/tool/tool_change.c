@@ -46,7 +46,7 @@ static int take_claim(const char *path, const struct tool_change *change,
         .geometry = geometry,
         .clock = claim_clock_system(),
         .purpose = CLAIM_TOOL,
-        .io_max_ns = timeouts.io_max_ms * 1000000,
+        .io_max_ns = timeouts.try_ms * 1000000,
     };
     uint64_t random[2] = {environment_random_u64(change->environment),
                           environment_random_u64(change->environment)};

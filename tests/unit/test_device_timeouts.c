@@ -111,12 +111,17 @@ static struct device_timeouts read_dm(device_queues *queues)
     return timeouts;
 }
 
+// Six tries, each with a timer that iSCSI restarts once, error handling, and session recovery.
+enum { PATH_MS = 6 * (2 * 30 + 75 + 120) * 1000 };
+
 static void test_multipath_that_fails_is_bounded(void **state)
 {
     (void)state;
     struct device_timeouts timeouts = read_dm(queues_never);
     assert_true(timeouts.is_bounded);
-    assert_int_equal(timeouts.io_max_ms, 150000);
+    assert_int_equal(timeouts.io_max_ms, PATH_MS);
+    assert_int_equal(timeouts.command_ms, 30000);
+    assert_int_equal(timeouts.try_ms, 150000);
 }
 
 static void test_multipath_that_queues_is_not(void **state)
@@ -131,7 +136,7 @@ static void test_queueing_with_an_end_is_bounded(void **state)
     put("module/dm_multipath/parameters/queue_if_no_path_timeout_secs", "60");
     struct device_timeouts timeouts = read_dm(queues_always);
     assert_true(timeouts.is_bounded);
-    assert_int_equal(timeouts.io_max_ms, 210000);
+    assert_int_equal(timeouts.io_max_ms, PATH_MS + 60000);
 }
 
 static void test_recovery_switched_off_is_not_bounded(void **state)
@@ -139,6 +144,61 @@ static void test_recovery_switched_off_is_not_bounded(void **state)
     (void)state;
     put("class/iscsi_session/session1/recovery_tmo", "off");
     assert_false(read_dm(queues_never).is_bounded);
+}
+
+static void test_paths_add_up(void **state)
+{
+    (void)state;
+    link_to("class/block/sdb", "devices/host2/session1/target2:0:0/2:0:0:1/block/sda");
+    link_to("devices/virtual/block/dm-0/slaves/sdb", "class/block/sdb");
+    assert_int_equal(read_dm(queues_never).io_max_ms, 2 * PATH_MS);
+    put("devices/virtual/block/dm-0/dm/uuid", "LVM-1");
+    assert_int_equal(read_dm(queues_never).io_max_ms, PATH_MS);
+}
+
+static void test_retries_and_write_same_count(void **state)
+{
+    (void)state;
+    put("class/block/sda/device/scsi_disk/2:0:0:1/max_retries", "0");
+    assert_int_equal(read_dm(queues_never).io_max_ms, PATH_MS / 6);
+    put("class/block/sda/queue/write_zeroes_max_bytes", "33550336");
+    assert_int_equal(read_dm(queues_never).io_max_ms, (2 * 120 + 75 + 120) * 1000);
+    put("class/block/sda/device/scsi_disk/2:0:0:1/max_retries", "-1");
+    assert_false(read_dm(queues_never).is_bounded);
+}
+
+static struct device_timeouts read_other(void)
+{
+    struct device_timeouts timeouts;
+    TEXT(layers, 300);
+    device_timeouts_read_in(sys, makedev(259, 1), queues_never, &timeouts, &layers);
+    return timeouts;
+}
+
+static void test_unknown_device_is_not_bounded(void **state)
+{
+    (void)state;
+    put("devices/virtio1/block/vda/dev", "259:1");
+    link_to("devices/virtio1/block/vda/device", "devices/virtio1");
+    link_to("dev/block/259:1", "devices/virtio1/block/vda");
+    assert_false(read_other().is_bounded);
+}
+
+static void test_native_nvme_multipath(void **state)
+{
+    (void)state;
+    put("devices/nvme-subsystem/nvme-subsys0/nvme0n1/dev", "259:1");
+    link_to("dev/block/259:1", "devices/nvme-subsystem/nvme-subsys0/nvme0n1");
+    link_to("dev/block/259:1/device", "devices/nvme-subsystem/nvme-subsys0");
+    assert_false(read_other().is_bounded); // no controller
+    put("dev/block/259:1/device/nvme0/transport", "tcp");
+    put("dev/block/259:1/device/nvme0/ctrl_loss_tmo", "600");
+    put("dev/block/259:1/device/nvme1/transport", "tcp");
+    put("dev/block/259:1/device/nvme1/ctrl_loss_tmo", "off");
+    assert_false(read_other().is_bounded);
+    put("dev/block/259:1/device/nvme1/fast_io_fail_tmo", "5");
+    assert_true(read_other().is_bounded);
+    assert_int_equal(read_other().io_max_ms, 6 * (30 + 600 + 30 + 5) * 1000);
 }
 
 // No such device: nothing can be read, and that counts as queueing.
@@ -156,6 +216,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_multipath_that_queues_is_not, setup, teardown),
         cmocka_unit_test_setup_teardown(test_queueing_with_an_end_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recovery_switched_off_is_not_bounded, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_paths_add_up, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_retries_and_write_same_count, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unknown_device_is_not_bounded, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_native_nvme_multipath, setup, teardown),
         cmocka_unit_test(test_unreadable_queues),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

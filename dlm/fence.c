@@ -136,9 +136,8 @@ void fence_guard_answered(struct fence *fence, const struct guard_message *messa
         return;
     if (message->type == GUARD_FENCE_RESULT && fence_command_answered(attempt, message->status))
         fence_attempt_proved(attempt, FENCE_METHOD_COMMAND);
-    if (message->type == GUARD_RESERVATION &&
-        fence_reservation_answered(attempt, -(int)message->status))
-        fence_attempt_proved(attempt, FENCE_METHOD_RESERVATION);
+    if (message->type == GUARD_RESERVATION)
+        fence_reservation_answered(attempt, -(int)message->status);
 }
 
 static struct fence_attempt *attempt_over_by_lease(struct fence *fence)
@@ -150,9 +149,20 @@ static struct fence_attempt *attempt_over_by_lease(struct fence *fence)
     return NULL;
 }
 
+static struct fence_attempt *attempt_over_by_reservation(struct fence *fence)
+{
+    struct fence_attempt *attempt;
+    TAILQ_FOREACH (attempt, &fence->attempts, link)
+        if (fence_reservation_is_over(attempt))
+            return attempt;
+    return NULL;
+}
+
 void fence_heartbeat_changed(struct fence *fence)
 {
     struct fence_attempt *attempt;
+    while ((attempt = attempt_over_by_reservation(fence)) != NULL)
+        fence_attempt_proved(attempt, FENCE_METHOD_RESERVATION);
     while ((attempt = attempt_over_by_lease(fence)) != NULL)
         fence_attempt_proved(attempt, FENCE_METHOD_LEASE);
 }

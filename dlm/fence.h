@@ -2,7 +2,7 @@
 // Ways to make sure that a node writes no more, strongest first. All that are available start at
 // once, whichever proves it first counts:
 //
-//   reservation  the LUN has taken the victim's key away (fs/base/reservation.h)
+//   reservation  the LUN has removed the victim's key and is drained (fs/base/reservation.h)
 //   drained      the guard of a worker that died has its lock (rule 9; membership knows)
 //   command      an external command, run by the guard, says that the node is off
 //   confirmed    an administrator vouches for it: `lunfs fence confirm`
@@ -36,6 +36,12 @@ enum fence_method {
     FENCE_METHOD_RESERVATION,
 };
 const char *fence_method_text(enum fence_method method);
+
+// For the administrator, where no way but the last one of the list above counts.
+#define FENCE_NONE_IS_SAFE                                                                         \
+    "no safe fence: I/O to this LUN has no time limit, and neither persistent reservations nor a " \
+    "fence command are in use, so the files of a failed host stay locked until you run lunfs "     \
+    "fence confirm. Use a whole LUN with persistent reservations, or mount with fence=COMMAND"
 
 // --- worker, guard and helper -------------------------------------------------------------------
 
@@ -111,7 +117,8 @@ struct fence_config {
     bool allows_lease;        // else only the command or an administrator counts
     uint64_t command_wait_ns; // how long drained() may take before the command is run against a
                               // node whose worker died but which is in the ring
-    uint64_t io_max_ns;       // how long an I/O may be under way
+    uint64_t command_ns;      // how long this host lets the LUN work on one command
+    uint64_t lease_ns;        // this node's
     void *context;
     // The victim writes no more.
     void (*fenced)(void *context, uint32_t slot, uint64_t incarnation, enum fence_method method);

@@ -13,7 +13,8 @@ enum fence_reservation_state {
     RESERVATION_IDLE,
     RESERVATION_DELAYED, // or to be tried again
     RESERVATION_ASKED,
-    RESERVATION_LANDING, // the key was gone: what its host had sent may still land
+    RESERVATION_LANDING, // the key was gone, and the LUN cannot be drained
+    RESERVATION_DRAINED, // a later heartbeat of this node is still to be acknowledged
 };
 enum fence_command_state { COMMAND_NONE, COMMAND_DELAYED, COMMAND_RUNNING };
 
@@ -30,14 +31,17 @@ struct fence_attempt {
     uint64_t reservation_key; // ours; 0: they are not used
     struct environment_timer reservation_timer;
     enum fence_reservation_state reservation_state;
-    uint32_t reservation_failures;
+    uint32_t reservation_failures, drain_failures;
+    bool is_key_gone; // the next request only drains
+    uint64_t drained_ns;
 };
 
 // fence_reservation.c: the victim's key on the LUN.
 void fence_reservation_begin(struct fence_attempt *attempt, uint64_t key);
 void fence_reservation_end(struct fence_attempt *attempt);
-// The guard's answer, 0 or -errno. True: the victim writes no more.
-bool fence_reservation_answered(struct fence_attempt *attempt, int result);
+// The guard's answer, 0 or -errno.
+void fence_reservation_answered(struct fence_attempt *attempt, int result);
+bool fence_reservation_is_over(const struct fence_attempt *attempt);
 void fence_reservation_to_text(const struct fence_attempt *attempt, struct text *text);
 
 // fence.c: the victim is fenced; ends the attempt.

@@ -1,21 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-// The LUN itself shuts the victim out: its key is taken away, and what came under that key is
-// aborted. This needs no clock of anybody's, so it is over in the time of two commands:
+// The LUN itself fences the victim (rule 50). This needs no clock on the victim's host:
 //
-//   n1   dead? ─ shut out n2's key ─ done: fenced ─ replay ...
-//   n2   stands still, with its clocks ··········· wakes, its lease looks valid, writes ─► refused
+//   n1   preempts n2's key ─ drains the LUN ─ writes a heartbeat ─ fenced ─ replay ...
+//   n2   frozen, with its clocks ··············· wakes, its lease looks valid, writes ─► refused
 //
-// If the key was gone already (another survivor took it and died over it, or n2's machine has
-// started and its next life has registered), nobody says that the abort is over: what had been sent
-// before gets its time to land.
+// If the key was gone already (another survivor preempted it and died, or n2's host has registered
+// its next incarnation), the LUN is drained by itself. Where it has no means for that, the fence
+// waits for as long as this host lets the LUN work on one command.
+//
+// The heartbeat covers writes that a target has lost track of, such as those of a session that it
+// is closing: they entered the back end before it.
 #include <errno.h>
 #include <string.h>
 
 #include "dlm/fence_attempt.h"
+#include "dlm/heartbeat.h"
 #include "fs/base/reservation.h"
 #include "fs/base/sabotage.h"
 
 #define RESERVATION_RETRY_NS ((uint64_t)1000 * 1000 * 1000)
+#define RESERVATION_YIELD_NS ((uint64_t)500 * 1000 * 1000)
+enum { DRAIN_FAILURES_MAX = 10 };
 
 static void arm(struct fence_attempt *attempt, enum fence_reservation_state state, uint64_t in_ns)
 {
@@ -32,7 +37,7 @@ static void ask(struct fence_attempt *attempt)
     struct guard_message request = {
         .type = GUARD_RESERVATION,
         .id = attempt->run_id,
-        .status = RESERVATION_SHUT_OUT,
+        .status = attempt->is_key_gone ? RESERVATION_DRAIN : RESERVATION_SHUT_OUT,
         .node_id = victim->node_id,
         .slot = victim->slot,
         .incarnation = victim->incarnation,
@@ -46,13 +51,19 @@ static void ask(struct fence_attempt *attempt)
         fence_reservation_answered(attempt, result);
 }
 
+static void wait_for_heartbeat(struct fence_attempt *attempt)
+{
+    attempt->reservation_state = RESERVATION_DRAINED;
+    attempt->drained_ns = environment_boot_ns(attempt->config->environment);
+}
+
 static void timer_fires(struct environment_timer *timer)
 {
     struct fence_attempt *attempt =
         (struct fence_attempt *)(void *)((char *)timer -
                                          offsetof(struct fence_attempt, reservation_timer));
     if (attempt->reservation_state == RESERVATION_LANDING) {
-        fence_attempt_proved(attempt, FENCE_METHOD_RESERVATION);
+        wait_for_heartbeat(attempt);
         return;
     }
     ask(attempt);
@@ -61,12 +72,13 @@ static void timer_fires(struct environment_timer *timer)
 }
 
 // Rule 26: of two nodes that are cut apart the one that yields gives the other the first try, and
-// learns from the LUN if it has lost.
+// learns from the LUN if it has lost. The LUN lets only one of them win, so the delay need not
+// cover the I/O bound.
 void fence_reservation_begin(struct fence_attempt *attempt, uint64_t key)
 {
     attempt->reservation_key = key;
     attempt->reservation_timer.fire = timer_fires;
-    arm(attempt, RESERVATION_DELAYED, attempt->victim.yields ? attempt->victim.yield_ns : 0);
+    arm(attempt, RESERVATION_DELAYED, attempt->victim.yields ? RESERVATION_YIELD_NS : 0);
 }
 
 void fence_reservation_end(struct fence_attempt *attempt)
@@ -75,25 +87,57 @@ void fence_reservation_end(struct fence_attempt *attempt)
         environment_timer_disarm(attempt->config->environment, &attempt->reservation_timer);
 }
 
-bool fence_reservation_answered(struct fence_attempt *attempt, int result)
+static void wait_for_landing(struct fence_attempt *attempt, int why)
 {
     const struct fence_config *config = attempt->config;
-    if (result == 0)
-        return true;
-    if (result == -ENOENT) {
-        arm(attempt, RESERVATION_LANDING, config->io_max_ns);
-        return false;
-    }
-    if (result == -EBADE) {
-        attempt->reservation_state = RESERVATION_IDLE;
-        config->shut_out(config->context);
-        return false;
-    }
+    log_warning(config->log,
+                "%s has lost its key, but the LUN cannot confirm that its writes have ended (%s): "
+                "waiting for one command timeout, %llu s",
+                attempt->victim.name, strerror(-why),
+                (unsigned long long)(config->command_ns / 1000000000));
+    arm(attempt, RESERVATION_LANDING, config->command_ns);
+}
+
+static void try_again(struct fence_attempt *attempt, int why)
+{
     if (attempt->reservation_failures++ == 0)
-        log_warning(config->log, "the LUN does not shut %s out yet: %s", attempt->victim.name,
-                    strerror(-result));
+        log_warning(attempt->config->log, "the LUN does not shut %s out yet: %s",
+                    attempt->victim.name, strerror(-why));
+    attempt->is_key_gone = false; // it may be back
     arm(attempt, RESERVATION_DELAYED, RESERVATION_RETRY_NS);
-    return false;
+}
+
+static bool cannot_drain(struct fence_attempt *attempt, int result)
+{
+    return result == -EOPNOTSUPP ||
+           (result == -EIO && ++attempt->drain_failures >= DRAIN_FAILURES_MAX);
+}
+
+void fence_reservation_answered(struct fence_attempt *attempt, int result)
+{
+    if (result == 0) {
+        wait_for_heartbeat(attempt);
+    } else if (result == -EBADE) {
+        attempt->reservation_state = RESERVATION_IDLE;
+        attempt->config->shut_out(attempt->config->context);
+    } else if (result == -ENOENT && !attempt->is_key_gone) {
+        attempt->is_key_gone = true;
+        arm(attempt, RESERVATION_DELAYED, 0);
+    } else if (attempt->is_key_gone && cannot_drain(attempt, result)) {
+        wait_for_landing(attempt, result);
+    } else {
+        try_again(attempt, result);
+    }
+}
+
+// A lease counts from the submission of the heartbeat that extended it.
+bool fence_reservation_is_over(const struct fence_attempt *attempt)
+{
+    struct heartbeat_status status;
+    if (attempt->reservation_state != RESERVATION_DRAINED)
+        return false;
+    heartbeat_status_get(attempt->config->heartbeat, &status);
+    return status.lease_until_ns >= attempt->drained_ns + attempt->config->lease_ns;
 }
 
 void fence_reservation_to_text(const struct fence_attempt *attempt, struct text *text)
@@ -103,6 +147,6 @@ void fence_reservation_to_text(const struct fence_attempt *attempt, struct text 
     text_add(text, " by reservation");
     if (attempt->reservation_failures > 0)
         text_add(text, " (failed %u times)", attempt->reservation_failures);
-    if (attempt->reservation_state == RESERVATION_LANDING)
+    if (attempt->is_key_gone || attempt->reservation_state == RESERVATION_DRAINED)
         text_add(text, ", until its last writes have landed");
 }

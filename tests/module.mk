@@ -29,6 +29,9 @@ tests/pulse_SOURCES       := tests/torture/pulse.c
 tests/lock_load_SOURCES   := tests/torture/lock_load.c
 tests/lock_load_LIBRARIES := base
 
+TEST_PROGRAMS += tests/reserve
+tests/reserve_SOURCES        := tests/vm/reserve.c
+tests/reserve_LIBRARIES      := base
 tests/open_for_write_SOURCES := tests/cluster/open_for_write.c
 tests/together_SOURCES       := tests/cluster/together.c
 tests/witness_SOURCES        := tests/cluster/witness.c

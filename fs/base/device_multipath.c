@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/base/device_multipath.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/dm-ioctl.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -77,4 +79,20 @@ bool device_multipath_queues(dev_t device)
         return true;
     bool is_cut = (request->flags & DM_BUFFER_FULL_FLAG) != 0;
     return is_cut || request->data_size > REPLY_BYTES || targets_queue(request);
+}
+
+int device_multipath_set_failed(dev_t map, dev_t path, bool is_failed)
+{
+    struct {
+        struct dm_ioctl header;
+        uint64_t sector; // with `text` a struct dm_target_msg
+        char text[64];
+    } request = {.header = {.version = {4},
+                            .data_size = sizeof(request),
+                            .data_start = sizeof(request.header),
+                            .dev = encode(map)}};
+    snprintf(request.text, sizeof(request.text), "%s %u:%u",
+             is_failed ? "fail_path" : "reinstate_path", major(path), minor(path));
+    CLEANUP_CLOSE int control = open("/dev/mapper/control", O_RDWR | O_CLOEXEC);
+    return control >= 0 && ioctl(control, DM_TARGET_MSG, &request) == 0 ? 0 : -errno;
 }

@@ -21,3 +21,7 @@ bool device_multipath_table_queues(const char *table);
 
 // Whether the device's active table queues. True when it cannot be read.
 bool device_multipath_queues(dev_t device);
+
+// Fails or reinstates one path of a map, as multipathd does. multipathd also reinstates a working
+// path by itself at its next check. 0 or a negative errno.
+int device_multipath_set_failed(dev_t map, dev_t path, bool is_failed);

@@ -11,6 +11,6 @@ base_SHELL += fs/base/environment_tool.c fs/base/progress.c fs/base/stop_request
 # The real event loop; who uses it links -levent_core.
 base_SHELL += fs/base/environment_event.c fs/base/errand.c fs/base/post_list.c fs/base/timer_heap.c
 # Reservations of a LUN, asked for by lunfsd's helper.
-base_SHELL += fs/base/reservation_device.c
+base_SHELL += fs/base/reservation_device.c fs/base/reservation_nvme.c fs/base/reservation_scsi.c
 # How long a device may take (rule 10).
 base_SHELL += fs/base/device_multipath.c fs/base/device_timeouts.c

@@ -5,54 +5,312 @@
 
 #include "fs/base/sabotage.h"
 
+enum { NODE_MASK = 0xff };
+
+// One action in progress.
+struct job {
+    const struct reservation_commands *commands;
+    void *context;
+    uint64_t key;
+    uint64_t paths[RESERVATION_PATHS_MAX];
+    int path_count;
+    struct reservation_report report; // the latest
+};
+
 // Incarnations are microseconds since 1970 and a little chance: 56 bits last until the year 4253.
 // The node id keeps two apart that joined in one microsecond.
 uint64_t reservation_key(uint32_t node_id, uint64_t incarnation)
 {
     uint64_t life = SABOTAGE(reservation_key_of_node) ? 1 : incarnation;
-    uint64_t key = life << 8 | (node_id & 0xff);
+    uint64_t key = life << 8 | (node_id & NODE_MASK);
     return key != 0 ? key : 1;
 }
 
-// With several paths of this host the LUN has a key for each, and all but one go with the others'.
-// Registering anew could bring a life back that was shut out in between; who holds the claim looks
-// at it once more before it writes (fs/cluster/cluster_reservation.c).
-static int clear(const struct reservation_commands *commands, uint64_t key)
+static int job_init(struct job *job, const struct reservation_commands *commands, uint64_t key)
 {
-    int result = commands->reserve(commands->context, key);
+    job->commands = commands;
+    job->context = commands->context;
+    job->key = key;
+    job->path_count = commands->list_paths(commands->context, job->paths);
+    return job->path_count > 0 ? 0 : job->path_count == 0 ? -ENOLINK : job->path_count;
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+static int read_report(struct job *job)
+{
+    int result = -ENOLINK;
+    for (int i = 0; i < job->path_count && result != 0; i++)
+        result = job->commands->report(job->context, job->paths[i], &job->report);
+    return result;
+}
+
+static int count_of(const struct job *job, uint64_t key)
+{
+    int count = 0;
+    for (uint32_t i = 0; i < job->report.key_count; i++)
+        count += job->report.keys[i] == key;
+    return count;
+}
+
+// 0 if the LUN lists our key for some path.
+static int find_own_key(struct job *job)
+{
+    int result = read_report(job);
+    if (result != 0)
+        return result;
+    if (job->report.type == RESERVATION_TYPE_FOREIGN)
+        return -EBADE;
+    if (count_of(job, job->key) > 0)
+        return 0;
+    return job->report.type == RESERVATION_TYPE_NONE ? -ENOKEY : -EBADE;
+}
+
+static int find_key(struct job *job, uint64_t key)
+{
+    int result = read_report(job);
+    return result == 0 && count_of(job, key) == 0 ? -ENOENT : result;
+}
+
+// --- the paths of this host ----------------------------------------------------------------------
+
+// A path that fails does not undo the others.
+static int register_paths(struct job *job, uint64_t old_key, uint64_t key, bool replaces)
+{
+    int best = -ENOLINK;
+    for (int i = 0; i < job->path_count; i++) {
+        int result =
+            job->commands->register_key(job->context, job->paths[i], old_key, key, replaces);
+        if (result == 0 || (best != 0 && best != -EBADE))
+            best = result;
+    }
+    return best;
+}
+
+// Rule 51. No command registers a path on the condition that the key still exists:
+//
+//   this host   key is listed ───────────── registers path B ── key is listed once: unregisters B
+//   a peer                     preempts it
+//
+// A preempt removes the key from all paths at once, so a second entry proves that none came in
+// between. The path carries no I/O until that is known.
+static int register_and_verify(struct job *job, uint64_t path)
+{
+    int result = find_own_key(job);
+    if (result != 0)
+        return result;
+    result = job->commands->register_key(job->context, path, 0, job->key, true);
     if (result == 0)
-        result = commands->preempt(commands->context, key, 0);
+        result = read_report(job);
+    if (result == 0 && count_of(job, job->key) < 2)
+        result = -EBADE;
+    if (result != 0)
+        job->commands->register_key(job->context, path, job->key, 0, false);
+    return result;
+}
+
+static int add_path(struct job *job, uint64_t path)
+{
+    int result = job->commands->set_path_idle(job->context, path, true);
+    if (result != 0)
+        return result;
+    result = register_and_verify(job, path);
+    job->commands->set_path_idle(job->context, path, false);
+    return result;
+}
+
+// Replacing the key with itself succeeds exactly on the paths that have it. A path that does not
+// answer is left for the next check.
+static int add_missing_paths(struct job *job)
+{
+    for (int i = 0; i < job->path_count; i++) {
+        uint64_t path = job->paths[i];
+        if (job->commands->register_key(job->context, path, job->key, job->key, false) != -EBADE)
+            continue;
+        if (add_path(job, path) == -EBADE)
+            return -EBADE;
+    }
+    return 0;
+}
+
+static int check(struct job *job, bool asks_each_path)
+{
+    int result = find_own_key(job);
+    if (result == 0 && (asks_each_path || count_of(job, job->key) < job->path_count))
+        result = add_missing_paths(job);
+    return result == 0 && job->report.type == RESERVATION_TYPE_NONE ? -ENOLCK : result;
+}
+
+// Rule 52. A key grants nothing while the LUN is not reserved. If a reservation has appeared by the
+// time that the key is registered, it may be that of a fence against this node.
+static int restore(struct job *job)
+{
+    int result = find_own_key(job);
+    if (result != -ENOKEY)
+        return result;
+    result = register_paths(job, 0, job->key, true);
     if (result == 0)
-        result = commands->register_key(commands->context, 0, key, true);
-    return result == 0 ? commands->reserve(commands->context, key) : result;
+        result = read_report(job);
+    if (result == 0 && job->report.type != RESERVATION_TYPE_NONE)
+        result = -EBADE;
+    if (result != 0)
+        register_paths(job, job->key, 0, false);
+    return result;
+}
+
+static int try_reserve(struct job *job, uint64_t *path)
+{
+    int best = -ENOLINK;
+    for (int i = 0; i < job->path_count && best != 0; i++) {
+        *path = job->paths[i];
+        int result = job->commands->reserve(job->context, *path, job->key);
+        if (result == 0 || best != -EBADE)
+            best = result;
+    }
+    return best;
+}
+
+// Reserves the LUN and finds a path that has our key. A conflict on the paths that answer does not
+// show that the key is gone: it may be on a path that is down.
+static int reserve(struct job *job, uint64_t *path)
+{
+    int result = try_reserve(job, path);
+    if (result != -EBADE)
+        return result;
+    result = check(job, true);
+    if (result != 0 && result != -ENOLCK)
+        return result;
+    result = try_reserve(job, path);
+    return result == -EBADE ? -EAGAIN : result;
+}
+
+// --- other keys ----------------------------------------------------------------------------------
+
+static bool is_listed_earlier(const struct reservation_report *report, uint32_t index)
+{
+    for (uint32_t i = 0; i < index; i++) {
+        if (report->keys[i] == report->keys[index])
+            return true;
+    }
+    return false;
+}
+
+// Preempts the keys that agree with ours in the bits of `mask`. One at a time, because preempting
+// "all others" also removes our key from this host's other paths.
+static int preempt_matching(struct job *job, uint64_t path, uint64_t mask)
+{
+    int result = job->commands->report(job->context, path, &job->report);
+    for (uint32_t i = 0; result == 0 && i < job->report.key_count; i++) {
+        uint64_t other = job->report.keys[i];
+        if (other == job->key || ((other ^ job->key) & mask) != 0 ||
+            is_listed_earlier(&job->report, i))
+            continue;
+        result = job->commands->preempt(job->context, path, job->key, other);
+        if (result == -EBADE) // it has just gone, or ours has
+            result = job->commands->register_key(job->context, path, job->key, job->key, false);
+    }
+    return result;
+}
+
+// A path that comes back with an earlier key would carry our writes under a key that no fence
+// removes.
+static int renew(struct job *job)
+{
+    int result = register_paths(job, 0, job->key, true);
+    if (result != 0)
+        return result;
+    result = -ENOLINK;
+    for (int i = 0; i < job->path_count && result != 0; i++)
+        result = preempt_matching(job, job->paths[i], NODE_MASK);
+    return result;
+}
+
+static int clear(struct job *job)
+{
+    uint64_t path;
+    int result = reserve(job, &path);
+    if (result == 0)
+        result = preempt_matching(job, path, 0);
+    if (result == 0)
+        result = job->commands->drain(job->context, path, true);
+    return result == 0 ? reserve(job, &path) : result;
+}
+
+// The victim may have been in the middle of add_path or restore.
+static int confirm_absent(struct job *job, uint64_t victim)
+{
+    int result = find_key(job, victim);
+    return result == -ENOENT ? 0 : result == 0 ? -EAGAIN : result;
 }
 
 // A preempt is answered with a conflict for two reasons: the victim's key is not there, or our own
 // is not. Whoever can reserve is registered.
-static int shut_out(const struct reservation_commands *commands, uint64_t key, uint64_t victim)
+static int shut_out(struct job *job, uint64_t victim)
 {
-    int result = commands->reserve(commands->context, key);
+    uint64_t path;
+    int result = reserve(job, &path);
     if (result != 0)
         return result;
-    result = commands->preempt(commands->context, key, victim);
-    if (result != -EBADE)
-        return result;
-    result = commands->reserve(commands->context, key);
-    return result == 0 ? -ENOENT : result;
+    result = job->commands->preempt(job->context, path, job->key, victim);
+    if (result == -EBADE) {
+        result = reserve(job, &path);
+        return result == 0 ? -ENOENT : result;
+    }
+    if (result == 0 && !SABOTAGE(reservation_abort_trusted))
+        result = job->commands->drain(job->context, path, true);
+    return result == 0 ? confirm_absent(job, victim) : result;
+}
+
+static int drain(struct job *job, uint64_t victim)
+{
+    uint64_t path;
+    int result = reserve(job, &path);
+    if (result == 0)
+        result = job->commands->drain(job->context, path, false);
+    return result == 0 ? confirm_absent(job, victim) : result;
 }
 
 int reservation_act(const struct reservation_commands *commands, enum reservation_action action,
                     uint64_t key, uint64_t victim)
 {
+    struct job job;
+    uint64_t path;
+    int result = job_init(&job, commands, key);
+    if (result != 0)
+        return result;
     switch (action) {
     case RESERVATION_REGISTER:
-        return commands->register_key(commands->context, 0, key, true);
+        return register_paths(&job, 0, key, true);
     case RESERVATION_CLEAR:
-        return clear(commands, key);
+        return clear(&job);
     case RESERVATION_SHUT_OUT:
-        return shut_out(commands, key, victim);
+        return shut_out(&job, victim);
     case RESERVATION_UNREGISTER:
-        return commands->register_key(commands->context, key, 0, false);
+        return register_paths(&job, key, 0, false);
+    case RESERVATION_RENEW:
+        return renew(&job);
+    case RESERVATION_DRAIN:
+        return drain(&job, victim);
+    case RESERVATION_CHECK:
+    case RESERVATION_REPAIR:
+        return check(&job, action == RESERVATION_REPAIR);
+    case RESERVATION_RESTORE:
+        return restore(&job);
+    case RESERVATION_FIND:
+        return find_key(&job, victim);
+    case RESERVATION_RESERVE:
+        return reserve(&job, &path);
     }
     return -EINVAL;
+}
+
+int reservation_read(const struct reservation_commands *commands, struct reservation_report *report)
+{
+    struct job job;
+    int result = job_init(&job, commands, 0);
+    if (result == 0)
+        result = read_report(&job);
+    if (result == 0)
+        *report = job.report;
+    return result;
 }

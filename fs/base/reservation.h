@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Who may write to a LUN, kept by the LUN itself: persistent reservations (SCSI-3, NVMe) of the
-// type "write exclusive, all registrants". A path whose host has registered a key may write; all
-// others get RESERVATION CONFLICT (-EBADE), also for what they sent long ago.
+// type "write exclusive, all registrants". A path that has registered a key may write; all others
+// get RESERVATION CONFLICT (-EBADE). The LUN checks a command when it arrives, so removing a key
+// does not stop a write that the LUN has accepted already. A fence therefore has two steps: preempt
+// the key, then drain the LUN (rule 50).
 //
-//   register     before a life's first write; takes the place of what an earlier one left here
-//   clear        whoever has taken the claim, alone: all other keys go, and what came under them
-//   shut out     the fence: one life's key goes, and what came under it
-//   unregister   who cleared them by hand; with the last key the reservation goes
+// A key names one incarnation of one node. So a host that was frozen together with its clocks wakes
+// up without a key, whatever it believes of its lease.
 //
-// A key names one life of one node and never comes back. So a machine that stood still as a whole,
-// with its clocks, wakes into a key that is gone, whatever it believes of its lease.
+// SCSI registers each path of a host separately. A path without the key gets it only while another
+// path of the host provably still has it (rule 51).
 //
 // Pure: the commands are a table; fs/base/reservation_device.h has the kernel's.
 #pragma once
@@ -24,32 +24,76 @@ enum reservation_use {
     RESERVATIONS_OFF,
 };
 
+// Each returns 0 or a negative errno. Besides the errors listed, -EBADE means that `key` has been
+// preempted or that other software holds a reservation, and -ENOKEY that the LUN has neither `key`
+// nor a reservation. After any other error the action may or may not be done and can be repeated.
 enum reservation_action {
+    // Puts `key` on each path that answers, in place of any earlier key. One path is enough.
     RESERVATION_REGISTER = 1,
+    // Reserves the LUN, preempts all other keys and drains the LUN.
     RESERVATION_CLEAR,
+    // Preempts `victim` and drains the LUN. -ENOENT: no such key, and nothing has been drained.
     RESERVATION_SHUT_OUT,
+    // Removes `key` from each path that answers. The reservation ends with the last key.
     RESERVATION_UNREGISTER,
+    // REGISTER, then preempts this node's earlier keys, which remain on paths that are down. Only
+    // for a node whose id differs from all others in its lowest byte.
+    RESERVATION_RENEW,
+    // Drains the LUN after `victim` was found missing. -EOPNOTSUPP: the LUN has no means for that.
+    RESERVATION_DRAIN,
+    // Gives `key` to the paths that lack it, if the LUN lists it less often than there are paths.
+    // -ENOLCK: the key is there, but the LUN is not reserved.
+    RESERVATION_CHECK,
+    // The same, but asks each path. For use after a write was refused.
+    RESERVATION_REPAIR,
+    // Registers `key` again on a LUN that has lost its reservation (rule 52).
+    RESERVATION_RESTORE,
+    // Whether the LUN lists `victim`. -ENOENT: it does not.
+    RESERVATION_FIND,
+    RESERVATION_RESERVE,
 };
 
-// One command to the LUN each; 0, -EBADE for a reservation conflict, or another -errno.
+enum { RESERVATION_PATHS_MAX = 64, RESERVATION_KEYS_MAX = 2048 };
+
+enum reservation_type {
+    RESERVATION_TYPE_NONE,
+    RESERVATION_TYPE_ALL_REGISTRANTS, // write exclusive
+    RESERVATION_TYPE_FOREIGN,
+};
+
+struct reservation_report {
+    enum reservation_type type;
+    uint32_t key_count;
+    uint64_t keys[RESERVATION_KEYS_MAX]; // one for each registered path
+};
+
+// Commands to the LUN over one path. Each returns 0, -EBADE for a reservation conflict, or another
+// negative errno.
 struct reservation_commands {
-    // `replaces`: whatever this host had registered; else only `old_key`. 0 as `key`: none any
-    // more.
-    int (*register_key)(void *context, uint64_t old_key, uint64_t key, bool replaces);
-    int (*reserve)(void *context, uint64_t key);
-    // And abort what came under that key. `victim` 0: all keys but this path's own.
-    int (*preempt)(void *context, uint64_t key, uint64_t victim);
+    // The number of usable paths, with the best first; or a negative errno.
+    int (*list_paths)(void *context, uint64_t paths[RESERVATION_PATHS_MAX]);
+    // `replaces`: whatever the path had registered; else only `old_key`. `key` 0 unregisters.
+    int (*register_key)(void *context, uint64_t path, uint64_t old_key, uint64_t key,
+                        bool replaces);
+    // Also 0 if the LUN is reserved for all registrants and the path has `key`.
+    int (*reserve)(void *context, uint64_t path, uint64_t key);
+    int (*preempt)(void *context, uint64_t path, uint64_t key, uint64_t victim);
+    int (*report)(void *context, uint64_t path, struct reservation_report *report);
+    // Returns once the writes that the LUN accepted from paths now without a key have ended.
+    // `follows_preempt`: the caller has just removed those keys itself. Or -EOPNOTSUPP.
+    int (*drain)(void *context, uint64_t path, bool follows_preempt);
+    // Stops or resumes sending this host's I/O over the path.
+    int (*set_path_idle)(void *context, uint64_t path, bool is_idle);
     void *context;
 };
 
 // Never 0.
 uint64_t reservation_key(uint32_t node_id, uint64_t incarnation);
 
-// Does it for the life that `key` names; `victim` is whom to shut out. 0, or
-//   -EBADE    this life has been shut out itself; for REGISTER and CLEAR: the LUN is reserved in
-//             another way, by somebody else
-//   -ENOENT   SHUT_OUT: there is no such key. What its host sent before it went may still be under
-//             way, for as long as an I/O takes
-//   -errno    it may have been done or not; it can be repeated
+// Carries out `action` for the incarnation that `key` names.
 int reservation_act(const struct reservation_commands *commands, enum reservation_action action,
                     uint64_t key, uint64_t victim);
+
+// Reads the LUN's keys and reservation, and changes nothing. 0 or a negative errno.
+int reservation_read(const struct reservation_commands *commands,
+                     struct reservation_report *report);

@@ -1,67 +1,224 @@
 // SPDX-License-Identifier: Apache-2.0
+// Finds the paths of a LUN in sysfs and sends each command to one of them, past device-mapper.
 #include "fs/base/reservation_device.h"
 
+#include <dirent.h>
 #include <errno.h>
-#include <linux/pr.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <scsi/sg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-// What the LUN answers comes back as a positive number, which kernels before 6.3 did not translate:
-// the SCSI status in the lowest byte, or the NVMe status.
-enum { SCSI_CONFLICT = 0x18, NVME_CONFLICT = 0x83, NVME_STATUS_MASK = 0x7ff, TRIES = 3 };
+#include "fs/base/device_multipath.h"
+#include "fs/base/reservation_path.h"
 
-static int result_of(int answer)
+// A path is named by its device number.
+enum { PATH_SELF = 0, LINE_BYTES = 160 };
+
+static int descriptor_of(void *context)
 {
-    if (answer == 0)
-        return 0;
-    if (answer < 0)
+    return (int)(intptr_t)context;
+}
+
+// 0 for anything but a block device.
+static dev_t number_of(int descriptor)
+{
+    struct stat found;
+    return fstat(descriptor, &found) == 0 && S_ISBLK(found.st_mode) ? found.st_rdev : 0;
+}
+
+static void sysfs_path(dev_t device, const char *name, char path[PATH_MAX])
+{
+    snprintf(path, PATH_MAX, "/sys/dev/block/%u:%u/%s", major(device), minor(device), name);
+}
+
+static bool read_attribute(dev_t device, const char *name, char line[LINE_BYTES])
+{
+    char path[PATH_MAX];
+    sysfs_path(device, name, path);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    bool is_read = fgets(line, LINE_BYTES, file) != NULL;
+    fclose(file);
+    return is_read;
+}
+
+static bool is_multipath(dev_t device)
+{
+    char uuid[LINE_BYTES];
+    return read_attribute(device, "dm/uuid", uuid) && strncmp(uuid, "mpath-", 6) == 0;
+}
+
+bool reservation_device_is_multipath(int descriptor)
+{
+    return is_multipath(number_of(descriptor));
+}
+
+// --- paths ---------------------------------------------------------------------------------------
+
+// A command to a path that the transport is recovering would wait for that.
+static bool is_usable(dev_t path)
+{
+    char state[LINE_BYTES];
+    return !read_attribute(path, "device/state", state) || strcmp(state, "running\n") == 0 ||
+           strcmp(state, "live\n") == 0;
+}
+
+static unsigned long writes_in_flight(dev_t path)
+{
+    char line[LINE_BYTES];
+    const char *last = read_attribute(path, "inflight", line) ? strrchr(line, ' ') : NULL;
+    return last != NULL ? strtoul(last, NULL, 10) : 0;
+}
+
+static dev_t slave_number(dev_t map, const char *slave)
+{
+    char name[NAME_MAX + 16], line[LINE_BYTES];
+    unsigned high, low;
+    snprintf(name, sizeof(name), "slaves/%s/dev", slave);
+    bool is_read = read_attribute(map, name, line) && sscanf(line, "%u:%u", &high, &low) == 2;
+    return is_read ? makedev(high, low) : 0;
+}
+
+// The path with the fewest writes in flight comes first. It is the least likely to have gone
+// silent, and a reset sent over it interrupts the fewest transfers.
+static int list_paths(void *context, uint64_t paths[RESERVATION_PATHS_MAX])
+{
+    char directory[PATH_MAX];
+    unsigned long loads[RESERVATION_PATHS_MAX];
+    dev_t map = number_of(descriptor_of(context));
+    paths[0] = PATH_SELF;
+    if (!is_multipath(map))
+        return 1;
+    sysfs_path(map, "slaves", directory);
+    DIR *slaves = opendir(directory);
+    if (slaves == NULL)
         return -errno;
-    if ((answer & 0xff) == SCSI_CONFLICT || (answer & NVME_STATUS_MASK) == NVME_CONFLICT)
-        return -EBADE;
-    return -EIO;
+    int count = 0;
+    const struct dirent *entry;
+    while (count < RESERVATION_PATHS_MAX && (entry = readdir(slaves)) != NULL) {
+        dev_t path = entry->d_name[0] != '.' ? slave_number(map, entry->d_name) : 0;
+        if (path == 0 || !is_usable(path))
+            continue;
+        unsigned long load = writes_in_flight(path);
+        int at = count++;
+        for (; at > 0 && loads[at - 1] > load; at--) {
+            loads[at] = loads[at - 1];
+            paths[at] = paths[at - 1];
+        }
+        loads[at] = load;
+        paths[at] = path;
+    }
+    closedir(slaves);
+    return count;
 }
 
-// Whoever has lost its key, or has just come, is told so once, in place of an answer (a unit
-// attention): the next try is answered.
-static int ask(void *context, unsigned long request, void *argument)
+// A descriptor or a negative errno. The number of a path that was deleted may be another LUN's by
+// now, so the path must still belong to the map once it is open.
+static int open_path(void *context, dev_t path)
 {
-    int result = -EIO;
-    for (unsigned i = 0; i < TRIES && result == -EIO; i++)
-        result = result_of(ioctl((int)(intptr_t)context, request, argument));
-    return result;
+    char link[PATH_MAX], target[PATH_MAX], node[PATH_MAX + 8];
+    if (path == PATH_SELF)
+        return descriptor_of(context);
+    sysfs_path(path, "", link);
+    if (realpath(link, target) == NULL)
+        return -ENOLINK;
+    const char *name = strrchr(target, '/') + 1;
+    snprintf(node, sizeof(node), "/dev/%s", name);
+    int descriptor = open(node, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (descriptor < 0)
+        return -ENOLINK;
+    if (number_of(descriptor) == path &&
+        slave_number(number_of(descriptor_of(context)), name) == path)
+        return descriptor;
+    close(descriptor);
+    return -ENOLINK;
 }
 
-static int register_key(void *context, uint64_t old_key, uint64_t key, bool replaces)
+// One path, open for one command.
+struct open_path {
+    int descriptor;
+    bool is_borrowed;
+    const struct reservation_protocol *protocol; // NULL: the path could not be opened
+};
+
+static struct open_path path_open(void *context, uint64_t path)
 {
-    struct pr_registration registration = {
-        .old_key = old_key, .new_key = key, .flags = replaces ? PR_FL_IGNORE_KEY : 0};
-    return ask(context, IOC_PR_REGISTER, &registration);
+    struct open_path opened = {open_path(context, path), path == PATH_SELF, NULL};
+    int version;
+    if (opened.descriptor < 0 && !opened.is_borrowed)
+        return opened;
+    bool is_scsi = ioctl(opened.descriptor, SG_GET_VERSION_NUM, &version) == 0;
+    opened.protocol = is_scsi ? reservation_protocol_scsi() : reservation_protocol_nvme();
+    return opened;
 }
 
-static int reserve(void *context, uint64_t key)
+static void path_close(const struct open_path *opened)
 {
-    struct pr_reservation reservation = {.key = key, .type = PR_WRITE_EXCLUSIVE_ALL_REGS};
-    return ask(context, IOC_PR_RESERVE, &reservation);
+    if (!opened->is_borrowed && opened->descriptor >= 0)
+        close(opened->descriptor);
+}
+#define CLEANUP_PATH __attribute__((cleanup(path_close)))
+
+// --- commands ------------------------------------------------------------------------------------
+
+static int register_key(void *context, uint64_t path, uint64_t old_key, uint64_t key, bool replaces)
+{
+    CLEANUP_PATH struct open_path on = path_open(context, path);
+    return on.protocol != NULL ? on.protocol->register_key(on.descriptor, old_key, key, replaces)
+                               : -ENOLINK;
 }
 
-// The kernel's "old" key is that of whoever asks, its "new" one that of the victim.
-static int preempt(void *context, uint64_t key, uint64_t victim)
+static int reserve(void *context, uint64_t path, uint64_t key)
 {
-    struct pr_preempt order = {
-        .old_key = key, .new_key = victim, .type = PR_WRITE_EXCLUSIVE_ALL_REGS};
-    return ask(context, IOC_PR_PREEMPT_ABORT, &order);
+    CLEANUP_PATH struct open_path on = path_open(context, path);
+    return on.protocol != NULL ? on.protocol->reserve(on.descriptor, key) : -ENOLINK;
+}
+
+static int preempt(void *context, uint64_t path, uint64_t key, uint64_t victim)
+{
+    CLEANUP_PATH struct open_path on = path_open(context, path);
+    return on.protocol != NULL ? on.protocol->preempt(on.descriptor, key, victim) : -ENOLINK;
+}
+
+static int report(void *context, uint64_t path, struct reservation_report *found)
+{
+    CLEANUP_PATH struct open_path on = path_open(context, path);
+    return on.protocol != NULL ? on.protocol->report(on.descriptor, found) : -ENOLINK;
+}
+
+static int drain(void *context, uint64_t path, bool follows_preempt)
+{
+    CLEANUP_PATH struct open_path on = path_open(context, path);
+    return on.protocol != NULL ? on.protocol->drain(on.descriptor, follows_preempt) : -ENOLINK;
+}
+
+// A LUN's only path gets here after a new login. Its I/O has been refused until now and cannot be
+// held back.
+static int set_path_idle(void *context, uint64_t path, bool is_idle)
+{
+    if (path == PATH_SELF)
+        return 0;
+    return device_multipath_set_failed(number_of(descriptor_of(context)), path, is_idle);
 }
 
 struct reservation_commands reservation_device_commands(int descriptor)
 {
     return (struct reservation_commands){
+        .list_paths = list_paths,
         .register_key = register_key,
         .reserve = reserve,
         .preempt = preempt,
+        .report = report,
+        .drain = drain,
+        .set_path_idle = set_path_idle,
         .context = (void *)(intptr_t)descriptor, // NOLINT(performance-no-int-to-ptr)
     };
 }

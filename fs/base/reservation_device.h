@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The kernel's commands for persistent reservations (<linux/pr.h>): one interface for SCSI, NVMe
-// and multipath devices, where it registers on all paths that are there.
+// The reservation commands of a block device: a SCSI disk, an NVMe namespace, or a multipath map of
+// either.
 #pragma once
 
 #include <stdbool.h>
@@ -12,6 +12,10 @@
 // reservations shows when one is asked for.
 bool reservation_device_is_lun(int descriptor);
 
-// The commands of a device that is open for as long as they are used. The kernel wants
-// CAP_SYS_ADMIN (newer ones take a descriptor that may write instead). Each waits for the LUN.
+// Whether it is a device-mapper multipath map, where a conflict may only mean that one path has no
+// key yet.
+bool reservation_device_is_multipath(int descriptor);
+
+// The commands of a device that is open for as long as they are used. They need CAP_SYS_ADMIN and
+// CAP_SYS_RAWIO. Each waits for the LUN.
 struct reservation_commands reservation_device_commands(int descriptor);

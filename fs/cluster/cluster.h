@@ -36,6 +36,7 @@ struct cluster_config {
     bool has_fence_command;
     bool allows_lease; // lease fencing is safe on this device, or the administrator said so
     enum reservation_use reservations;
+    uint64_t command_ns; // how long this host lets the LUN work on one command
     struct lease_config lease;
     void *context;
     // This node's life in the cluster is over; the volume has failed by then.
@@ -80,6 +81,9 @@ void cluster_volume_drained(struct cluster *cluster);
 bool cluster_is_writing(const struct cluster *cluster);
 // The LUN has refused a write of this life: others have fenced it, so it ends for good.
 void cluster_shut_out(struct cluster *cluster);
+// The LUN has refused a write over a path that may only lack the key. Gives the key to such paths,
+// or calls cluster_shut_out if the node is fenced. The caller retries the write.
+void cluster_write_refused(struct cluster *cluster);
 // The clean leave, after volume_stop. Frees the cluster. 0 or an error. Waits.
 int cluster_leave(struct cluster *cluster);
 // After a failure and volume_abandon, or a join that the caller gives up. Frees the cluster.
@@ -105,7 +109,8 @@ struct cluster_node_status {
 struct cluster_status {
     uint64_t epoch;
     bool is_running;
-    char means[CLUSTER_MEANS_BYTES]; // by which nodes are fenced: "reservation, command"
+    char means[CLUSTER_MEANS_BYTES];  // by which nodes are fenced: "reservation, command"
+    char warnings[CLUSTER_WHY_BYTES]; // why fencing is weaker than it could be, lines
     uint32_t node_count;
     struct cluster_node_status nodes[FORMAT_SLOT_COUNT_MAX * 2];
     char why[CLUSTER_WHY_BYTES]; // why the cluster waits, lines; empty: it does not

@@ -12,9 +12,8 @@
 // finds.
 //
 // Why the founder clears: whoever took the claim before and stood still since, with its machine,
-// may wake and go on where it was. Clearing ends with a registration, and this machine, too, may
-// have stood still in the middle of it, while another founder cleared: hence the second look at the
-// claim.
+// may wake and go on where it was. This machine, too, may have stood still before it cleared,
+// while another founder took the claim: hence the second look at the claim.
 //
 // All members must have keys, or the reservation would shut some out: that is a feature of the view
 // (dlm/membership.h), which the founder switches on and a joiner must have.
@@ -27,6 +26,7 @@
 #include "fs/daemon/guard.h"
 
 enum { OWN_REQUEST = 0, EARLIER_LOOK_NS = 100 * 1000 * 1000 }; // fences' requests count from 1
+enum { TRIES = 5, TRY_AGAIN_NS = 500 * 1000 * 1000 };
 #define EARLIER_PATIENCE_NS ((uint64_t)60 * 1000 * 1000 * 1000)
 
 static int send_request(struct cluster *cluster, enum reservation_action action, uint64_t key,
@@ -58,13 +58,30 @@ static int ask_lun(struct cluster *cluster, enum reservation_action action, uint
     return cluster->reservation_result;
 }
 
+// A path that has just failed, or a map that is being reloaded, is no reason to mount without a
+// key.
+static bool is_transient(int result)
+{
+    return result == -EAGAIN || result == -EBUSY || result == -ENOLINK || result == -ETIMEDOUT ||
+           result == -EIO;
+}
+
 static int ask(struct cluster *cluster, enum reservation_action action, uint64_t key)
 {
-    return ask_lun(cluster, action, key, 0);
+    int result = ask_lun(cluster, action, key, 0);
+    for (unsigned i = 1; i < TRIES && is_transient(result) && cluster->failure == 0; i++) {
+        environment_sleep(cluster->config.environment, TRY_AGAIN_NS);
+        result = ask_lun(cluster, action, key, 0);
+    }
+    return result;
 }
 
 void cluster_guard_answered(struct cluster *cluster, const struct guard_message *message)
 {
+    if (message->type == GUARD_RESERVATION && message->id == CLUSTER_KEYS_REQUEST) {
+        cluster_keys_answered(cluster, -(int)message->status);
+        return;
+    }
     bool is_own = message->type == GUARD_RESERVATION && message->id == OWN_REQUEST;
     if (!is_own && cluster->fence != NULL)
         fence_guard_answered(cluster->fence, message);
@@ -104,7 +121,7 @@ static int wait_for_earlier(struct cluster *cluster)
     return result != 0 ? result : cluster->failure;
 }
 
-static int refused(const struct cluster *cluster, int result)
+static int refused(struct cluster *cluster, int result)
 {
     const char *name = cluster->config.device->name;
     if (cluster->config.reservations == RESERVATIONS_ON) {
@@ -112,7 +129,8 @@ static int refused(const struct cluster *cluster, int result)
                   name, error_text(result));
         return result;
     }
-    log_notice(cluster->config.log, "%s: no persistent reservation: %s", name, error_text(result));
+    log_warning(cluster->config.log, "%s: no persistent reservation: %s", name, error_text(result));
+    cluster->reservation_refusal = result;
     return 0;
 }
 
@@ -135,11 +153,24 @@ int cluster_reservation_register(struct cluster *cluster)
     return 0;
 }
 
+// A key has only the lowest byte of its node's id. Where another node shares that byte, this node's
+// earlier keys cannot be told from the other's, and cluster_keys.c replaces them as paths return.
+static enum reservation_action renewal(const struct cluster *cluster)
+{
+    const struct corosync_config *config = cluster->corosync_config;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint32_t other = config->nodes[i].node_id;
+        if (other != config->node_id && (uint8_t)other == (uint8_t)config->node_id)
+            return RESERVATION_REGISTER;
+    }
+    return RESERVATION_RENEW;
+}
+
 int cluster_reservation_renew(struct cluster *cluster)
 {
     if (cluster->reservation_key == 0)
         return 0;
-    int result = ask(cluster, RESERVATION_REGISTER, cluster->reservation_key);
+    int result = ask(cluster, renewal(cluster), cluster->reservation_key);
     if (result != 0 && cluster->failure == 0)
         log_error(cluster->config.log, 0, "%s: no persistent reservation: %s",
                   cluster->config.device->name, error_text(result));
@@ -200,19 +231,20 @@ void cluster_shut_out(struct cluster *cluster)
         cluster_fail(cluster, -ERROR_SHUT_OUT, "I/O was refused");
 }
 
+bool cluster_reservations_are_on(const struct cluster *cluster)
+{
+    return (membership_view_get(cluster->membership)->features & CLUSTER_FEATURE_RESERVATIONS) != 0;
+}
+
 void cluster_reservation_follow(struct cluster *cluster)
 {
-    bool are_on =
-        (membership_view_get(cluster->membership)->features & CLUSTER_FEATURE_RESERVATIONS) != 0;
-    if (are_on && cluster->fence != NULL)
+    if (cluster_reservations_are_on(cluster) && cluster->fence != NULL)
         fence_use_reservations(cluster->fence, cluster->reservation_key);
 }
 
 int cluster_reservation_check(struct cluster *cluster)
 {
-    bool are_on =
-        (membership_view_get(cluster->membership)->features & CLUSTER_FEATURE_RESERVATIONS) != 0;
-    if (are_on || cluster->config.reservations != RESERVATIONS_ON)
+    if (cluster_reservations_are_on(cluster) || cluster->config.reservations != RESERVATIONS_ON)
         return 0;
     log_error(cluster->config.log, 0,
               "the cluster does not fence by reservations (reservations=on): some node has none");

@@ -38,6 +38,17 @@ struct cluster_peer {
     bool is_replayed_here; // this node replays its journal
 };
 
+// The state of cluster_keys.c.
+struct cluster_keys {
+    enum reservation_action asked, next; // 0: none
+    uint64_t next_ns;
+    uint64_t round_wanted; // of the mailbox, before a key is restored
+    uint32_t member_index; // whose key is looked for next
+    bool was_refused;      // a write, since the last repair began
+    bool is_unreserved;
+};
+#define CLUSTER_KEYS_REQUEST UINT32_MAX // the id of its requests to the guard
+
 struct cluster {
     struct cluster_config config;
     struct corosync_config *corosync_config;
@@ -53,6 +64,8 @@ struct cluster {
     uint64_t reservation_key; // of this life, on the LUN; 0: none
     bool reservation_is_asked;
     int reservation_result;
+    int reservation_refusal; // why there is no key although the LUN was asked
+    struct cluster_keys keys;
     struct slot_survey survey;
     uint64_t incarnation;
     struct cluster_peer peers[MEMBERSHIP_NODES_MAX];
@@ -135,10 +148,17 @@ int cluster_reservation_renew(struct cluster *cluster); // a joiner with its slo
 int cluster_reservation_clear(struct cluster *cluster); // with the claim just taken
 // The view's features may have changed.
 void cluster_reservation_follow(struct cluster *cluster);
+bool cluster_reservations_are_on(const struct cluster *cluster);
 // Whether the cluster is as this mount was told to insist on.
 int cluster_reservation_check(struct cluster *cluster);
 // From the guard's socket: the answer to one of these, or to a fence.
 void cluster_guard_answered(struct cluster *cluster, const struct guard_message *message);
+
+// cluster_keys.c
+void cluster_keys_tick(struct cluster *cluster);
+void cluster_keys_answered(struct cluster *cluster, int result);
+// Why fencing is weaker than it could be, a line for each reason.
+void cluster_fence_warning_to_text(const struct cluster *cluster, struct text *text);
 
 // Starts a coroutine that cluster_free waits for.
 void cluster_helper_start(struct cluster *cluster, const char *name, void (*function)(void *),

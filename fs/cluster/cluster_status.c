@@ -86,7 +86,10 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
     *status = (struct cluster_status){.epoch = view->epoch, .is_running = cluster->runs};
     add_members(cluster, status, view);
     add_dead(cluster, status, view);
-    struct text why, means;
+    struct text why, means, warnings;
+    text_init(&warnings, status->warnings, sizeof(status->warnings));
+    if (cluster->has_view)
+        cluster_fence_warning_to_text(cluster, &warnings);
     text_init(&means, status->means, sizeof(status->means));
     if (cluster->fence != NULL)
         fence_means_to_text(cluster->fence, &means);

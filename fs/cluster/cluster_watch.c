@@ -281,6 +281,7 @@ static void tick(struct environment_timer *timer)
     gated_device_gate_moved(cluster->config.gated_device);
     gated_device_gate_moved(cluster->config.volume->recovery_device);
     cluster_watch_heartbeats(cluster);
+    cluster_keys_tick(cluster);
     if (!cluster->is_closing)
         cluster_claim_keep(cluster);
 }

@@ -212,6 +212,7 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
     status_add_number(result, "epoch", status.epoch);
     status_add_flag(result, "running", status.is_running);
     status_add_text(result, "fenced_by", status.means);
+    json_object_object_add(result, "warnings", lines_of(status.warnings));
     add_needs_fsck(source, result);
     json_object_object_add(result, "nodes", nodes);
     json_object_object_add(result, "why", lines_of(status.why));

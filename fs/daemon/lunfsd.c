@@ -18,6 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "dlm/fence.h"
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
 #include "fs/base/reservation_device.h"
@@ -136,6 +137,18 @@ static int check(struct invocation *invocation)
     return MOUNT_EXIT_OK;
 }
 
+static bool has_safe_fence(const struct invocation *invocation, int descriptor)
+{
+    const struct mount_options *options = &invocation->options;
+    struct reservation_commands commands = reservation_device_commands(descriptor);
+    struct reservation_report report;
+    if (options->is_local || options->no_recovery || options->fence[0] != '\0' ||
+        invocation->timeouts.is_bounded || options->allow_unbounded)
+        return true;
+    return invocation->is_lun && options->reservations != RESERVATIONS_OFF &&
+           reservation_read(&commands, &report) == 0;
+}
+
 // How long others must wait for our last writes, and we for theirs (rule 10). Asking a multipath
 // device takes rights that the worker does not have.
 static int measure(struct invocation *invocation)
@@ -151,6 +164,8 @@ static int measure(struct invocation *invocation)
         return fail(MOUNT_EXIT_FAILURE,
                     "%s: a file or a part of a LUN has no reservation of its own (reservations=on)",
                     invocation->device);
+    if (!has_safe_fence(invocation, descriptor))
+        fail(0, "%s (%s): warning: " FENCE_NONE_IS_SAFE, invocation->device, invocation->layers);
     return MOUNT_EXIT_OK;
 }
 

@@ -316,6 +316,7 @@ static int join_cluster(struct worker *worker)
         .allows_lease = worker->allows_lease,
         .reservations =
             worker->luns.are_luns ? worker->context->options->reservations : RESERVATIONS_OFF,
+        .command_ns = worker->luns.timeouts.command_ms * 1000000,
         .lease = worker->lease,
         .context = worker,
         .ended = member_ended,

@@ -131,6 +131,8 @@ static void print_nodes(struct json_object *result)
         puts("no slot is in use");
     if (tool_text(result, "fenced_by")[0] != '\0')
         printf("a node that fails is fenced by: %s\n", tool_text(result, "fenced_by"));
+    for (unsigned i = 0; i < tool_count(result, "warnings"); i++)
+        printf("warning: %s\n", json_object_get_string(tool_element(result, "warnings", i)));
     tool_print_needs_fsck(result);
     for (unsigned i = 0; i < tool_count(result, "why"); i++)
         printf("waiting: %s\n", json_object_get_string(tool_element(result, "why", i)));

@@ -72,7 +72,7 @@ static int check_unused(const char *lun, int descriptor)
     struct claim_config config = {.device = device,
                                   .geometry = &target.geometry,
                                   .clock = claim_clock_system(),
-                                  .io_max_ns = timeouts.io_max_ms * 1000000};
+                                  .io_max_ns = timeouts.try_ms * 1000000};
     int result = claim_watch_live(&config, &users);
     block_device_close(device);
     if (result == 0)
@@ -95,7 +95,11 @@ static int clear(int descriptor)
         return result;
     result = reservation_act(&commands, RESERVATION_CLEAR, key, 0);
     int last = reservation_act(&commands, RESERVATION_UNREGISTER, key, 0);
-    return result != 0 ? result : last;
+    if (result != 0 || last != 0)
+        return result != 0 ? result : last;
+    struct reservation_report left;
+    result = reservation_read(&commands, &left);
+    return result == 0 && left.type != RESERVATION_TYPE_NONE ? -EBUSY : result;
 }
 
 int tool_unreserve(const struct tool_verb *verb, int argc, char **argv)
@@ -122,6 +126,11 @@ int tool_unreserve(const struct tool_verb *verb, int argc, char **argv)
     if (result == -EBADE)
         return tool_fail(TOOL_EXIT_FAILURE,
                          "%s: reserved by other software, in a way of its own: sg_persist shows it",
+                         path);
+    if (result == -EBUSY)
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s is still reserved: a path has failed or another host has just "
+                         "registered. Try again",
                          path);
     if (result != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: no persistent reservations: %s", path,

@@ -20,41 +20,58 @@ static void settle(struct sim_reservations *reservations)
     reservations->is_reserved = false;
 }
 
-static int register_key(void *context, uint64_t old_key, uint64_t key, bool replaces)
+static bool is_down(const struct sim_host *host, uint64_t path)
+{
+    return (host->down >> path & 1) != 0;
+}
+
+static int list_paths(void *context, uint64_t paths[RESERVATION_PATHS_MAX])
+{
+    const struct sim_host *host = context;
+    for (unsigned i = 0; i < host->count; i++)
+        paths[i] = host->first + i;
+    return (int)host->count;
+}
+
+static int register_key(void *context, uint64_t path, uint64_t old_key, uint64_t key, bool replaces)
 {
     struct sim_host *host = context;
-    for (unsigned i = 0; i < host->count; i++) {
-        uint64_t *mine = &host->reservations->keys[host->first + i];
-        if (!replaces && *mine != old_key)
-            return -EBADE;
-        *mine = key;
-    }
+    uint64_t *mine = &host->reservations->keys[path];
+    if (is_down(host, path))
+        return -ENOLINK;
+    if (replaces && host->registers != NULL)
+        host->registers(host->context, (unsigned)path);
+    if (!replaces && *mine != old_key)
+        return -EBADE;
+    *mine = key;
     settle(host->reservations);
     return 0;
 }
 
-static int reserve(void *context, uint64_t key)
+static int reserve(void *context, uint64_t path, uint64_t key)
 {
     struct sim_host *host = context;
     struct sim_reservations *reservations = host->reservations;
-    if (reservations->keys[host->first] != key || reservations->is_foreign)
+    if (is_down(host, path))
+        return -ENOLINK;
+    if (reservations->keys[path] != key || reservations->is_foreign)
         return -EBADE;
     reservations->is_reserved = true;
     return 0;
 }
 
-static int preempt(void *context, uint64_t key, uint64_t victim)
+static int preempt(void *context, uint64_t path, uint64_t key, uint64_t victim)
 {
     struct sim_host *host = context;
     struct sim_reservations *reservations = host->reservations;
-    bool is_any = victim == 0;
-    if (reservations->keys[host->first] != key)
+    bool is_any = false;
+    if (is_down(host, path))
+        return -ENOLINK;
+    if (reservations->keys[path] != key)
         return -EBADE;
-    if (victim == 0 && !reservations->is_reserved)
-        return -EIO; // an invalid field
     for (unsigned nexus = 1; nexus < SIM_NEXUS_MAX; nexus++) {
         uint64_t *theirs = &reservations->keys[nexus];
-        if (nexus == host->first || *theirs == 0 || (victim != 0 && *theirs != victim))
+        if (nexus == path || *theirs == 0 || *theirs != victim)
             continue;
         *theirs = 0;
         is_any = true;
@@ -64,8 +81,48 @@ static int preempt(void *context, uint64_t key, uint64_t victim)
     return is_any ? 0 : -EBADE;
 }
 
+static int report(void *context, uint64_t path, struct reservation_report *found)
+{
+    const struct sim_host *host = context;
+    const struct sim_reservations *reservations = host->reservations;
+    if (is_down(host, path))
+        return -ENOLINK;
+    found->type = reservations->is_foreign    ? RESERVATION_TYPE_FOREIGN
+                  : reservations->is_reserved ? RESERVATION_TYPE_ALL_REGISTRANTS
+                                              : RESERVATION_TYPE_NONE;
+    found->key_count = 0;
+    for (unsigned nexus = 1; nexus < SIM_NEXUS_MAX; nexus++) {
+        if (reservations->keys[nexus] != 0)
+            found->keys[found->key_count++] = reservations->keys[nexus];
+    }
+    return 0;
+}
+
+static int drain(void *context, uint64_t path, bool follows_preempt)
+{
+    const struct sim_host *host = context;
+    if (is_down(host, path))
+        return -ENOLINK;
+    return host->drain != NULL ? host->drain(host->context, follows_preempt) : 0;
+}
+
+static int set_path_idle(void *context, uint64_t path, bool is_idle)
+{
+    struct sim_host *host = context;
+    host->idle = is_idle ? host->idle | 1u << path : host->idle & ~(1u << path);
+    return 0;
+}
+
 struct reservation_commands sim_host_commands(struct sim_host *host)
 {
     return (struct reservation_commands){
-        .register_key = register_key, .reserve = reserve, .preempt = preempt, .context = host};
+        .list_paths = list_paths,
+        .register_key = register_key,
+        .reserve = reserve,
+        .preempt = preempt,
+        .report = report,
+        .drain = drain,
+        .set_path_idle = set_path_idle,
+        .context = host,
+    };
 }

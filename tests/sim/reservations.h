@@ -17,14 +17,18 @@ struct sim_reservations {
     bool is_foreign; // by somebody, in another way: nobody else may reserve
 };
 
-// The paths of one host: it registers on all, and asks for the rest on the first, as multipath
-// does.
+// The paths of one host: `count` nexuses from `first` on.
 struct sim_host {
     struct sim_reservations *reservations;
     unsigned first, count;
     // A key has gone from a path of another host; may be NULL.
     void (*preempted)(void *context, unsigned nexus);
+    // As `drain` of struct reservation_commands; NULL: succeeds.
+    int (*drain)(void *context, bool follows_preempt);
+    // Called before a path gets a key in place of whatever it had; may be NULL.
+    void (*registers)(void *context, unsigned nexus);
     void *context;
+    uint32_t down, idle; // a bit for each nexus that fails all commands, or carries no I/O
 };
 
 struct reservation_commands sim_host_commands(struct sim_host *host);

@@ -161,6 +161,7 @@ static int join(struct ring3_life *life)
         .has_fence_command = life->ring3->has_fence_command,
         .allows_lease = true,
         .reservations = life->ring3->has_reservations ? RESERVATIONS_ON : RESERVATIONS_OFF,
+        .command_ns = life->ring3->io_max_ns,
         .lease = life->lease,
         .context = life,
         .ended = member_ended,

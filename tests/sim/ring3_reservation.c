@@ -4,10 +4,14 @@
 // what a dead life has under way is let in if the machine's next life has registered. But not
 // over a boot: a login ends the session before it, with its commands (RFC 7143, 6.3.5).
 //
-//   n1 asks        n2's key is gone          the abort is over: n1 is told
+//   n1 asks        n2's key is gone          the LUN is drained: n1 is told
 //   ───────────────┼─────────────────────────┼──────────────────────────────
 //   n2's writes    land, if they were        are refused
 //                  there by then
+//
+// The LUN drops the abort that comes with a preempt: unless it is drained, the writes that it has
+// accepted land for as long as an I/O may take. In half of the histories it can be drained only
+// together with a preempt, as with NVMe.
 #include <errno.h>
 #include <stdlib.h>
 
@@ -64,7 +68,8 @@ static bool admits(void *context, const struct block_device *path, uint64_t subm
 struct loss {
     struct ring3 *ring3;
     const struct guard_message *message;
-    uint64_t abort_until_ns;
+    uint64_t drained_ns; // when a drain would end
+    bool drains;
 };
 
 static void lose_key(void *context, unsigned nexus)
@@ -75,7 +80,7 @@ static void lose_key(void *context, unsigned nexus)
     struct ring3_life *life = machine->registered;
     machine->registered = NULL;
     machine->key_gone_ns = loss->ring3->world->now_ns;
-    machine->abort_until_ns = loss->abort_until_ns;
+    machine->abort_until_ns = machine->key_gone_ns + loss->ring3->io_max_ns;
     if (life == NULL)
         return;
     ring3_trace(loss->ring3, "the LUN takes the key of life %u away", life->number);
@@ -103,17 +108,31 @@ static void note_registration(struct ring3_life *life, const struct guard_messag
         life->key = RING3_KEY_KEPT;
 }
 
-static int act(struct ring3_life *life, const struct guard_message *message,
-               uint64_t abort_until_ns)
+static int drain(void *context, bool follows_preempt)
 {
-    struct loss loss = {life->ring3, message, abort_until_ns};
+    struct loss *loss = context;
+    struct ring3 *ring3 = loss->ring3;
+    if (!follows_preempt && ring3->options.seed % 2 == 0)
+        return -EOPNOTSUPP;
+    for (unsigned i = 0; i < ring3->machine_count; i++) {
+        if (ring3->machines[i].abort_until_ns > loss->drained_ns)
+            ring3->machines[i].abort_until_ns = loss->drained_ns;
+    }
+    loss->drains = true;
+    return 0;
+}
+
+static int act(struct ring3_life *life, struct loss *loss)
+{
+    const struct guard_message *message = loss->message;
+    enum reservation_action action = (enum reservation_action)message->status;
     struct sim_host host = life->machine->host;
     host.preempted = lose_key;
-    host.context = &loss;
+    host.drain = drain;
+    host.context = loss;
     struct reservation_commands commands = sim_host_commands(&host);
-    int result = reservation_act(&commands, (enum reservation_action)message->status, message->key,
-                                 message->victim_key);
-    if (result == 0 && message->status != RESERVATION_SHUT_OUT)
+    int result = reservation_act(&commands, action, message->key, message->victim_key);
+    if (result == 0 && (action == RESERVATION_REGISTER || action == RESERVATION_RENEW))
         note_registration(life, message);
     return result;
 }
@@ -155,16 +174,16 @@ static void fires(struct world_event *event)
         tell(request);
         return;
     }
-    uint64_t abort_until_ns = life->ring3->world->now_ns + draw_abort_ns(life->ring3);
-    int result = path_fails(life) ? -EIO : act(life, &request->message, abort_until_ns);
+    struct loss loss = {.ring3 = life->ring3,
+                        .message = &request->message,
+                        .drained_ns = life->ring3->world->now_ns + draw_abort_ns(life->ring3)};
+    int result = path_fails(life) ? -EIO : act(life, &loss);
     ring3_trace(life->ring3, "life %u asks the LUN for %u, key %llx, victim %llx: %d", life->number,
                 request->message.status, (unsigned long long)request->message.key,
                 (unsigned long long)request->message.victim_key, result);
-    bool aborts = result == 0 && (request->message.status == RESERVATION_SHUT_OUT ||
-                                  request->message.status == RESERVATION_CLEAR);
     request->message.status = (uint32_t)-result;
     request->is_done = true;
-    world_event_arm(life->ring3->world, event, aborts ? abort_until_ns : 0);
+    world_event_arm(life->ring3->world, event, loss.drains ? loss.drained_ns : 0);
 }
 
 void ring3_reservation_ask(struct ring3_life *life, const struct guard_message *message)

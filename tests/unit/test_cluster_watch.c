@@ -140,6 +140,11 @@ void cluster_strangers_tick(struct cluster *cluster)
     (void)cluster;
 }
 
+void cluster_keys_tick(struct cluster *cluster)
+{
+    (void)cluster;
+}
+
 void cluster_claim_keep(struct cluster *cluster)
 {
     (void)cluster;

@@ -17,8 +17,9 @@
 #include "fs/base/reservation.h"
 
 enum { VICTIM_SLOT = 3, VICTIM_NODE = 2, VICTIM_INCARNATION = 77, OWN_KEY = 4711 };
-#define IO_MAX_NS ((uint64_t)30000000000)
-#define SECOND_NS ((uint64_t)1000000000)
+#define COMMAND_NS ((uint64_t)30000000000)
+#define LEASE_NS   ((uint64_t)5000000000)
+#define SECOND_NS  ((uint64_t)1000000000)
 
 static struct world {
     struct environment environment;
@@ -33,6 +34,7 @@ static struct world {
     unsigned shut_out_count;
     struct environment_timer *timer; // the one that is armed
     uint64_t now_ns, timer_ns;
+    uint64_t lease_until_ns; // this node's
 } world;
 
 // --- what dlm/fence*.c calls -----------------------------------------------------------------
@@ -58,6 +60,12 @@ void heartbeat_slot_get(struct heartbeat *heartbeat, uint32_t slot,
     (void)heartbeat;
     assert_int_equal(slot, VICTIM_SLOT);
     *info = world.info;
+}
+
+void heartbeat_status_get(struct heartbeat *heartbeat, struct heartbeat_status *status)
+{
+    (void)heartbeat;
+    *status = (struct heartbeat_status){.lease_until_ns = world.lease_until_ns};
 }
 
 static uint64_t boot_ns(struct environment *environment)
@@ -116,7 +124,8 @@ static void start_with(bool allows_lease, uint64_t reservation_key)
     struct fence_config config = {.environment = &world.environment,
                                   .log = &world.log,
                                   .allows_lease = allows_lease,
-                                  .io_max_ns = IO_MAX_NS,
+                                  .command_ns = COMMAND_NS,
+                                  .lease_ns = LEASE_NS,
                                   .context = &world,
                                   .fenced = fenced,
                                   .shut_out = shut_out};
@@ -219,16 +228,36 @@ static void test_another_life_proves_nothing(void **state)
 // --- by reservation ----------------------------------------------------------------------------
 
 // Takes the request to the LUN, and answers it.
-static void answer(int result)
+static void answer_to(enum reservation_action action, int result)
 {
     struct guard_message message;
     assert_int_equal(guard_message_receive(world.guard, &message), 1);
     assert_int_equal(message.type, GUARD_RESERVATION);
-    assert_int_equal(message.status, RESERVATION_SHUT_OUT);
+    assert_int_equal(message.status, action);
     assert_int_equal(message.key, OWN_KEY);
     assert_int_equal(message.victim_key, reservation_key(VICTIM_NODE, VICTIM_INCARNATION));
     message.status = (uint32_t)-result;
     fence_guard_answered(world.fence, &message);
+}
+
+static void answer(int result)
+{
+    answer_to(RESERVATION_SHUT_OUT, result);
+}
+
+static void acknowledge_beat(uint64_t submitted_ns)
+{
+    world.lease_until_ns = submitted_ns + LEASE_NS;
+    fence_heartbeat_changed(world.fence);
+}
+
+// Only a heartbeat that was submitted after the drain completes the fence.
+static void expect_fenced_by_next_beat(void)
+{
+    acknowledge_beat(world.now_ns - 1);
+    assert_int_equal(world.fenced_count, 0);
+    acknowledge_beat(world.now_ns);
+    expect_fenced(FENCE_METHOD_RESERVATION);
 }
 
 static void test_reservation_needs_no_lease(void **state)
@@ -238,7 +267,7 @@ static void test_reservation_needs_no_lease(void **state)
     timer_fire(0);
     assert_int_equal(world.fenced_count, 0);
     answer(0);
-    expect_fenced(FENCE_METHOD_RESERVATION);
+    expect_fenced_by_next_beat();
 }
 
 // Its machine may stand still, with its clocks.
@@ -261,11 +290,29 @@ static void test_key_that_was_gone_leaves_time_to_land(void **state)
     start_with(true, OWN_KEY);
     timer_fire(0);
     answer(-ENOENT);
+    timer_fire(0);
+    answer_to(RESERVATION_DRAIN, -EOPNOTSUPP);
+    acknowledge_beat(SECOND_NS);
     assert_int_equal(world.fenced_count, 0);
     fence_progress_to_text(world.fence, VICTIM_SLOT, VICTIM_INCARNATION, &text);
     assert_string_equal(text.bytes, " by reservation, until its last writes have landed");
-    timer_fire(IO_MAX_NS);
-    expect_fenced(FENCE_METHOD_RESERVATION);
+    timer_fire(COMMAND_NS);
+    expect_fenced_by_next_beat();
+}
+
+static void test_key_that_was_gone_is_drained(void **state)
+{
+    (void)state;
+    start_with(true, OWN_KEY);
+    timer_fire(0);
+    answer(-ENOENT);
+    timer_fire(0);
+    answer_to(RESERVATION_DRAIN, -EAGAIN); // the key is back
+    timer_fire(SECOND_NS);
+    answer(-ENOENT);
+    timer_fire(SECOND_NS);
+    answer_to(RESERVATION_DRAIN, 0);
+    expect_fenced_by_next_beat();
 }
 
 static void test_failed_reservation_is_tried_again(void **state)
@@ -276,7 +323,7 @@ static void test_failed_reservation_is_tried_again(void **state)
     answer(-EIO);
     timer_fire(SECOND_NS);
     answer(0);
-    expect_fenced(FENCE_METHOD_RESERVATION);
+    expect_fenced_by_next_beat();
 }
 
 static void test_who_is_shut_out_itself_fences_nobody(void **state)
@@ -316,6 +363,7 @@ int main(void)
         cmocka_unit_test(test_reservation_needs_no_lease),
         cmocka_unit_test(test_lease_does_not_count_beside_reservations),
         cmocka_unit_test(test_key_that_was_gone_leaves_time_to_land),
+        cmocka_unit_test(test_key_that_was_gone_is_drained),
         cmocka_unit_test(test_failed_reservation_is_tried_again),
         cmocka_unit_test(test_who_is_shut_out_itself_fences_nobody),
         cmocka_unit_test(test_ways_are_named),

@@ -17,14 +17,15 @@ enum { N1_PATH = 1, N1_OTHER_PATH, N2_PATH, N3_PATH };
 static struct world {
     struct sim_reservations lun;
     struct sim_host n1, n2, n3;
+    unsigned drain_count;
 } world;
 
 static int setup(void **state)
 {
     (void)state;
-    world = (struct world){.n1 = {&world.lun, N1_PATH, 2, NULL, NULL},
-                           .n2 = {&world.lun, N2_PATH, 1, NULL, NULL},
-                           .n3 = {&world.lun, N3_PATH, 1, NULL, NULL}};
+    world = (struct world){.n1 = {.reservations = &world.lun, .first = N1_PATH, .count = 2},
+                           .n2 = {.reservations = &world.lun, .first = N2_PATH, .count = 1},
+                           .n3 = {.reservations = &world.lun, .first = N3_PATH, .count = 1}};
     return 0;
 }
 
@@ -72,7 +73,6 @@ static void test_key_that_is_gone(void **state)
     assert_true(sim_reservations_admit(&world.lun, N1_PATH));
 }
 
-// Also on all paths of the founder's own host, where those others than the first lose theirs too.
 static void test_founder_clears_all_others(void **state)
 {
     (void)state;
@@ -108,6 +108,136 @@ static void test_others_way_to_reserve_is_respected(void **state)
     assert_int_equal(act(&world.n1, RESERVATION_CLEAR, 11, 0), -EBADE);
 }
 
+// --- draining ------------------------------------------------------------------------------------
+
+static int count_drain(void *context, bool follows_preempt)
+{
+    (void)context, (void)follows_preempt;
+    assert_false(sim_reservations_admit(&world.lun, N1_PATH));
+    return world.drain_count++ == 0 ? -EIO : 0;
+}
+
+// n1 (two paths) and n2 are members of a reserved LUN.
+static void form_cluster(void)
+{
+    assert_int_equal(act(&world.n2, RESERVATION_REGISTER, 22, 0), 0);
+    assert_int_equal(act(&world.n2, RESERVATION_CLEAR, 22, 0), 0);
+    assert_int_equal(act(&world.n1, RESERVATION_REGISTER, 11, 0), 0);
+}
+
+static void test_fence_fails_until_the_lun_is_drained(void **state)
+{
+    (void)state;
+    form_cluster();
+    world.n2.drain = count_drain;
+    assert_int_equal(act(&world.n2, RESERVATION_SHUT_OUT, 22, 11), -EIO);
+    assert_int_equal(act(&world.n2, RESERVATION_SHUT_OUT, 22, 11), -ENOENT);
+    assert_int_equal(act(&world.n2, RESERVATION_DRAIN, 22, 11), 0);
+    assert_int_equal(world.drain_count, 2);
+}
+
+// --- several paths -------------------------------------------------------------------------------
+
+static void test_path_that_was_down_gets_the_key(void **state)
+{
+    (void)state;
+    world.n1.down = 1 << N1_PATH;
+    form_cluster();
+    assert_true(sim_reservations_admit(&world.lun, N1_OTHER_PATH));
+    assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), 0);
+    assert_false(sim_reservations_admit(&world.lun, N1_PATH));
+    world.n1.down = 0;
+    assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), 0);
+    assert_int_equal(world.lun.keys[N1_PATH], 11);
+    assert_int_equal(world.n1.idle, 0);
+}
+
+static void test_fence_over_a_path_without_the_key(void **state)
+{
+    (void)state;
+    world.n1.down = 1 << N1_OTHER_PATH;
+    form_cluster();
+    world.n1.down = 1 << N1_PATH;
+    assert_int_equal(act(&world.n1, RESERVATION_SHUT_OUT, 11, 22), 0);
+    assert_false(sim_reservations_admit(&world.lun, N2_PATH));
+}
+
+static void test_fenced_key_is_not_registered_again(void **state)
+{
+    static const enum reservation_action actions[] = {RESERVATION_CHECK, RESERVATION_REPAIR,
+                                                      RESERVATION_RESTORE, RESERVATION_RESERVE};
+    (void)state;
+    form_cluster();
+    assert_int_equal(act(&world.n2, RESERVATION_SHUT_OUT, 22, 11), 0);
+    for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
+        assert_int_equal(act(&world.n1, actions[i], 11, 0), -EBADE);
+    assert_int_equal(world.lun.keys[N1_PATH] | world.lun.keys[N1_OTHER_PATH], 0);
+}
+
+static void fence_n1_now(void *context, unsigned nexus)
+{
+    (void)context;
+    assert_int_equal(world.n1.idle, 1u << nexus);
+    assert_int_equal(act(&world.n2, RESERVATION_SHUT_OUT, 22, 11), 0);
+}
+
+static void test_fence_while_a_path_is_added(void **state)
+{
+    (void)state;
+    world.n1.down = 1 << N1_OTHER_PATH;
+    form_cluster();
+    world.n1.down = 0;
+    world.n1.registers = fence_n1_now;
+    assert_int_equal(act(&world.n1, RESERVATION_REPAIR, 11, 0), -EBADE);
+    assert_int_equal(world.lun.keys[N1_PATH] | world.lun.keys[N1_OTHER_PATH], 0);
+}
+
+static void test_earlier_key_leaves_a_path_that_is_down(void **state)
+{
+    (void)state;
+    form_cluster();
+    act(&world.n1, RESERVATION_REGISTER, reservation_key(1, 100), 0);
+    world.n1.down = 1 << N1_PATH;
+    assert_int_equal(act(&world.n1, RESERVATION_RENEW, reservation_key(1, 200), 0), 0);
+    assert_false(sim_reservations_admit(&world.lun, N1_PATH));
+    assert_int_equal(world.lun.keys[N1_OTHER_PATH], reservation_key(1, 200));
+    assert_int_equal(world.lun.keys[N2_PATH], 22);
+}
+
+// --- an array that has lost its keys -------------------------------------------------------------
+
+static void test_keys_are_restored_before_the_reservation(void **state)
+{
+    (void)state;
+    form_cluster();
+    world.lun = (struct sim_reservations){0};
+    assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), -ENOKEY);
+    assert_int_equal(act(&world.n1, RESERVATION_SHUT_OUT, 11, 22), -ENOKEY);
+    assert_int_equal(act(&world.n1, RESERVATION_RESTORE, 11, 0), 0);
+    assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), -ENOLCK);
+    assert_int_equal(act(&world.n1, RESERVATION_FIND, 11, 22), -ENOENT);
+    assert_int_equal(act(&world.n2, RESERVATION_RESTORE, 22, 0), 0);
+    assert_int_equal(act(&world.n1, RESERVATION_FIND, 11, 22), 0);
+    assert_int_equal(act(&world.n1, RESERVATION_RESERVE, 11, 0), 0);
+    assert_int_equal(act(&world.n2, RESERVATION_CHECK, 22, 0), 0);
+    assert_false(sim_reservations_admit(&world.lun, N3_PATH));
+}
+
+static void fence_n2_now(void *context, unsigned nexus)
+{
+    (void)context, (void)nexus;
+    assert_int_equal(act(&world.n1, RESERVATION_SHUT_OUT, 11, 22), -ENOENT);
+}
+
+static void test_fence_while_a_key_is_restored(void **state)
+{
+    (void)state;
+    assert_int_equal(act(&world.n1, RESERVATION_RESTORE, 11, 0), 0);
+    world.n2.registers = fence_n2_now;
+    assert_int_equal(act(&world.n2, RESERVATION_RESTORE, 22, 0), -EBADE);
+    assert_false(sim_reservations_admit(&world.lun, N2_PATH));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +247,14 @@ int main(void)
         cmocka_unit_test_setup(test_founder_clears_all_others, setup),
         cmocka_unit_test_setup(test_last_one_leaves_nothing, setup),
         cmocka_unit_test_setup(test_others_way_to_reserve_is_respected, setup),
+        cmocka_unit_test_setup(test_fence_fails_until_the_lun_is_drained, setup),
+        cmocka_unit_test_setup(test_path_that_was_down_gets_the_key, setup),
+        cmocka_unit_test_setup(test_fence_over_a_path_without_the_key, setup),
+        cmocka_unit_test_setup(test_fenced_key_is_not_registered_again, setup),
+        cmocka_unit_test_setup(test_fence_while_a_path_is_added, setup),
+        cmocka_unit_test_setup(test_earlier_key_leaves_a_path_that_is_down, setup),
+        cmocka_unit_test_setup(test_keys_are_restored_before_the_reservation, setup),
+        cmocka_unit_test_setup(test_fence_while_a_key_is_restored, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

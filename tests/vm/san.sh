@@ -14,7 +14,11 @@ SAN_NAME=iqn.2026-12.test.lunfs
 
 _san_lun() { # backstore, MIB
     mkdir -p "$1"
-    echo "rd_pages=$(($2 * 256))" > "$1/control"
+    if [[ $1 == */iblock_* ]]; then
+        echo "udev_path=$SAN_BACK_END" > "$1/control"
+    else
+        echo "rd_pages=$(($2 * 256))" > "$1/control"
+    fi
     echo 1 > "$1/enable"
     echo "$SAN_NAME:${1##*/}" > "$1/wwn/vpd_unit_serial"
 }
@@ -31,12 +35,17 @@ _san_has_disks() {
 }
 
 # san_start MIB SECOND_MIB NODE...: the LUNs' sizes; each node has a disk of either.
+# SAN_BACK_END: a block device for the first LUN, in place of memory.
 san_start() {
     local mib=$1 second_mib=$2 module node number=0 portals disk
     shift 2
     for module in crc32c_generic target_core_mod iscsi_target_mod iscsi_tcp sd_mod; do
         modprobe --dirname "$MODULE_TREE" "$module"
     done
+    if [ -n "${SAN_BACK_END:-}" ]; then
+        modprobe --dirname "$MODULE_TREE" target_core_iblock
+        SAN_LUN=$SAN_TARGET/core/iblock_0/lun
+    fi
     mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config
     ip link set lo up
     mkdir -p "$SAN_TARGET/iscsi"
@@ -57,7 +66,7 @@ san_start() {
         SAN_DISKS[$node]=/dev/$(_san_disk "$number" 0)
         SAN_SECOND_DISKS[$node]=/dev/$(_san_disk "$number" 1)
         number=$((number + 1))
-        # What an I/O may take at most, which a first mount waits for: 5 s, not 150.
+        # One try of an I/O, which the offline tools wait for: 5 s, not 150.
         for disk in "${SAN_DISKS[$node]}" "${SAN_SECOND_DISKS[$node]}"; do
             echo 4 > "/sys/block/${disk#/dev/}/device/timeout"
         done

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// The reservation commands of one protocol, on a descriptor of one path. The contracts are those of
+// struct reservation_commands. For fs/base/reservation_device.c alone.
+#pragma once
+
+#include "fs/base/reservation.h"
+
+struct reservation_protocol {
+    int (*register_key)(int path, uint64_t old_key, uint64_t key, bool replaces);
+    int (*reserve)(int path, uint64_t key);
+    int (*preempt)(int path, uint64_t key, uint64_t victim);
+    int (*report)(int path, struct reservation_report *report);
+    int (*drain)(int path, bool follows_preempt);
+};
+
+const struct reservation_protocol *reservation_protocol_scsi(void);
+// Other devices get the same requests, and the kernel refuses them.
+const struct reservation_protocol *reservation_protocol_nvme(void);

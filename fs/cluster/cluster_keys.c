@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps this node's key on all paths of the LUN, and the LUN reserved (rules 51 and 52).
+//
+//   CHECK ─ all is well ─► again in 5 s, or REPAIR at once after a refused write
+//     ├─ the LUN has lost key and reservation ─► a clean mailbox ─► RESTORE
+//     └─ the LUN has the key, but no reservation ─► FIND each member's key ─► RESERVE
+//
+// Reserving earlier would fence the members that have not restored their keys yet.
+//
+// One request is under way at a time. Nothing waits for it, so it cannot delay an unmount.
+#include <errno.h>
+
+#include "fs/base/error.h"
+#include "fs/base/text.h"
+#include "fs/cluster/cluster_state.h"
+
+#define CHECK_NS ((uint64_t)5000 * 1000 * 1000)
+#define SOON_NS  ((uint64_t)1000 * 1000 * 1000)
+
+static uint64_t now_ns(const struct cluster *cluster)
+{
+    return environment_boot_ns(cluster->config.environment);
+}
+
+static uint64_t mailbox_rounds(const struct cluster *cluster)
+{
+    struct heartbeat_status status;
+    heartbeat_status_get(presence_heartbeat(cluster->presence), &status);
+    return status.mailbox_rounds;
+}
+
+static void plan(struct cluster *cluster, enum reservation_action action, uint64_t in_ns)
+{
+    cluster->keys.next = action;
+    cluster->keys.next_ns = now_ns(cluster) + in_ns;
+}
+
+static void ask(struct cluster *cluster, enum reservation_action action, uint64_t other_key)
+{
+    struct guard_message request = {
+        .type = GUARD_RESERVATION,
+        .id = CLUSTER_KEYS_REQUEST,
+        .status = action,
+        .node_id = cluster_node_id(cluster),
+        .incarnation = cluster->incarnation,
+        .key = cluster->reservation_key,
+        .victim_key = other_key,
+        .name = "this node",
+    };
+    if (guard_message_send(cluster->config.guard_socket, &request) == 0)
+        cluster->keys.asked = action;
+}
+
+// Peers reserve one period after they have seen the last key: its owner is still verifying it.
+static void find_next_member(struct cluster *cluster)
+{
+    const struct membership_view *view = membership_view_get(cluster->membership);
+    if (cluster->keys.member_index >= view->member_count) {
+        plan(cluster, RESERVATION_RESERVE, SOON_NS);
+        return;
+    }
+    const struct membership_member *member = &view->members[cluster->keys.member_index++];
+    plan(cluster, RESERVATION_CHECK, SOON_NS);
+    ask(cluster, RESERVATION_FIND, reservation_key(member->node_id, member->incarnation));
+}
+
+static void note_state(struct cluster *cluster, int result)
+{
+    struct cluster_keys *keys = &cluster->keys;
+    const char *name = cluster->config.device->name;
+    if (result == -ENOKEY && !keys->is_unreserved)
+        log_warning(cluster->config.log,
+                    "%s: the LUN has lost its keys and its reservation, probably in a restart of "
+                    "the array: restoring them",
+                    name);
+    if (result == 0 && keys->is_unreserved)
+        log_notice(cluster->config.log, "%s: the LUN is reserved, with the keys of all members",
+                   name);
+    keys->is_unreserved = result != 0;
+}
+
+// A missing key is final only after a refused write. A periodic check may also meet a LUN that is
+// just joining or leaving the volume, and the next heartbeat finds out about a fence anyway.
+static void checked(struct cluster *cluster, enum reservation_action action, int result)
+{
+    if (result == 0 || result == -ENOKEY || result == -ENOLCK)
+        note_state(cluster, result);
+    plan(cluster, RESERVATION_CHECK, result == 0 ? CHECK_NS : SOON_NS);
+    if (result == -EBADE && action == RESERVATION_REPAIR) {
+        cluster_shut_out(cluster);
+    } else if (result == -ENOKEY) {
+        cluster->keys.round_wanted = mailbox_rounds(cluster) + 2;
+        plan(cluster, RESERVATION_RESTORE, 0);
+    } else if (result == -ENOLCK) {
+        cluster->keys.member_index = 0;
+        find_next_member(cluster);
+    } else if (result == 0 && action == RESERVATION_REPAIR) {
+        log_notice(cluster->config.log,
+                   "%s: a write was refused, but this node is not fenced: all paths that answer "
+                   "have its key now",
+                   cluster->config.device->name);
+    }
+}
+
+static bool is_kept(const struct cluster *cluster)
+{
+    return cluster->reservation_key != 0 && cluster->presence != NULL && cluster->failure == 0;
+}
+
+void cluster_keys_answered(struct cluster *cluster, int result)
+{
+    enum reservation_action action = cluster->keys.asked;
+    cluster->keys.asked = 0;
+    if (!is_kept(cluster))
+        return;
+    if (action == RESERVATION_CHECK || action == RESERVATION_REPAIR)
+        checked(cluster, action, result);
+    else if (action == RESERVATION_FIND && result == 0)
+        find_next_member(cluster);
+    else
+        plan(cluster, RESERVATION_CHECK, result == 0 ? 0 : SOON_NS);
+}
+
+static bool is_due(const struct cluster *cluster)
+{
+    const struct cluster_keys *keys = &cluster->keys;
+    if (!cluster->runs || cluster->is_closing || !cluster_reservations_are_on(cluster))
+        return false;
+    if (keys->next == RESERVATION_RESTORE && mailbox_rounds(cluster) < keys->round_wanted)
+        return false;
+    return now_ns(cluster) >= keys->next_ns;
+}
+
+void cluster_keys_tick(struct cluster *cluster)
+{
+    struct cluster_keys *keys = &cluster->keys;
+    if (!is_kept(cluster) || keys->asked != 0)
+        return;
+    if (keys->was_refused) {
+        ask(cluster, RESERVATION_REPAIR, 0);
+        keys->was_refused = keys->asked == 0;
+    } else if (is_due(cluster)) {
+        ask(cluster, keys->next != 0 ? keys->next : RESERVATION_CHECK, 0);
+    }
+}
+
+void cluster_write_refused(struct cluster *cluster)
+{
+    if (cluster->reservation_key == 0) {
+        cluster_shut_out(cluster);
+        return;
+    }
+    cluster->keys.was_refused = true;
+    cluster_keys_tick(cluster);
+}
+
+void cluster_fence_warning_to_text(const struct cluster *cluster, struct text *text)
+{
+    const struct cluster_config *config = &cluster->config;
+    bool are_on = cluster_reservations_are_on(cluster);
+    if (are_on && cluster->keys.is_unreserved)
+        text_add(text, "the LUN is not reserved until all members have registered their keys: a "
+                       "node that was fenced earlier can write to it");
+    else if (!are_on && cluster->reservation_key != 0)
+        text_add(text, "fencing by reservation is off because another node has no key on the LUN: "
+                       "run lunfs nodes there");
+    else if (!are_on && cluster->reservation_refusal != 0)
+        text_add(text,
+                 "fencing by reservation is off because the LUN refused this node's key (%s): "
+                 "enable persistent reservations on the array, or mount with reservations=off",
+                 error_text(cluster->reservation_refusal));
+    if (!are_on && !config->allows_lease && !config->has_fence_command)
+        text_add(text, "%s" FENCE_NONE_IS_SAFE, text->length > 0 ? "\n" : "");
+}

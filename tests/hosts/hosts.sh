@@ -11,23 +11,11 @@
 # shellcheck disable=SC2016 # scripts for another shell
 COROSYNC_TOKEN_MS=5000 # three emulated machines share the processors
 . "$REPOSITORY/tests/cluster/prologue.sh"
+. "$REPOSITORY/tests/hosts/call.sh"
 
 VOLUME=/mnt/lun
 GUEST=$BUILD/hosts-guest
 mapfile -t HOSTS < <(seq -f n%g "${HOST_COUNT:-3}")
-
-# _call ADDRESS LINE THROUGH...: the other end of `serve`. 255: it did not answer.
-_call() {
-    local line
-    while IFS= read -r line; do
-        if [[ $line =~ (.*)SERVED\ ([0-9]+)$ ]]; then
-            printf '%s' "${BASH_REMATCH[1]}"
-            return "${BASH_REMATCH[2]}"
-        fi
-        echo "$line"
-    done < <("${@:3}" socat -t 600 - "TCP:$1:7000,connect-timeout=20,shut-none" <<< "$2" 2>&1)
-    return 255
-}
 
 # --- hosts ---------------------------------------------------------------------------------------------
 

@@ -2,7 +2,8 @@
 # The file system, a folder a part (docs/design.md); each library takes whole ones where it can.
 LIBRARIES += format
 format_SHELL := fs/format/format_find.c fs/format/format_store.c fs/format/lun_label.c fs/format/lun_find.c \
-                fs/format/lun_recognise.c fs/format/lun_table_store.c fs/format/signatures.c fs/format/volume_file.c
+                fs/format/lun_recognise.c fs/format/lun_table_store.c fs/format/signatures.c fs/format/volume_file.c \
+                fs/format/boot_signature.c fs/format/lun_stack.c
 format_PURE  := $(filter-out $(format_SHELL) fs/format/journal_format.c,$(wildcard fs/format/*.c))
 
 # Cache, trees, free space, and what stands in inodes: blocks in, blocks out, all through the journal.
@@ -60,6 +61,7 @@ lunfs_LDLIBS    := -ljson-c -lblkid
 SBINDIR   ?= /usr/sbin
 MANDIR    ?= /usr/share/man
 UNITDIR   ?= /lib/systemd/system
+GENERATORDIR ?= /lib/systemd/system-generators
 UDEVDIR   ?= /lib/udev/rules.d
 INSTALL   ?= install
 
@@ -76,5 +78,6 @@ install: all
 	ln -sf mkfs.lunfs $(DESTDIR)$(SBINDIR)/mkfs.fuse.lunfs
 	ln -sf fsck.lunfs $(DESTDIR)$(SBINDIR)/fsck.fuse.lunfs
 	$(INSTALL) -m 0644 fs/system/lunfs-volume@.service hypervisor/*/*.service $(DESTDIR)$(UNITDIR)
+	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(GENERATORDIR) fs/system/lunfs-fstab-generator
 	$(INSTALL) -m 0644 fs/system/61-lunfs.rules $(DESTDIR)$(UDEVDIR)
 	$(INSTALL) -m 0644 docs/man/*.8 $(DESTDIR)$(MANDIR)/man8

@@ -10,6 +10,7 @@
 #include "fs/base/check.h"
 #include "fs/base/environment.h"
 #include "fs/base/error.h"
+#include "fs/format/boot_signature.h"
 #include "fs/format/lun_find.h"
 #include "fs/format/signatures.h"
 #include "mkfs/geometry.h"
@@ -281,6 +282,8 @@ int mkfs_luns_begin(struct mkfs_luns *luns, const struct geometry *geometry)
     for (uint32_t i = 0; i < luns->count && result == 0; i++) {
         struct mkfs_lun *lun = &luns->luns[i];
         result = signatures_wipe(lun->path);
+        if (result == 0 && i == 0)
+            result = boot_signature_write(lun->device, NULL, geometry);
         if (result == 0 && i > 0)
             result = lun_label_write(lun->device, NULL, &lun->label, geometry->created_ns);
     }

@@ -3,7 +3,7 @@
 // block numbers over the whole volume (the device table says which LUN a range stands on).
 //
 //   block                                                       written by
-//   0        boot area, 16 blocks; 15: the claim's ticket       format_ticket.h
+//   0        boot area, 16 blocks: boot_signature.h, format_ticket.h
 //   16       superblock                                         mkfs, feature switches
 //   17       claim block                                        whoever uses the volume (rule 15)
 //   18       initialised-AG map, one bit a group                allocator, journaled (rule 16)

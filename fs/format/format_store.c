@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/format/format_store.h"
 
+#include <string.h>
+
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
+#include "fs/format/boot_signature.h"
 
 int format_ag_map_extend(struct block_device *device, struct scheduler *scheduler,
                          struct lamport_clock *clock, const struct geometry *geometry,
@@ -35,6 +38,12 @@ static int store_at(struct block_device *device, struct scheduler *scheduler, ui
     return result != 0 ? result : block_device_flush(device, scheduler);
 }
 
+static bool is_renamed(const struct geometry *before, const struct geometry *after)
+{
+    return memcmp(before->uuid, after->uuid, sizeof(after->uuid)) != 0 ||
+           strcmp(before->label, after->label) != 0;
+}
+
 int format_superblock_replace(struct block_device *device, struct scheduler *scheduler,
                               struct lamport_clock *clock,
                               const struct format_superblock_finding *found,
@@ -50,5 +59,8 @@ int format_superblock_replace(struct block_device *device, struct scheduler *sch
     geometry_superblock_blocks(geometry, blocks);
     for (int i = FORMAT_SUPERBLOCK_COUNT - 1; i >= 0 && result == 0; i--)
         result = store_at(device, scheduler, version, geometry, blocks[i]);
+    // A failure leaves an outdated signature, which the next mount corrects.
+    if (result == 0 && is_renamed(&found->places[0].geometry, geometry))
+        boot_signature_refresh(device, scheduler, geometry);
     return result;
 }

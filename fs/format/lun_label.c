@@ -5,6 +5,7 @@
 
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
+#include "fs/format/boot_signature.h"
 
 enum { COPIES = 2 };
 
@@ -21,7 +22,7 @@ int lun_label_write(struct block_device *device, struct scheduler *scheduler,
                     const struct lun_label *label, uint64_t wall_ns)
 {
     CLEANUP_FREE struct lun_label_disk *disk = block_buffer_new(BLOCK_BYTES);
-    int result = 0;
+    int result = boot_signature_write(device, scheduler, NULL);
     for (unsigned copy = 0; copy < COPIES && result == 0; copy++) {
         struct block_expectation is = expectation(label->format_id, copy);
         memset(disk, 0, sizeof(*disk));
@@ -88,5 +89,7 @@ int lun_label_wipe(struct block_device *device, struct scheduler *scheduler,
         return result == -ERROR_SUPERBLOCK_NONE ? 0 : result;
     result = block_device_write(device, scheduler, (uint64_t)FORMAT_LUN_LABEL_BLOCK * BLOCK_BYTES,
                                 zeros, (size_t)COPIES * BLOCK_BYTES);
+    if (result == 0)
+        result = boot_signature_wipe(device, scheduler);
     return result != 0 ? result : block_device_flush(device, scheduler);
 }

@@ -4,9 +4,11 @@
 #include <blkid/blkid.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/format/boot_signature.h"
 
 static void free_probe(blkid_probe *probe)
 {
@@ -43,6 +45,13 @@ static void describe(blkid_probe probe, struct text *what)
         text_add(what, "something that libblkid knows");
 }
 
+static bool is_ours(blkid_probe probe)
+{
+    const char *owner = NULL;
+    return blkid_probe_lookup_value(probe, "MOUNT", &owner, NULL) == 0 &&
+           strcmp(owner, BOOT_SIGNATURE_OWNER) == 0;
+}
+
 int signatures_find(const char *path, struct text *what)
 {
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -50,6 +59,8 @@ int signatures_find(const char *path, struct text *what)
         return -errno;
     __attribute__((cleanup(free_probe))) blkid_probe probe = probe_new(fd);
     int found = probe == NULL ? -1 : blkid_do_probe(probe); // 0: found, 1: nothing
+    while (found == 0 && is_ours(probe))
+        found = blkid_do_probe(probe);
     if (found == 0)
         describe(probe, what);
     return found < 0 ? -EIO : found == 0 ? 1 : 0;

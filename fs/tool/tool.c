@@ -130,6 +130,9 @@ static const struct tool_verb verbs[] = {
     {"unreserve", "DEVICE [--yes]", "takes the reservation off a LUN, for other hosts",
      "  lunfs unreserve /dev/mapper/lun0     before another host formats or checks it\n",
      tool_unreserve},
+    {"protect", "DEVICE", "marks a LUN as occupied for mkfs, pvcreate and partitioners",
+     "  lunfs protect /dev/mapper/san1  for a LUN that an older mkfs.lunfs formatted\n",
+     tool_protect},
     {"probe", "DEVICE [--udev]", "tells whether a device holds a lunfs volume",
      "  lunfs probe /dev/sdb\n"
      "  lunfs probe /dev/sdb --udev  as properties for udev\n",

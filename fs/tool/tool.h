@@ -50,6 +50,7 @@ int tool_uuid(const struct tool_verb *verb, int argc, char **argv);
 int tool_unreserve(const struct tool_verb *verb, int argc, char **argv);
 int tool_snapshot(const struct tool_verb *verb, int argc, char **argv);
 int tool_probe(const struct tool_verb *verb, int argc, char **argv);
+int tool_protect(const struct tool_verb *verb, int argc, char **argv);
 
 // "lunfs: ..." on standard error; returns `exit_code`.
 int tool_fail(int exit_code, const char *format, ...) __attribute__((format(printf, 2, 3)));

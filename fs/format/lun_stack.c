@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/format/lun_stack.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+enum { VALUE_BYTES = 256 };
+
+// The first line of the attribute; false if it is missing or empty.
+static bool read_attribute(const char *name, const char *attribute, char value[VALUE_BYTES])
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof(path), "/sys/class/block/%s/%s", name, attribute);
+    FILE *file = fopen(path, "re");
+    if (file == NULL || fgets(value, VALUE_BYTES, file) == NULL)
+        value[0] = '\0';
+    if (file != NULL)
+        fclose(file);
+    value[strcspn(value, "\n")] = '\0';
+    return value[0] != '\0';
+}
+
+bool lun_stack_name(dev_t device, char name[LUN_NAME_BYTES])
+{
+    char link[64], target[PATH_MAX];
+    snprintf(link, sizeof(link), "/sys/dev/block/%u:%u", major(device), minor(device));
+    ssize_t length = readlink(link, target, sizeof(target) - 1);
+    if (length <= 0)
+        return false;
+    target[length] = '\0';
+    const char *slash = strrchr(target, '/');
+    text_copy(name, LUN_NAME_BYTES, slash != NULL ? slash + 1 : target);
+    return true;
+}
+
+void lun_stack_path(const char *directory, const char *name, char path[PATH_MAX])
+{
+    char map[VALUE_BYTES];
+    if (read_attribute(name, "dm/name", map)) {
+        snprintf(path, PATH_MAX, "%s/mapper/%s", directory, map);
+        if (access(path, F_OK) == 0)
+            return;
+    }
+    snprintf(path, PATH_MAX, "%s/%s", directory, name);
+}
+
+// --- what is above it ------------------------------------------------------------------------
+
+// `disk` is "." for the device itself, ".." for the disk of a partition.
+static bool find_holder(const char *name, const char *disk, char holder[LUN_NAME_BYTES])
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof(path), "/sys/class/block/%s/%s/holders", name, disk);
+    DIR *holders = opendir(path);
+    if (holders == NULL)
+        return false;
+    const struct dirent *entry;
+    while ((entry = readdir(holders)) != NULL && entry->d_name[0] == '.')
+        ;
+    if (entry != NULL)
+        text_copy(holder, LUN_NAME_BYTES, entry->d_name);
+    closedir(holders);
+    return entry != NULL;
+}
+
+static FILE *open_udev_record(const char *name)
+{
+    char number[VALUE_BYTES], path[PATH_MAX];
+    if (!read_attribute(name, "dev", number))
+        return NULL;
+    snprintf(path, sizeof(path), "/run/udev/data/b%s", number);
+    return fopen(path, "re");
+}
+
+// The value 2 means that multipath-tools are still waiting for a second path.
+static bool is_claimed_by_multipath(const char *name)
+{
+    char line[VALUE_BYTES];
+    bool is_claimed = false;
+    FILE *record = open_udev_record(name);
+    if (record == NULL)
+        return false;
+    while (!is_claimed && fgets(line, sizeof(line), record) != NULL)
+        is_claimed = strcmp(line, "E:DM_MULTIPATH_DEVICE_PATH=1\n") == 0 ||
+                     strcmp(line, "E:DM_MULTIPATH_DEVICE_PATH=2\n") == 0;
+    fclose(record);
+    return is_claimed;
+}
+
+static void describe_holder(const char *holder, struct text *why)
+{
+    char path[PATH_MAX], uuid[VALUE_BYTES];
+    bool is_map = read_attribute(holder, "dm/uuid", uuid) && strncmp(uuid, "mpath-", 6) == 0;
+    lun_stack_path("/dev", holder, path);
+    text_add(why, is_map ? "it is a path of the multipath map %s" : "it is part of %s", path);
+}
+
+bool lun_stack_is_covered(const char *name, struct text *why)
+{
+    char holder[LUN_NAME_BYTES], number[VALUE_BYTES];
+    if (find_holder(name, ".", holder) ||
+        (read_attribute(name, "partition", number) && find_holder(name, "..", holder))) {
+        if (why != NULL)
+            describe_holder(holder, why);
+        return true;
+    }
+    if (!is_claimed_by_multipath(name))
+        return false;
+    if (why != NULL)
+        text_add(why, "it is a multipath path whose map does not exist yet (see multipath -ll)");
+    return true;
+}
+
+bool lun_stack_is_unsettled(const char *name)
+{
+    FILE *record = open_udev_record(name);
+    if (record != NULL)
+        fclose(record);
+    return record == NULL && access("/run/udev/control", F_OK) == 0;
+}
+
+// --- what is below it ------------------------------------------------------------------------
+
+bool lun_stack_is_same_lun(const char *name, const char *other)
+{
+    static const char *const attributes[] = {"device/wwid", "wwid", "../device/wwid", "../wwid",
+                                             "loop/backing_file"};
+    char one[VALUE_BYTES], two[VALUE_BYTES];
+    for (size_t i = 0; i < sizeof(attributes) / sizeof(attributes[0]); i++) {
+        if (read_attribute(name, attributes[i], one) && read_attribute(other, attributes[i], two))
+            return strcmp(one, two) == 0;
+    }
+    return false;
+}

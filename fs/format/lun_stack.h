@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// Where a block device stands in the host's storage stack, from sysfs and udev's database. `name`
+// is the kernel's name, as in /proc/partitions. No function here does I/O on the device.
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "fs/base/text.h"
+
+enum { LUN_NAME_BYTES = 128 };
+
+// False if sysfs does not know the device.
+bool lun_stack_name(dev_t device, char name[LUN_NAME_BYTES]);
+// The path that an administrator knows: DIRECTORY/mapper/NAME if that exists, else DIRECTORY/name.
+void lun_stack_path(const char *directory, const char *name, char path[PATH_MAX]);
+// Whether the device is not to be used itself: it, or the disk that it is a partition of, is part
+// of another device such as a multipath map, or multipath-tools have claimed it for a map to come.
+// `why`, unless NULL, gets a phrase: "it is a path of the multipath map /dev/mapper/lun0".
+bool lun_stack_is_covered(const char *name, struct text *why);
+// Whether udev is running and has not yet finished with this new device.
+bool lun_stack_is_unsettled(const char *name);
+// Whether both devices are known to be paths to the same storage.
+bool lun_stack_is_same_lun(const char *name, const char *other);

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunfs protect: writes the boot signatures (fs/format/boot_signature.h) to a LUN whose boot area
+// holds remains of an earlier file system, which a mount leaves alone. Nodes never use these
+// blocks, so the volume may be mounted.
+#include <stdio.h>
+#include <string.h>
+
+#include "fs/base/block_device_file.h"
+#include "fs/base/error.h"
+#include "fs/base/text.h"
+#include "fs/format/boot_signature.h"
+#include "fs/format/format_find.h"
+#include "fs/format/signatures.h"
+#include "fs/tool/tool.h"
+
+static int protect(struct block_device *device, const char *path)
+{
+    struct format_superblock_finding found;
+    TEXT(what, 128);
+    int result = format_superblock_find(device, NULL, &found);
+    if (result != 0 && result != -ERROR_LUN_FURTHER)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, error_text(result));
+    const struct geometry *geometry = result == 0 ? &found.places[found.chosen].geometry : NULL;
+    result = signatures_find(path, &what);
+    if (result > 0)
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s also holds %s: nothing was written. If that is no longer needed, "
+                         "remove it with wipefs first",
+                         path, what.bytes);
+    if (result == 0)
+        result = boot_signature_write(device, NULL, geometry);
+    return result == 0 ? TOOL_EXIT_OK
+                       : tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, error_text(result));
+}
+
+int tool_protect(const struct tool_verb *verb, int argc, char **argv)
+{
+    struct block_device *device;
+    if (argc != 2 || argv[1][0] == '-')
+        return tool_usage(verb, argc == 2 &&
+                                    (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0));
+    int result = block_device_file_open(argv[1], BLOCK_DEVICE_ALLOW_BUFFERED, &device);
+    if (result != 0)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", argv[1], error_text(result));
+    int exit_code = protect(device, argv[1]);
+    block_device_close(device);
+    return exit_code;
+}

@@ -58,7 +58,7 @@ static const struct block_device_operations file_operations = {
 int block_device_file_open(const char *path, unsigned flags, struct block_device **device)
 {
     struct block_device_opened opened;
-    int result = block_device_open_path(path, flags, &opened);
+    int result = block_device_open_patiently(path, flags, &opened);
     if (result < 0)
         return result;
     struct block_device_file *file = calloc(1, sizeof(*file));
@@ -86,7 +86,7 @@ int block_device_file_add(struct block_device *device, const char *path, unsigne
 {
     struct block_device_file *file = (struct block_device_file *)device;
     struct block_device_opened opened;
-    int result = block_device_open_path(path, flags, &opened);
+    int result = block_device_open_patiently(path, flags, &opened);
     if (result < 0)
         return result;
     result = block_device_luns_add(&file->luns, device, &opened, start, skip);

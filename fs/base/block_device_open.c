@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <linux/fs.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -209,6 +210,40 @@ int block_device_open_path(const char *path, unsigned flags, struct block_device
     if (result < 0 && opened->fd >= 0) {
         close(opened->fd);
         opened->fd = -1;
+    }
+    return result;
+}
+
+// --- devices that a mount holds ----------------------------------------------------------------
+
+// Far beyond the end of any LUN, and beyond the locks of the slots (fs/daemon/guard_lock.c).
+static const off_t mark_byte = ((off_t)1 << 62) + 4096;
+
+int block_device_mark_mounted(int fd)
+{
+    struct flock lock = {.l_type = F_RDLCK, .l_start = mark_byte, .l_len = 1};
+    return fcntl(fd, F_OFD_SETLK, &lock) == 0 ? 0 : -errno;
+}
+
+bool block_device_is_marked_mounted(int fd)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_start = mark_byte, .l_len = 1};
+    return fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+int block_device_open_patiently(const char *path, unsigned flags,
+                                struct block_device_opened *opened)
+{
+    enum { PAUSE_MS = 50, MOUNTED_TRIES = 100, UNMARKED_TRIES = 3 };
+    int result = block_device_open_path(path, flags, opened);
+    if (result != -EBUSY)
+        return result;
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    // The mark can go a moment before the hold does.
+    unsigned tries = block_device_is_marked_mounted(fd) ? MOUNTED_TRIES : UNMARKED_TRIES;
+    while (result == -EBUSY && tries-- > 0) {
+        poll(NULL, 0, PAUSE_MS);
+        result = block_device_open_path(path, flags, opened);
     }
     return result;
 }

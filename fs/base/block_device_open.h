@@ -30,6 +30,16 @@ struct block_device_opened {
 // regular file, -EINVAL if its sectors are larger than 4096 bytes or direct I/O is refused.
 int block_device_open_path(const char *path, unsigned flags, struct block_device_opened *opened);
 
+// A mount marks the block devices that it holds with O_EXCL by a byte lock on their device nodes.
+// The mark lasts as long as the descriptor. 0 or -errno.
+int block_device_mark_mounted(int fd);
+// Whether a descriptor other than this one has the mark.
+bool block_device_is_marked_mounted(int fd);
+// block_device_open_path for tools. umount(8) can return before lunfsd has left the volume, so a
+// device that a mount holds is tried for 5 s.
+int block_device_open_patiently(const char *path, unsigned flags,
+                                struct block_device_opened *opened);
+
 // Blocking I/O of exactly `length` bytes, from any thread: 0, -errno, -EIO at the end of the file.
 int block_device_pread(int fd, void *buffer, size_t length, uint64_t offset);
 int block_device_pwrite(int fd, const void *buffer, size_t length, uint64_t offset);

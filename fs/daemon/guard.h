@@ -44,6 +44,7 @@ struct guard_device {
     const char *layers;       // of device_timeouts_read
     bool is_lun;              // reservation_device_is_lun
     const uint8_t *format_id; // of the volume that begins there
+    const uint8_t *uuid;
 };
 
 // What the worker is given.

@@ -9,11 +9,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -25,13 +28,14 @@
 #include "fs/base/text.h"
 #include "fs/daemon/guard.h"
 #include "fs/daemon/log_daemon.h"
+#include "fs/daemon/lun_holder.h"
 #include "fs/daemon/run_lock.h"
 #include "fs/daemon/startup.h"
 #include "fs/daemon/volume_probe.h"
 #include "fs/daemon/worker.h"
 #include "fs/fuse/fuse_mount.h"
 
-enum { LEAVE_PATIENCE_MS = 30000 };
+enum { LEAVE_PATIENCE_MS = 30000, RELEASE_PATIENCE_MS = 3000 };
 
 struct invocation {
     struct mount_options options;
@@ -125,7 +129,8 @@ static int check(struct invocation *invocation)
         return fail(MOUNT_EXIT_FAILURE, "%s is not a directory", invocation->directory);
     int result = volume_probe(invocation->device, &invocation->geometry);
     if (result != 0)
-        return fail(MOUNT_EXIT_FAILURE, "%s: %s", invocation->device, error_text(result));
+        return fail(MOUNT_EXIT_FAILURE, "%s: %s", invocation->device,
+                    volume_probe_error_text(result));
     bool was_cut_off = (invocation->geometry.state & SUPERBLOCK_STATE_NEEDS_FSCK) != 0;
     if (was_cut_off && !invocation->options.no_recovery)
         return fail(MOUNT_EXIT_FAILURE, "%s: %s: a repair was cut off", invocation->device,
@@ -157,6 +162,13 @@ static int measure(struct invocation *invocation)
     CLEANUP_CLOSE int descriptor = open(invocation->device, O_RDONLY | O_CLOEXEC);
     if (descriptor < 0)
         return fail(MOUNT_EXIT_FAILURE, "%s: %s", invocation->device, strerror(errno));
+    int is_read_only = 0;
+    if (ioctl(descriptor, BLKROGET, &is_read_only) == 0 && is_read_only &&
+        !invocation->options.no_recovery)
+        return fail(MOUNT_EXIT_FAILURE,
+                    "%s: the device is read-only, and even a read-only mount writes a heartbeat: "
+                    "make it writable, or mount with -o ro,norecovery",
+                    invocation->device);
     text_init(&layers, invocation->layers, sizeof(invocation->layers));
     device_timeouts_read(descriptor, &invocation->timeouts, &layers);
     invocation->is_lun = reservation_device_is_lun(descriptor);
@@ -222,8 +234,11 @@ static int wait_for_report(int descriptor)
         if (report.exit_code == STARTUP_WAITING)
             fail(0, "%s", report.sentence);
     } while (report.exit_code == STARTUP_WAITING);
-    if (report.exit_code != MOUNT_EXIT_OK)
-        fail(0, "%s", report.sentence);
+    if (report.exit_code == MOUNT_EXIT_OK)
+        return MOUNT_EXIT_OK;
+    fail(0, "%s", report.sentence);
+    // The pipe closes when the LUNs are free again, for an fsck that follows at once.
+    poll(&(struct pollfd){.fd = descriptor}, 1, RELEASE_PATIENCE_MS);
     return report.exit_code;
 }
 
@@ -273,6 +288,21 @@ static int open_log_target(const struct invocation *invocation)
     return -1;
 }
 
+static int run_holding_luns(const struct invocation *invocation, const struct guard_config *config)
+{
+    struct lun_holder holder;
+    struct log *log = log_daemon_log(config->log);
+    TEXT(why, 512);
+    if (lun_holder_start(&holder, invocation->device, &invocation->geometry, log, &why) != 0) {
+        log_error(log, 0, "not mounted: %s", why.bytes);
+        startup_send(config->parent_descriptor, MOUNT_EXIT_FAILURE, "%s", why.bytes);
+        return MOUNT_EXIT_FAILURE;
+    }
+    int exit_code = guard_run(config);
+    lun_holder_stop(&holder);
+    return exit_code;
+}
+
 static int serve(struct invocation *invocation, int run_lock)
 {
     int parent = invocation->foreground ? -1 : go_to_background(invocation);
@@ -283,6 +313,7 @@ static int serve(struct invocation *invocation, int run_lock)
         .layers = invocation->layers,
         .is_lun = invocation->is_lun,
         .format_id = invocation->geometry.format_id,
+        .uuid = invocation->geometry.uuid,
     };
     struct guard_config config = {
         .options = &invocation->options,
@@ -303,7 +334,7 @@ static int serve(struct invocation *invocation, int run_lock)
     umask(022);
     signal(SIGPIPE, SIG_IGN);
     prepare_for_reclaim(log_daemon_log(config.log));
-    int exit_code = guard_run(&config);
+    int exit_code = run_holding_luns(invocation, &config);
     log_daemon_free(config.log);
     return exit_code;
 }

@@ -15,10 +15,18 @@ struct text;
 // copies' if none is good.
 int volume_probe(const char *path, struct geometry *geometry);
 
-// The device that `what` names: a path as it is, UUID=... or LABEL=... looked up among the links of
-// udev and then among all block devices. False with a sentence in `why`: none, or two with one
-// label.
+// A phrase for an error of volume_probe.
+const char *volume_probe_error_text(int error);
+
+// Whether `what` begins with UUID= or LABEL=.
+bool volume_is_tag(const char *what);
+// The device that `what` names: a path as it is, or the one block device with that UUID= or LABEL=.
+// Paths of a multipath map do not count. A device that does not answer for 5 s is left out. False
+// with a sentence in `why` if there is none or more than one. Forks, so not for the worker.
 bool volume_find(const char *what, char path[PATH_MAX], struct text *why);
+// The same while devices are still appearing: one counts once udev has decided whether it is a
+// multipath path. 0; -ENODEV: none yet; -ENOTUNIQ.
+int volume_find_settled(const char *what, char path[PATH_MAX], struct text *why);
 
 // How volume_find goes through devices; for tests: `directory` in place of /dev.
 bool volume_find_in(const char *directory, const char *partitions, const char *what,

@@ -14,6 +14,7 @@
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/solo.h"
 #include "fs/daemon/guard.h"
+#include "fs/daemon/lun_holder.h"
 #include "fs/format/format_change.h"
 
 struct candidate {
@@ -25,11 +26,34 @@ struct candidate {
 
 // --- on a thread of its own ------------------------------------------------------------------
 
+static int hold(struct candidate *candidate)
+{
+    struct text why;
+    text_init(&why, candidate->found.why, sizeof(candidate->found.why));
+    return lun_holder_add(candidate->luns->context->device->uuid, candidate->id,
+                          candidate->found.path, &why);
+}
+
+// Releases the LUNs that are not on the guard's page.
+static int hold_only_open(void *argument)
+{
+    const struct worker_context *context = ((const struct worker_luns *)argument)->context;
+    const struct guard_luns *page = &context->page->luns;
+    uint64_t ids[FORMAT_FURTHER_LUNS_MAX + 1];
+    uint32_t count = atomic_load(&page->count);
+    for (uint32_t i = 0; i < count; i++)
+        ids[i] = page->luns[i].id;
+    return lun_holder_keep(context->device->uuid, ids, count,
+                           !context->options->is_read_only && !context->options->no_recovery);
+}
+
 static int find_and_open(void *argument)
 {
     struct candidate *candidate = argument;
     const struct worker_context *context = candidate->luns->context;
     int result = guard_lun_find(context->lun_socket, candidate->id, &candidate->found);
+    if (result == 0)
+        result = hold(candidate);
     return result != 0
                ? result
                : block_device_open_path(candidate->found.path,
@@ -132,6 +156,8 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
         atomic_store(&luns->context->page->luns.count, number - 1);
         if (candidate->opened.fd >= 0)
             close(candidate->opened.fd);
+        if (luns->has_joined)
+            errand_run(luns->environment, hold_only_open, luns);
     }
     free(candidate);
     return result;
@@ -188,6 +214,7 @@ static void drop(struct lun_access *access, uint32_t number)
     block_device_flush(luns->device, luns->environment->scheduler);
     if (descriptor >= 0)
         close(descriptor);
+    errand_run(luns->environment, hold_only_open, luns);
 }
 
 void worker_luns_init(struct worker_luns *luns)
@@ -207,4 +234,5 @@ void worker_luns_joined(struct worker_luns *luns, struct cluster *cluster, struc
     luns->cluster = cluster;
     luns->solo = solo;
     luns->has_joined = true;
+    errand_run(luns->environment, hold_only_open, luns);
 }

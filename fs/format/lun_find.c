@@ -8,7 +8,9 @@
 #include <sys/stat.h>
 
 #include "fs/base/block_device_file.h"
+#include "fs/base/error.h"
 #include "fs/format/format_find.h"
+#include "fs/format/lun_stack.h"
 
 bool lun_is_same_device(const struct stat *a, const struct stat *b)
 {
@@ -19,13 +21,26 @@ bool lun_is_same_device(const struct stat *a, const struct stat *b)
 
 // --- what is asked of each device --------------------------------------------------------------
 
-static bool is_wanted(const struct lun_search *search, const char *path)
+static void note_unreadable(struct lun_search *search, const char *path, int error)
+{
+    if (search->error != 0 || error == 0 || error == -ENOENT || error == -ENOMEDIUM)
+        return;
+    search->error = error;
+    text_copy(search->unreadable, sizeof(search->unreadable), path);
+}
+
+static bool is_wanted(struct lun_search *search, const char *path)
 {
     struct block_device *device;
-    if (block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
-                               &device) != 0)
+    struct lun_label label;
+    int error =
+        block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED, &device);
+    note_unreadable(search, path, error);
+    if (error != 0)
         return false;
     bool result = search->is_wanted(search, device);
+    error = result || search->error != 0 ? 0 : lun_label_read(device, NULL, &label);
+    note_unreadable(search, path, error_is_check(error) ? 0 : error);
     block_device_close(device);
     return result;
 }
@@ -40,27 +55,13 @@ static void consider(struct lun_search *search, const char *directory, const cha
 
 // --- block devices ---------------------------------------------------------------------------
 
-// One path of a multipath device, a disk of a RAID: what is above it is to be taken.
-static bool has_holders(const char *name)
-{
-    char path[PATH_MAX];
-    snprintf(path, sizeof(path), "/sys/class/block/%s/holders", name);
-    DIR *holders = opendir(path);
-    const struct dirent *entry = NULL;
-    while (holders != NULL && (entry = readdir(holders)) != NULL && entry->d_name[0] == '.')
-        ;
-    if (holders != NULL)
-        closedir(holders);
-    return entry != NULL;
-}
-
 static void search_partitions(struct lun_search *search, const char *directory,
                               const char *partitions)
 {
     char line[256], name[128];
     FILE *list = fopen(partitions, "re");
     while (list != NULL && fgets(line, sizeof(line), list) != NULL) {
-        if (sscanf(line, "%*u %*u %*u %127s", name) == 1 && !has_holders(name))
+        if (sscanf(line, "%*u %*u %*u %127s", name) == 1 && !lun_stack_is_covered(name, NULL))
             consider(search, directory, name);
     }
     if (list != NULL)
@@ -115,7 +116,9 @@ static int result_of(const struct label_search *search, char path[PATH_MAX], str
     const struct lun_search *found = &search->search;
     if (found->count == 0)
         text_add(why, "no device here is LUN %016llx of the volume", id);
-    else if (found->count > 1)
+    if (found->count == 0 && found->error != 0)
+        text_add(why, "; %s cannot be read: %s", found->unreadable, error_text(found->error));
+    if (found->count > 1)
         text_add(why, "%s and %s both are LUN %016llx of the volume: hide one of them",
                  found->found, found->other, id);
     memcpy(path, found->found, PATH_MAX);

@@ -17,6 +17,8 @@ struct lun_search {
     unsigned count;       // how many are
     char found[PATH_MAX]; // the first of them
     char other[PATH_MAX]; // and another one
+    int error;            // of the first device that could not be read; 0: none
+    char unreadable[256];
 };
 // Asks about all devices that may be LUNs of a volume of which `known` is one. Waits for those that
 // do not answer.

@@ -23,8 +23,8 @@
 #include "fs/daemon/mount_options.h"
 #include "fs/daemon/run_lock.h"
 #include "fs/daemon/startup.h"
-#include "fs/daemon/volume_probe.h"
 #include "fs/fuse/fuse_mount.h"
+#include "fs/fuse/mount_source.h"
 
 enum {
     LEAVE_PATIENCE_MS = 60000,
@@ -187,7 +187,7 @@ static int run_mount(int argc, char **argv)
     mount_options_init(&parsed);
     if (!mount_options_parse(&parsed, options, &why) || !mount_options_verify(&parsed, &why))
         return fail(MOUNT_EXIT_USAGE, "%s", why.bytes);
-    if (!volume_find(request.what, device, &why))
+    if (!mount_source_resolve(request.what, request.directory, device, &why))
         return fail(MOUNT_EXIT_FAILURE, "%s", why.bytes);
     return request.is_fake ? MOUNT_EXIT_OK : become_daemon(&request, device);
 }

@@ -249,8 +249,9 @@ static void test_search(void **state)
     make_volume("c", 0xcc, "two");
     assert_false(find("LABEL=two", path, why)); // two different volumes
     assert_non_null(strstr(why, "several"));
-    make_volume("c", 0xbb, "two"); // the same one by another path
-    assert_true(find("LABEL=two", path, why));
+    make_volume("c", 0xbb, "two"); // a snapshot
+    assert_false(find("LABEL=two", path, why));
+    assert_non_null(strstr(why, "snapshot"));
 }
 
 static void test_probe(void **state)

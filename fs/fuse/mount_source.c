@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/fuse/mount_source.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/daemon/volume_probe.h"
+
+enum { DEVICE_WAIT_S = 90, COMMAND_BYTES = 16384, TAG_BYTES = 300 };
+
+static const char *after(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+static bool is_same_path(const char *one, const char *other)
+{
+    char first[PATH_MAX], second[PATH_MAX];
+    return realpath(one, first) != NULL && realpath(other, second) != NULL &&
+           strcmp(first, second) == 0;
+}
+
+// --- the forms of a tag ------------------------------------------------------------------------
+
+static void add_unquoted(struct text *tag, const char *value)
+{
+    size_t length = strlen(value);
+    bool is_quoted =
+        length >= 2 && strchr("\"'", value[0]) != NULL && value[length - 1] == value[0];
+    text_add(tag, "%.*s", (int)(is_quoted ? length - 2 : length), is_quoted ? value + 1 : value);
+}
+
+// udev writes unsafe bytes of a link's name as \xNN.
+static void add_decoded(struct text *tag, const char *value)
+{
+    while (*value != '\0') {
+        bool is_escape = after(value, "\\x") != NULL && strspn(value + 2, "0123456789abcdef") >= 2;
+        const char digits[3] = {is_escape ? value[2] : '0', is_escape ? value[3] : '0', '\0'};
+        text_add(tag, "%c", is_escape ? (char)strtoul(digits, NULL, 16) : *value);
+        value += is_escape ? 4 : 1;
+    }
+}
+
+static bool parse_source(const char *source, struct text *tag)
+{
+    static const struct {
+        const char *prefix, *name;
+        void (*add)(struct text *tag, const char *value);
+    } forms[] = {
+        {"LABEL=", "LABEL=", add_unquoted},
+        {"UUID=", "UUID=", add_unquoted},
+        {"/dev/disk/by-label/", "LABEL=", add_decoded},
+        {"/dev/disk/by-uuid/", "UUID=", add_decoded},
+    };
+    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+        const char *value = after(source, forms[i].prefix);
+        if (value == NULL)
+            continue;
+        text_add(tag, "%s", forms[i].name);
+        forms[i].add(tag, value);
+        return true;
+    }
+    return false;
+}
+
+// --- what mount(8) was asked for ---------------------------------------------------------------
+
+// The value of "-s VALUE", "-sVALUE", "--long VALUE" or "--long=VALUE"; NULL if it is another word.
+static const char *option_value(const char *word, const char *next, const char *short_form,
+                                const char *long_form)
+{
+    const char *rest = after(word, long_form);
+    if (rest != NULL)
+        return *rest == '=' ? rest + 1 : *rest == '\0' ? next : NULL;
+    rest = short_form != NULL ? after(word, short_form) : NULL;
+    return rest != NULL && *rest == '\0' ? next : rest;
+}
+
+// The parent's arguments, each terminated, with an empty one after the last. 0 if it is not mount.
+static size_t read_mount_command(char command[COMMAND_BYTES])
+{
+    char path[64];
+    snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)getppid());
+    CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC);
+    memset(command, 0, COMMAND_BYTES);
+    ssize_t length = file < 0 ? 0 : read(file, command, COMMAND_BYTES - 2);
+    const char *slash = strrchr(command, '/');
+    return length > 0 && strcmp(slash != NULL ? slash + 1 : command, "mount") == 0 ? (size_t)length
+                                                                                   : 0;
+}
+
+static bool find_in_fstab(const char *fstab, const char *directory, struct text *tag)
+{
+    char line[8192];
+    struct mntent entry;
+    bool is_found = false;
+    FILE *table = setmntent(fstab, "re");
+    if (table == NULL)
+        return false;
+    while (!is_found && getmntent_r(table, &entry, line, sizeof(line)) != NULL)
+        is_found =
+            strstr(entry.mnt_type, "lunfs") != NULL && is_same_path(entry.mnt_dir, directory);
+    endmntent(table);
+    return is_found && parse_source(entry.mnt_fsname, tag);
+}
+
+static bool find_tag(const char *device, const char *directory, struct text *tag)
+{
+    char command[COMMAND_BYTES];
+    const char *fstab = "/etc/fstab", *end = command + read_mount_command(command), *value;
+    if (end == command)
+        return false;
+    for (const char *word = command + strlen(command) + 1, *next; word < end; word = next) {
+        next = word + strlen(word) + 1;
+        if ((value = option_value(word, next, "-L", "--label")) != NULL)
+            text_add(tag, "LABEL=%s", value);
+        else if ((value = option_value(word, next, "-U", "--uuid")) != NULL)
+            text_add(tag, "UUID=%s", value);
+        else if ((value = option_value(word, next, "-T", "--fstab")) != NULL)
+            fstab = value;
+        const char *source = option_value(word, next, NULL, "--source");
+        if (tag->length > 0 || parse_source(source != NULL ? source : word, tag))
+            return true;
+        if (is_same_path(source != NULL ? source : word, device))
+            return false; // the administrator named the device
+    }
+    return find_in_fstab(fstab, directory, tag);
+}
+
+// --- resolving ---------------------------------------------------------------------------------
+
+static time_t seconds_now(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec;
+}
+
+static bool wait_for_device(const char *tag, char device[PATH_MAX], struct text *why)
+{
+    time_t until = seconds_now() + DEVICE_WAIT_S;
+    for (bool is_first = true;; is_first = false) {
+        text_init(why, why->bytes, why->capacity);
+        int result = volume_find_settled(tag, device, why);
+        if (result != -ENODEV || seconds_now() >= until)
+            return result == 0;
+        if (is_first)
+            fprintf(stderr, "mount.lunfs: waiting up to %d s: %s\n", DEVICE_WAIT_S, why->bytes);
+        sleep(1);
+    }
+}
+
+bool mount_source_resolve(const char *what, const char *directory, char device[PATH_MAX],
+                          struct text *why)
+{
+    struct stat status;
+    TEXT(tag, TAG_BYTES);
+    const char *unresolved = after(what, "lunfs:");
+    if (unresolved != NULL && parse_source(unresolved, &tag))
+        return wait_for_device(tag.bytes, device, why);
+    bool is_device = stat(what, &status) == 0 && S_ISBLK(status.st_mode);
+    return volume_find(is_device && find_tag(what, directory, &tag) ? tag.bytes : what, device,
+                       why);
+}

@@ -146,6 +146,7 @@ static void start_with(bool allows_lease, uint64_t reservation_key)
                      .state = HEARTBEAT_RUNNING,
                      .is_valid = true},
     };
+    world.info.lease.is_unbounded = !allows_lease;
     world.fence = fence_new(&config);
     if (reservation_key != 0)
         fence_use_reservations(world.fence, reservation_key);

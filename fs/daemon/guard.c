@@ -467,7 +467,8 @@ static int start(struct guard *guard)
     if (options->watchdog[0] != '\0') {
         int result = guard_watchdog_open(&guard->watchdog, options->watchdog, options->lease_ms);
         if (result != 0) {
-            log_error(guard->log, 0, "%s: %s", options->watchdog, strerror(-result));
+            log_error(guard->log, 0, "%s: %s%s", options->watchdog, strerror(-result),
+                      guard_watchdog_advice(result));
             return result;
         }
         if (guard->watchdog.keeps_timeout)
@@ -493,8 +494,8 @@ int guard_run(const struct guard_config *config)
     struct guard guard = {.config = config, .log = log_daemon_log(config->log)};
     int result = start(&guard);
     if (result != 0) {
-        startup_send(config->parent_descriptor, MOUNT_EXIT_SYSTEM, "the worker did not start: %s",
-                     strerror(-result));
+        startup_send(config->parent_descriptor, MOUNT_EXIT_SYSTEM, "the worker did not start: %s%s",
+                     strerror(-result), guard_watchdog_advice(result));
         guard_watchdog_close(&guard.watchdog, true);
         return MOUNT_EXIT_SYSTEM;
     }

@@ -20,6 +20,7 @@
 
 #include "dlm/fence.h"
 #include "fs/base/check.h"
+#include "fs/base/local_socket.h"
 #include "fs/base/log.h"
 #include "fs/daemon/guard_commands.h"
 #include "fs/daemon/guard_watchdog.h"
@@ -181,6 +182,26 @@ static void test_watchdog(void **state)
     unlink(path);
 }
 
+// watchdog-mux feeds the hardware only when its clients have been silent for a second.
+static void test_watchdog_multiplexer(void **state)
+{
+    struct guard_watchdog watchdog;
+    char path[] = "/tmp/lunfs-unit-XXXXXX", found[16];
+    (void)state;
+    close(mkostemp(path, O_CLOEXEC));
+    int listener = local_socket_listen(path, 1);
+    assert_int_equal(guard_watchdog_open(&watchdog, path, 5000), 0);
+    int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    for (uint64_t now_ms = 17000; now_ms <= 30000; now_ms += 500)
+        guard_watchdog_pet(&watchdog, now_ms); // writes at 17, 20 and 30 s
+    guard_watchdog_close(&watchdog, true);
+    assert_int_equal(read(client, found, sizeof(found)), 4);
+    assert_memory_equal(found, "\0\0\0V", 4);
+    close(client);
+    close(listener);
+    unlink(path);
+}
+
 // --- the abort of a connection ---------------------------------------------------------------
 
 // A mount whose daemon reads nothing: its users wait for ever, until the abort.
@@ -222,6 +243,7 @@ int main(void)
         cmocka_unit_test(test_command_that_hangs_is_killed),
         cmocka_unit_test(test_end_leaves_no_command),
         cmocka_unit_test(test_watchdog),
+        cmocka_unit_test(test_watchdog_multiplexer),
         cmocka_unit_test(test_abort_answers_who_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -46,9 +46,10 @@ static const struct tool_verb verbs[] = {
     {"du", "FILE|DIRECTORY... [--json]",
      "shows what files take for themselves, and what they share", "  lunfs du /vm/guests\n",
      tool_du},
-    {"fence", "[confirm] NODE [MOUNT] [--yes]",
+    {"fence", "[confirm|test] NODE [MOUNT] [--yes]",
      "puts a node out of the cluster; confirm: vouches that it is down",
      "  lunfs fence n2\n"
+     "  lunfs fence test n2          fence n2 and check that its writes stop\n"
      "  lunfs fence confirm n2       after its power was cut by hand\n",
      tool_fence},
     {"freeze", "MOUNT [--timeout SECONDS]",

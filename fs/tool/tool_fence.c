@@ -8,6 +8,9 @@
 #include "fs/base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
+#include "fs/tool/tool_fence_test.h"
+
+enum { NAME_BYTES = 256 };
 
 static void warn(bool is_confirm, const char *node)
 {
@@ -56,23 +59,61 @@ static bool find_target(const struct tool_options *options, int mount_index,
     return target->is_mounted;
 }
 
-// Whether the cluster knows a node of that name or id; says so if not.
-static bool is_known(const struct tool_target *target, const char *node)
+// Copies the name of the node that has this name or id; `node` NULL: of the first other node.
+// 1 if there is one, 0 if not, -1 if the daemon does not answer.
+static int find_node(const struct tool_target *target, const char *node, char name[NAME_BYTES])
 {
     struct json_object *result = tool_target_ask(target, "nodes", NULL);
     bool is_there = false;
     if (result == NULL)
-        return false;
+        return -1;
     for (unsigned i = 0; i < tool_count(result, "nodes") && !is_there; i++) {
         struct json_object *row = tool_element(result, "nodes", i);
         char id[24];
         snprintf(id, sizeof(id), "%llu", tool_number(row, "node_id"));
-        is_there = strcmp(tool_text(row, "name"), node) == 0 || strcmp(id, node) == 0;
+        snprintf(name, NAME_BYTES, "%s", tool_text(row, "name"));
+        is_there = node == NULL ? !tool_flag(row, "self")
+                                : strcmp(name, node) == 0 || strcmp(id, node) == 0;
     }
     json_object_put(result);
-    if (!is_there)
-        tool_fail(0, "%s: there is no node %s (lunfs nodes shows them)", target->name, node);
     return is_there;
+}
+
+// Whether the cluster knows a node of that name or id; says so if not.
+static bool is_known(const struct tool_target *target, const char *node)
+{
+    char name[NAME_BYTES];
+    int found = find_node(target, node, name);
+    if (found == 0)
+        tool_fail(0, "%s: there is no node %s (lunfs nodes shows them)", target->name, node);
+    return found == 1;
+}
+
+// fence test [NODE] [MOUNT]. Returns -1 if that means a node whose name is "test".
+static int run_test(const struct tool_options *options)
+{
+    struct tool_target target;
+    char name[NAME_BYTES];
+    TEXT(why, 512);
+    bool has_node = options->argument_count == 3 ||
+                    (options->argument_count == 2 && strpbrk(options->arguments[1], "/=") == NULL &&
+                     access(options->arguments[1], F_OK) != 0);
+    if (!find_target(options, 1 + has_node, &target, &why))
+        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    int found = has_node ? 0 : find_node(&target, "test", name);
+    if (found != 0)
+        return found == 1 ? -1 : TOOL_EXIT_FAILURE;
+    const char *node = has_node ? options->arguments[1] : name;
+    if (has_node && !is_known(&target, node))
+        return TOOL_EXIT_FAILURE;
+    if (!has_node && find_node(&target, NULL, name) != 1)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: the fence test needs a second node", target.name);
+    if (!options->yes) {
+        fputs("This test really fences a node. A fence command may power it off.\n", stderr);
+        if (!is_sure(false, node))
+            return tool_fail(TOOL_EXIT_FAILURE, "not done");
+    }
+    return tool_fence_test(&target, node);
 }
 
 int tool_fence(const struct tool_verb *verb, int argc, char **argv)
@@ -81,6 +122,10 @@ int tool_fence(const struct tool_verb *verb, int argc, char **argv)
     struct tool_target target;
     TEXT(why, 512);
     int exit_code = tool_parse(verb, argc, argv, 1, 3, &options);
+    if (exit_code >= 0)
+        return exit_code;
+    if (strcmp(options.arguments[0], "test") == 0)
+        exit_code = run_test(&options);
     if (exit_code >= 0)
         return exit_code;
     bool is_confirm = strcmp(options.arguments[0], "confirm") == 0;

@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunfs fence test: fences a running node and checks on the LUN that its writes stop.
+#pragma once
+
+struct tool_target;
+
+// `node` is the name or id of another running member. Prints each step; returns the exit code.
+int tool_fence_test(const struct tool_target *mount, const char *node);

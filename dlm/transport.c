@@ -191,13 +191,14 @@ static void peer_down(struct transport_peer *peer, const char *reason)
     bool was_up = peer->phase == PEER_UP;
     peer->phase = PEER_DOWN;
     peer->stream = NULL;
+    transport_dial_cancel(peer);
     environment_timer_disarm(transport->config.environment, &peer->timer);
     if (!was_up)
         return;
     session_disconnect(peer->session);
     peer->stats.is_up = false;
     peer->stats.since_ns = environment_boot_ns(transport->config.environment);
-    log_notice(transport->config.log, "the lock link to %s (%s) is down: %s", peer->host->name,
+    log_notice(transport->config.log, "the lock link to %s (%s) is down: %s", peer->host.name,
                peer->stats.address, reason);
     transport->config.link_changed(transport->config.context, peer->node, false,
                                    peer->stats.since_ns);
@@ -253,6 +254,7 @@ static void peer_up(struct transport_peer *peer, struct tls_stream *stream,
     }
     environment_timer_disarm(transport->config.environment, &peer->timer);
     peer->phase = PEER_UP;
+    peer->dial.first = 0;
     peer->backoff_ns = TRANSPORT_BACKOFF_NS_MIN;
     peer->stats.is_up = true;
     peer->stats.connects++;
@@ -402,44 +404,20 @@ static size_t outgoing_received(void *context, const uint8_t *bytes, size_t leng
     return taken;
 }
 
-static int connect_socket(const struct transport_peer *peer, uint32_t index,
-                          struct sockaddr_storage *address)
-{
-    struct sockaddr_storage from = peer->transport->self->addresses[0];
-    socklen_t bytes =
-        address->ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
-    if (index < peer->transport->self->address_count)
-        from = peer->transport->self->addresses[index]; // so that the other end knows us
-    int fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return -errno;
-    transport_socket_tune(fd);
-    if (from.ss_family == address->ss_family && bind(fd, (struct sockaddr *)&from, bytes) != 0)
-        log_debug(peer->transport->config.log, "the lock link takes any source address");
-    if (connect(fd, (struct sockaddr *)address, bytes) != 0 && errno != EINPROGRESS) {
-        int result = -errno;
-        close(fd);
-        return result;
-    }
-    return fd;
-}
-
-static void peer_connect(struct transport_peer *peer)
+void transport_peer_dialled(struct transport_peer *peer, int fd,
+                            const struct sockaddr_storage *address)
 {
     static const struct tls_stream_callbacks callbacks = {.opened = outgoing_opened,
                                                           .received = outgoing_received,
                                                           .writable = peer_writable,
                                                           .closed = peer_closed};
     struct transport *transport = peer->transport;
-    uint32_t index = peer->attempts++ % peer->host->address_count;
-    struct sockaddr_storage address = peer->host->addresses[index];
-    transport_address_set_port(&address, peer->port);
-    transport_address_text(&address, peer->stats.address, sizeof(peer->stats.address));
-    int fd = connect_socket(peer, index, &address);
     if (fd < 0) {
+        peer->phase = PEER_DOWN;
         peer_retry(peer);
         return;
     }
+    transport_address_text(address, peer->stats.address, sizeof(peer->stats.address));
     peer->phase = PEER_CONNECTING;
     peer->stream =
         tls_stream_new(transport->config.environment, transport->tls, fd, true,
@@ -447,6 +425,12 @@ static void peer_connect(struct transport_peer *peer)
     environment_timer_arm(transport->config.environment, &peer->timer,
                           environment_boot_ns(transport->config.environment) +
                               TRANSPORT_HANDSHAKE_NS);
+}
+
+static void peer_connect(struct transport_peer *peer)
+{
+    peer->phase = PEER_DIALLING;
+    transport_dial(peer);
 }
 
 static void peer_timer(struct environment_timer *timer)
@@ -473,6 +457,7 @@ static void peer_end(struct transport_peer *peer)
     peer->stream = NULL;
     peer->phase = PEER_DOWN;
     environment_timer_disarm(transport->config.environment, &peer->timer);
+    transport_dial_cancel(peer);
     TAILQ_REMOVE(&transport->peers, peer, link);
     peer_leave(peer);
 }
@@ -496,14 +481,15 @@ void transport_peer_add(struct transport *transport, struct dlm_node node, uint1
     if (peer != NULL)
         peer_end(peer);
     const struct transport_node *host = transport_node_find(transport, node.node_id);
-    if (host == NULL || host == transport->self)
+    if (node.node_id == transport->self.node_id)
         return;
     struct session_config session = {.unacked_bytes_max = TRANSPORT_UNACKED_BYTES_MAX};
     peer = calloc(1, sizeof(*peer));
     CHECK(peer != NULL);
     peer->transport = transport;
     peer->node = peer->stats.peer = node;
-    peer->host = host;
+    if (host != NULL)
+        peer->host = *host;
     peer->port = port;
     peer->session = session_new(&session);
     peer->timer.fire = peer_timer;
@@ -546,17 +532,45 @@ static bool identity_is_known(void *context, const char *identity)
            transport_node_find(context, node_id) != NULL;
 }
 
+static void take_nodes(struct transport *transport, const struct transport_node *nodes,
+                       uint32_t node_count)
+{
+    CHECK(node_count <= DLM_NODES_MAX);
+    transport->node_count = node_count;
+    memcpy(transport->nodes, nodes, node_count * sizeof(nodes[0]));
+    const struct transport_node *self =
+        transport_node_find(transport, transport->config.hello.sender.node_id);
+    CHECK(self != NULL && self->address_count > 0);
+    transport->self = *self;
+}
+
+void transport_set_nodes(struct transport *transport, const struct transport_node *nodes,
+                         uint32_t node_count)
+{
+    struct transport_peer *peer;
+    take_nodes(transport, nodes, node_count);
+    transport_listen_update(transport);
+    TAILQ_FOREACH (peer, &transport->peers, link) {
+        const struct transport_node *host = transport_node_find(transport, peer->node.node_id);
+        if (host != NULL)
+            peer->host = *host;
+    }
+}
+
+void transport_set_key(struct transport *transport, const uint8_t key[TRANSPORT_KEY_BYTES])
+{
+    tls_context_set_key(transport->tls, key);
+}
+
 int transport_new(const struct transport_config *config, struct transport **out)
 {
     struct transport *transport = calloc(1, sizeof(*transport));
     char identity[TLS_IDENTITY_BYTES_MAX];
-    CHECK(transport != NULL && config->node_count <= DLM_NODES_MAX);
+    CHECK(transport != NULL);
     transport->config = *config;
-    transport->node_count = config->node_count;
-    memcpy(transport->nodes, config->nodes, config->node_count * sizeof(config->nodes[0]));
+    explicit_bzero(transport->config.key, sizeof(transport->config.key));
     transport->config.nodes = transport->nodes;
-    transport->self = transport_node_find(transport, config->hello.sender.node_id);
-    CHECK(transport->self != NULL && transport->self->address_count > 0);
+    take_nodes(transport, config->nodes, config->node_count);
     for (uint32_t i = 0; i < TRANSPORT_ADDRESSES_MAX; i++)
         transport->listeners[i].fd = -1;
     TAILQ_INIT(&transport->callers);

@@ -6,7 +6,7 @@
 //   frames of the lock core
 //   └─ session frames (dlm/session.h): sequence numbers, acks, resend
 //      └─ TLS 1.3, PSK; identity "lunfs NODE_ID"
-//         └─ TCP, ring0's address, then ring1's
+//         └─ TCP, over the first of corosync's links that answers
 //
 // The node with the lower id connects to the one with the higher. First bytes each way: the hello
 // of dlm/message.h. A peer that fails the handshake, is not in the node list,
@@ -27,7 +27,7 @@
 
 enum {
     TRANSPORT_KEY_BYTES = 32,
-    TRANSPORT_ADDRESSES_MAX = 2, // ring0, ring1
+    TRANSPORT_ADDRESSES_MAX = 8, // corosync's links
     TRANSPORT_NAME_BYTES = 64,
 };
 
@@ -39,8 +39,8 @@ void transport_key_derive(uint8_t key[TRANSPORT_KEY_BYTES], const uint8_t *authk
 struct transport_node {
     uint32_t node_id;
     char name[TRANSPORT_NAME_BYTES];
-    struct sockaddr_storage addresses[TRANSPORT_ADDRESSES_MAX]; // port 0
-    uint32_t address_count;
+    struct sockaddr_storage addresses[TRANSPORT_ADDRESSES_MAX]; // by link; port 0; AF_UNSPEC: none
+    uint32_t address_count; // the highest link with an address, plus one
 };
 
 struct transport;
@@ -53,6 +53,7 @@ struct transport_config {
     const struct transport_node *nodes; // copied
     uint32_t node_count;                // ours among them
     uint16_t port;                      // 0: any
+    uint16_t spare_ports;               // how many ports after `port` to try if it is in use
     void *context;
     // A payload of the session with `from`, in order, once. The bytes are valid during the call.
     void (*deliver)(void *context, struct dlm_node from, const uint8_t *bytes, size_t length);
@@ -67,9 +68,16 @@ struct transport_config {
 int transport_new(const struct transport_config *config, struct transport **transport);
 void transport_free(struct transport *transport);
 uint16_t transport_port(const struct transport *transport);
+// Replaces the node list, which must contain this node. Established connections stay; listeners
+// follow this node's addresses, and peers that were unknown so far are connected.
+void transport_set_nodes(struct transport *transport, const struct transport_node *nodes,
+                         uint32_t node_count);
+// Later handshakes use this key. Established connections stay.
+void transport_set_key(struct transport *transport, const uint8_t key[TRANSPORT_KEY_BYTES]);
 
 // A member of the view: a link to it is kept up from now on. Again with the same incarnation:
-// takes note of the port. Another incarnation: the old session ends, a new one begins.
+// takes note of the port. Another incarnation: the old session ends, a new one begins. A peer that
+// is not in the node list yet gets its session at once and its connection when it is.
 void transport_peer_add(struct transport *transport, struct dlm_node peer, uint16_t port);
 // Not in the view any more: the link is cut, what was queued is dropped.
 void transport_peer_remove(struct transport *transport, struct dlm_node peer);

@@ -3,6 +3,7 @@
 //
 //   transport.c         peers and their sessions: connecting, reconnecting, frames in and out
 //   transport_listen.c  who knocks: accept, hello, handing the connection to its peer
+//   transport_dial.c    the TCP connection to a peer, over any link
 //   transport_tls.c     one TLS connection        transport_key.c  the key
 #pragma once
 
@@ -25,15 +26,32 @@ enum {
 
 enum transport_peer_phase {
     PEER_DOWN,       // no connection; if we are to connect, the timer is armed
-    PEER_CONNECTING, // TCP, TLS, hello: the timer says how long it may take
+    PEER_DIALLING,   // TCP
+    PEER_CONNECTING, // TLS, hello: the timer says how long it may take
     PEER_UP,
+};
+
+// A connect(2) that is under way on one link.
+struct transport_attempt {
+    struct transport_peer *peer;
+    struct environment_watch *watch; // NULL: none is under way
+    int fd;
+    struct sockaddr_storage address;
+};
+
+struct transport_dial {
+    struct transport_attempt attempts[TRANSPORT_ADDRESSES_MAX];
+    struct environment_timer timer;
+    uint32_t first; // the link to begin with
+    uint32_t tried_count;
+    bool is_last; // all links have been tried: the timer ends the dial
 };
 
 struct transport_peer {
     TAILQ_ENTRY(transport_peer) link;
     struct transport *transport;
     struct dlm_node node;
-    const struct transport_node *host; // what corosync's nodelist says of it
+    struct transport_node host; // what corosync's node list last said of it
     uint16_t port;
     struct session *session;
     bool is_lost;    // the session cannot be resumed: nothing is tried any more
@@ -43,8 +61,8 @@ struct transport_peer {
     struct tls_stream *stream;
     struct environment_timer timer;
     uint64_t backoff_ns;
-    uint32_t attempts; // which address is next
-    bool is_dirty;     // has something to write at the end of this turn
+    struct transport_dial dial;
+    bool is_dirty; // has something to write at the end of this turn
     bool has_been_up;
     struct transport_link stats;
 };
@@ -61,6 +79,7 @@ struct transport_caller {
 struct transport_listener {
     struct transport *transport;
     int fd; // -1: none
+    struct sockaddr_storage address;
     struct environment_watch *watch;
 };
 
@@ -68,7 +87,7 @@ struct transport {
     struct transport_config config;
     struct transport_node nodes[DLM_NODES_MAX];
     uint32_t node_count;
-    const struct transport_node *self;
+    struct transport_node self;
     struct tls_context *tls;
     uint16_t port;
     struct transport_listener listeners[TRANSPORT_ADDRESSES_MAX];
@@ -96,9 +115,21 @@ void transport_complain(struct transport *transport, int error, const char *addr
 void transport_address_text(const struct sockaddr_storage *address, char *text, size_t bytes);
 
 void transport_socket_tune(int fd);
+// The end of a dial: `fd` is connected to `address` and is taken over, or is -1.
+void transport_peer_dialled(struct transport_peer *peer, int fd,
+                            const struct sockaddr_storage *address);
+
+// --- transport_dial.c ------------------------------------------------------------------------
+
+// Ends with transport_peer_dialled, possibly before it returns, unless it is cancelled.
+void transport_dial(struct transport_peer *peer);
+void transport_dial_cancel(struct transport_peer *peer);
 
 // --- transport_listen.c ----------------------------------------------------------------------
 
 int transport_listen(struct transport *transport);
+// Closes and opens listeners so that they match this node's addresses.
+void transport_listen_update(struct transport *transport);
+socklen_t transport_address_bytes(const struct sockaddr_storage *address);
 void transport_listen_end(struct transport *transport);
 void transport_address_set_port(struct sockaddr_storage *address, uint16_t port);

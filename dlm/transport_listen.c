@@ -152,7 +152,7 @@ static void somebody_knocks(void *argument, unsigned what)
     close(fd);
 }
 
-static socklen_t address_bytes(const struct sockaddr_storage *address)
+socklen_t transport_address_bytes(const struct sockaddr_storage *address)
 {
     return address->ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
 }
@@ -172,18 +172,20 @@ static uint16_t address_port(const struct sockaddr_storage *address)
     return ntohs(((const struct sockaddr_in6 *)address)->sin6_port);
 }
 
-static int listen_on(struct transport *transport, uint32_t index)
+static int listen_on(struct transport *transport, uint32_t link)
 {
-    struct transport_listener *listener = &transport->listeners[index];
-    struct sockaddr_storage address = transport->self->addresses[index];
+    struct transport_listener *listener = &transport->listeners[link];
+    struct sockaddr_storage address = transport->self.addresses[link];
     int one = 1;
     transport_address_set_port(&address, transport->port);
     int fd = socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -errno;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+    // The link's interface may come up later. This option also applies to IPv6 sockets.
+    setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
     socklen_t length = sizeof(address);
-    if (bind(fd, (struct sockaddr *)&address, address_bytes(&address)) != 0 ||
+    if (bind(fd, (struct sockaddr *)&address, transport_address_bytes(&address)) != 0 ||
         listen(fd, BACKLOG) != 0 || getsockname(fd, (struct sockaddr *)&address, &length) != 0) {
         int result = -errno;
         close(fd);
@@ -192,32 +194,94 @@ static int listen_on(struct transport *transport, uint32_t index)
     transport->port = address_port(&address);
     listener->transport = transport;
     listener->fd = fd;
+    listener->address = transport->self.addresses[link];
     listener->watch = environment_event_watch_fd(transport->config.environment, fd,
                                                  ENVIRONMENT_READABLE, somebody_knocks, listener);
     return 0;
 }
 
+static void listener_close(struct transport_listener *listener)
+{
+    if (listener->fd < 0)
+        return;
+    environment_event_unwatch(listener->watch);
+    close(listener->fd);
+    listener->fd = -1;
+}
+
+static void listeners_close(struct transport *transport)
+{
+    for (uint32_t link = 0; link < TRANSPORT_ADDRESSES_MAX; link++)
+        listener_close(&transport->listeners[link]);
+}
+
+// Two links may share an address; one listener then serves both.
+static bool needs_listener(const struct transport *transport, uint32_t link)
+{
+    const struct sockaddr_storage *address = &transport->self.addresses[link];
+    for (uint32_t i = 0; i < TRANSPORT_ADDRESSES_MAX; i++) {
+        const struct transport_listener *listener = &transport->listeners[i];
+        if (listener->fd >= 0 && same_host(&listener->address, address))
+            return false;
+    }
+    return address->ss_family != AF_UNSPEC;
+}
+
+static void warn_not_listening(struct transport *transport, uint32_t link, int error)
+{
+    log_warning(transport->config.log, "cannot listen on TCP port %u of link %u: %s",
+                transport->port, link, error_text(error));
+}
+
+// Peers learn one port for all links, so it must be free on all of them. A link that fails for
+// another reason is left out, unless all do.
+static int listen_at(struct transport *transport, uint16_t port)
+{
+    bool is_listening = false;
+    int result = 0;
+    transport->port = port;
+    for (uint32_t link = 0; link < TRANSPORT_ADDRESSES_MAX; link++) {
+        if (!needs_listener(transport, link))
+            continue;
+        result = listen_on(transport, link);
+        if (result == -EADDRINUSE) {
+            listeners_close(transport);
+            return result;
+        }
+        if (result == 0)
+            is_listening = true;
+        else
+            warn_not_listening(transport, link, result);
+    }
+    return is_listening ? 0 : result;
+}
+
 int transport_listen(struct transport *transport)
 {
-    transport->port = transport->config.port;
-    int result = listen_on(transport, 0);
-    for (uint32_t i = 1; i < transport->self->address_count && result == 0; i++) {
-        int other = listen_on(transport, i);
-        if (other != 0)
-            log_warning(transport->config.log, "the lock port is not open on ring %u: %s", i,
-                        error_text(other));
-    }
+    const struct transport_config *config = &transport->config;
+    int result = listen_at(transport, config->port);
+    for (uint32_t i = 1; i <= config->spare_ports && result == -EADDRINUSE; i++)
+        result = listen_at(transport, (uint16_t)(config->port + i));
     return result;
+}
+
+void transport_listen_update(struct transport *transport)
+{
+    for (uint32_t link = 0; link < TRANSPORT_ADDRESSES_MAX; link++) {
+        struct transport_listener *listener = &transport->listeners[link];
+        if (!same_host(&listener->address, &transport->self.addresses[link]))
+            listener_close(listener);
+    }
+    for (uint32_t link = 0; link < TRANSPORT_ADDRESSES_MAX; link++) {
+        int result = needs_listener(transport, link) ? listen_on(transport, link) : 0;
+        if (result != 0)
+            warn_not_listening(transport, link, result);
+    }
 }
 
 void transport_listen_end(struct transport *transport)
 {
-    for (uint32_t i = 0; i < TRANSPORT_ADDRESSES_MAX; i++) {
-        if (transport->listeners[i].fd < 0)
-            continue;
-        environment_event_unwatch(transport->listeners[i].watch);
-        close(transport->listeners[i].fd);
-    }
+    listeners_close(transport);
     while (!TAILQ_EMPTY(&transport->callers)) {
         tls_stream_close(TAILQ_FIRST(&transport->callers)->stream);
         caller_free(TAILQ_FIRST(&transport->callers));

@@ -119,6 +119,11 @@ struct tls_context *tls_context_new(const uint8_t key[TLS_KEY_BYTES], const char
     return tls;
 }
 
+void tls_context_set_key(struct tls_context *tls, const uint8_t key[TLS_KEY_BYTES])
+{
+    memcpy(tls->key, key, sizeof(tls->key));
+}
+
 void tls_context_free(struct tls_context *tls)
 {
     SSL_CTX_free(tls->ssl);

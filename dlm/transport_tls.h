@@ -23,6 +23,8 @@ typedef bool tls_identity_is_known(void *context, const char *identity);
 // Never NULL. `identity` is ours as a client.
 struct tls_context *tls_context_new(const uint8_t key[TLS_KEY_BYTES], const char *identity,
                                     tls_identity_is_known *is_known, void *context);
+// For later handshakes.
+void tls_context_set_key(struct tls_context *tls, const uint8_t key[TLS_KEY_BYTES]);
 void tls_context_free(struct tls_context *tls);
 
 struct tls_stream_callbacks {

@@ -3,7 +3,6 @@
 #include <corosync/cmap.h>
 #include <corosync/votequorum.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
@@ -12,18 +11,11 @@
 #include <string.h>
 
 #include "dlm/membership_corosync.h"
-#include "fs/base/cleanup.h"
 #include "fs/base/error.h"
+#include "fs/base/text.h"
 
-static bool get_string(cmap_handle_t cmap, const char *key, char *text, size_t bytes)
-{
-    char *value = NULL;
-    if (cmap_get_string(cmap, key, &value) != CS_OK)
-        return false;
-    snprintf(text, bytes, "%s", value);
-    free(value);
-    return true;
-}
+_Static_assert((int)TRANSPORT_ADDRESSES_MAX == (int)COROSYNC_LINKS_MAX,
+               "one address for each link");
 
 static uint32_t get_number(cmap_handle_t cmap, const char *key)
 {
@@ -31,64 +23,75 @@ static uint32_t get_number(cmap_handle_t cmap, const char *key)
     return cmap_get_uint32(cmap, key, &value) == CS_OK ? value : 0;
 }
 
-static void add_address(struct transport_node *node, const char *text)
+static bool get_host(cmap_handle_t cmap, uint32_t position, uint32_t link, char host[NI_MAXHOST])
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
-    if (node->address_count == TRANSPORT_ADDRESSES_MAX ||
-        getaddrinfo(text, NULL, &hints, &found) != 0)
-        return;
-    if (found->ai_addrlen <= sizeof(node->addresses[0]))
-        memcpy(&node->addresses[node->address_count++], found->ai_addr, found->ai_addrlen);
-    freeaddrinfo(found);
+    char key[CMAP_KEYNAME_MAXLEN];
+    snprintf(key, sizeof(key), "nodelist.node.%u.ring%u_addr", position, link);
+    return corosync_map_string(cmap, key, host, NI_MAXHOST);
 }
 
-static bool read_node(cmap_handle_t cmap, uint32_t position, struct transport_node *node)
+// 0 if there is no node at this position.
+static uint32_t get_node_id(cmap_handle_t cmap, uint32_t position)
 {
-    char key[CMAP_KEYNAME_MAXLEN], text[NI_MAXHOST];
-    memset(node, 0, sizeof(*node));
+    char key[CMAP_KEYNAME_MAXLEN], host[NI_MAXHOST];
     snprintf(key, sizeof(key), "nodelist.node.%u.nodeid", position);
-    node->node_id = get_number(cmap, key);
-    if (node->node_id == 0)
-        return false;
-    for (uint32_t ring = 0; ring < TRANSPORT_ADDRESSES_MAX; ring++) {
-        snprintf(key, sizeof(key), "nodelist.node.%u.ring%u_addr", position, ring);
-        if (get_string(cmap, key, text, sizeof(text)))
-            add_address(node, text);
-    }
+    uint32_t node_id = get_number(cmap, key);
+    if (node_id == 0 && get_host(cmap, position, 0, host))
+        return corosync_map_generated_id(cmap, host);
+    return node_id;
+}
+
+// Any of the links may be missing, link 0 included. False if a host name does not resolve.
+static bool read_node(cmap_handle_t cmap, uint32_t position, struct transport_node *node,
+                      struct log *log)
+{
+    char key[CMAP_KEYNAME_MAXLEN], host[NI_MAXHOST];
+    bool is_resolved = true;
     snprintf(key, sizeof(key), "nodelist.node.%u.name", position);
-    if (!get_string(cmap, key, node->name, sizeof(node->name)))
+    if (!corosync_map_string(cmap, key, node->name, sizeof(node->name)))
         snprintf(node->name, sizeof(node->name), "node%u", node->node_id);
-    return node->address_count > 0;
+    for (uint32_t link = 0; link < TRANSPORT_ADDRESSES_MAX; link++) {
+        if (!get_host(cmap, position, link, host))
+            continue;
+        if (corosync_map_resolve(cmap, host, &node->addresses[link])) {
+            node->address_count = link + 1;
+            continue;
+        }
+        log_warning(log, "cannot resolve %s, the ring%u_addr of %s", host, link, node->name);
+        is_resolved = false;
+    }
+    return is_resolved;
 }
 
 // Positions may have gaps: a node that was removed leaves one.
-static int read_nodes(cmap_handle_t cmap, struct corosync_config *config)
+static int read_nodes(cmap_handle_t cmap, struct corosync_config *config, struct log *log)
 {
     enum { POSITIONS_MAX = 4 * MEMBERSHIP_NODES_MAX };
-    struct transport_node node;
     for (uint32_t position = 0; position < POSITIONS_MAX; position++) {
-        if (!read_node(cmap, position, &node))
+        uint32_t node_id = get_node_id(cmap, position);
+        if (node_id == 0)
             continue;
-        if (config->node_count == MEMBERSHIP_NODES_MAX)
+        if (config->node_count == MEMBERSHIP_NODES_MAX) {
+            log_error(log, ERROR_COROSYNC, "corosync's node list has more than %d nodes",
+                      MEMBERSHIP_NODES_MAX);
             return -E2BIG;
-        config->nodes[config->node_count++] = node;
+        }
+        struct transport_node *node = &config->nodes[config->node_count++];
+        node->node_id = node_id;
+        if (!read_node(cmap, position, node, log))
+            config->has_unresolved = true;
     }
     return 0;
 }
 
 static int read_key(cmap_handle_t cmap, struct corosync_config *config, struct log *log)
 {
-    char path[4096] = "/etc/corosync/authkey";
-    get_string(cmap, "totem.keyfile", path, sizeof(path));
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t got = fd >= 0 ? read(fd, config->key, sizeof(config->key)) : -1;
-    if (got <= 0) {
-        log_error(log, ERROR_COROSYNC, "corosync's key %s cannot be read: %s", path,
-                  got < 0 ? strerror(errno) : "it is empty");
-        return -ERROR_COROSYNC;
-    }
-    config->key_bytes = (size_t)got;
-    return 0;
+    TEXT(why, 512);
+    config->key_bytes = corosync_map_key(cmap, config->key, &why);
+    if (config->key_bytes > 0)
+        return 0;
+    log_error(log, ERROR_COROSYNC, "%s", why.bytes);
+    return -ERROR_COROSYNC;
 }
 
 // Rule 26: of two nodes both stay quorate after a cut. Only with wait_for_all does one that comes
@@ -130,23 +133,28 @@ static void make_cluster_id(struct corosync_config *config)
 static int read_all(cmap_handle_t cmap, struct corosync_config *config, struct log *log)
 {
     memset(config, 0, sizeof(*config));
-    get_string(cmap, "totem.cluster_name", config->cluster_name, sizeof(config->cluster_name));
+    corosync_map_string(cmap, "totem.cluster_name", config->cluster_name,
+                        sizeof(config->cluster_name));
     config->token_ms = get_number(cmap, "runtime.config.totem.token");
-    int result = read_nodes(cmap, config);
+    int result = read_nodes(cmap, config, log);
     if (result != 0)
         return result;
-    struct transport_node self;
-    if (!read_node(cmap, get_number(cmap, "nodelist.local_node_pos"), &self)) {
-        log_error(log, ERROR_COROSYNC, "this node is not in corosync's node list");
+    config->node_id = get_node_id(cmap, get_number(cmap, "nodelist.local_node_pos"));
+    const struct transport_node *self = corosync_config_node(config, config->node_id);
+    if (self == NULL || self->address_count == 0) {
+        log_error(log, ERROR_COROSYNC, "this node has no usable address in corosync's node list");
         return -ERROR_COROSYNC;
     }
-    config->node_id = self.node_id;
     result = read_key(cmap, config, log);
-    if (result == 0)
-        result = read_quorum(config, log);
-    if (result == 0)
-        make_cluster_id(config);
-    return result;
+    if (result != 0)
+        return result;
+    // A read that fails looks like a missing entry: corosync must have been there throughout.
+    if (get_number(cmap, "runtime.config.totem.token") == 0) {
+        log_error(log, ERROR_COROSYNC, "corosync stopped while its configuration was read");
+        return -ERROR_COROSYNC;
+    }
+    make_cluster_id(config);
+    return read_quorum(config, log);
 }
 
 int corosync_config_read(struct corosync_config *config, struct log *log)
@@ -159,6 +167,12 @@ int corosync_config_read(struct corosync_config *config, struct log *log)
     int result = read_all(cmap, config, log);
     cmap_finalize(cmap);
     return result;
+}
+
+int corosync_config_reread(struct corosync_config *config, struct log *log)
+{
+    int result = corosync_config_read(config, log);
+    return result == -ERROR_TWO_NODE ? 0 : result;
 }
 
 const struct transport_node *corosync_config_node(const struct corosync_config *config,

@@ -7,23 +7,25 @@
 //   group "lunfs-FORMATID-guards"   the guards; drained(slot, incarnation) comes from here
 //
 // What the machine relies on, as corosync 3.1 has it, is what tests/sim/totem.c plays.
-// All on the core's thread; nothing blocks after corosync_open.
+// All on the core's thread; nothing blocks between corosync_open and corosync_leave.
 #pragma once
 
 #include "dlm/membership.h"
 #include "dlm/transport.h"
+#include "fs/base/corosync_map.h"
 #include "fs/base/environment.h"
 #include "fs/base/log.h"
 
-enum { COROSYNC_KEY_BYTES_MAX = 4096, COROSYNC_NAME_BYTES = 128 };
+enum { COROSYNC_NAME_BYTES = 128 };
 
-// What the configuration says, read once.
+// What the configuration says.
 struct corosync_config {
     char cluster_name[COROSYNC_NAME_BYTES];
     uint8_t cluster_id[16]; // of the cluster's name and key: equal on its nodes, unlike elsewhere
     uint32_t node_id;       // ours
     uint32_t node_count;
     struct transport_node nodes[MEMBERSHIP_NODES_MAX];
+    bool has_unresolved; // a host name in the node list could not be resolved
     bool is_two_node;
     bool has_wait_for_all;
     uint32_t token_ms;
@@ -34,11 +36,23 @@ struct corosync_config {
 // Reads cmap and the key file. 0; -ERROR_COROSYNC with the reason logged (not running, not in the
 // node list, no key); -ERROR_TWO_NODE (rule 26); -E2BIG with more nodes than we can.
 int corosync_config_read(struct corosync_config *config, struct log *log);
+// The same for a volume that is mounted: two_node without wait_for_all is only a warning.
+int corosync_config_reread(struct corosync_config *config, struct log *log);
 // NULL if unknown.
 const struct transport_node *corosync_config_node(const struct corosync_config *config,
                                                   uint32_t node_id);
 // Wipes the key.
 void corosync_config_wipe(struct corosync_config *config);
+
+// Calls `changed` on the core's thread with the current configuration: once at the start, after
+// each reload, and after each restart of corosync. `fresh` is valid during the call and may equal
+// the previous one. 0, or -errno with the reason logged.
+struct corosync_watch;
+typedef void corosync_changed(void *context, const struct corosync_config *fresh);
+int corosync_watch_start(struct environment *environment, struct log *log,
+                         corosync_changed *changed, void *context, struct corosync_watch **watch);
+// Waits for a read that is under way. No call of `changed` follows.
+void corosync_watch_stop(struct corosync_watch *watch);
 
 struct corosync;
 

@@ -16,4 +16,5 @@ dlm_PURE  += dlm/lease.c dlm/heartbeat_block.c dlm/heartbeat_machine.c dlm/membe
              dlm/membership_text.c dlm/membership_wishes.c
 dlm_SHELL += dlm/heartbeat.c dlm/claim.c dlm/claim_clock.c dlm/fence.c dlm/fence_command.c dlm/fence_lease.c dlm/fence_reservation.c \
              dlm/transport.c dlm/transport_key.c dlm/transport_listen.c dlm/transport_tls.c \
-             dlm/transport_dial.c dlm/membership_config.c dlm/membership_corosync.c dlm/membership_guard.c
+             dlm/transport_dial.c dlm/membership_config.c dlm/membership_config_watch.c \
+             dlm/membership_corosync.c dlm/membership_guard.c

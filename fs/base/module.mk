@@ -12,5 +12,7 @@ base_SHELL += fs/base/environment_tool.c fs/base/progress.c fs/base/stop_request
 base_SHELL += fs/base/environment_event.c fs/base/errand.c fs/base/post_list.c fs/base/timer_heap.c
 # Reservations of a LUN, asked for by lunfsd's helper.
 base_SHELL += fs/base/reservation_device.c fs/base/reservation_nvme.c fs/base/reservation_scsi.c
+# Corosync's configuration; its users link -lcmap.
+base_SHELL += fs/base/corosync_map.c
 # How long a device may take (rule 10).
 base_SHELL += fs/base/device_multipath.c fs/base/device_timeouts.c

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Three connections to corosync: the workers' group, the guards' group, quorum. They stand and fall
 // together: when one is lost all are closed, the machine is told, and all are tried again.
+//
+// Closing and reopening is done by a thread. These calls wait for corosync's answer, and for 2 s
+// each if corosync ends meanwhile, while the core's thread has I/O to serve (rule 56).
 #include "dlm/membership_corosync.h"
 
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>
 #include <errno.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -19,7 +24,7 @@
 #include "fs/base/error.h"
 
 #define RETRY_BUSY_NS    ((uint64_t)5000000)   // corosync answered TRY_AGAIN
-#define RETRY_CONNECT_NS ((uint64_t)500000000) // corosync is gone
+#define RETRY_CONNECT_NS ((uint64_t)200000000) // corosync is gone
 
 enum { OPEN_TRIES = 500, OPEN_TRY_NS = 20000000 };
 
@@ -31,7 +36,8 @@ struct outgoing {
 
 struct connection {
     struct corosync *corosync;
-    struct environment_watch *watch;
+    struct environment_watch *watch; // NULL unless connected
+    int fd;
     bool is_open;
     bool is_joined; // groups only
 };
@@ -44,6 +50,13 @@ struct corosync {
     quorum_handle_t quorum_handle;
     struct environment_timer timer;
     TAILQ_HEAD(outgoings, outgoing) outgoing;
+    // While it runs, the thread owns the connections, their handles and `node_id`.
+    pthread_t reconnector;
+    bool is_reconnecting;
+    atomic_bool stops_reconnecting;
+    struct environment_post reconnected;
+    uint32_t node_id;
+    bool lacks_quorum_provider;
     bool is_connected;
     bool is_leaving; // cpg_leave when the queue is empty
     bool has_failed; // noticed inside a callback's dispatch
@@ -183,7 +196,7 @@ static void connection_ready(void *argument, unsigned what)
     cs_error_t result = CS_OK;
     (void)what;
     self->busy++;
-    while (result == CS_OK && !self->is_closed && connection->is_open)
+    while (result == CS_OK && !self->is_closed && self->is_connected)
         result = dispatch_one(connection);
     if (result != CS_OK && result != CS_ERR_TRY_AGAIN && !self->is_closed)
         lose(self);
@@ -193,12 +206,10 @@ static void connection_ready(void *argument, unsigned what)
 
 // --- connecting ------------------------------------------------------------------------------
 
-static void watch(struct corosync *self, struct connection *connection, int fd)
+static void note_open(struct connection *connection, int fd)
 {
-    connection->corosync = self;
     connection->is_open = true;
-    connection->watch = environment_event_watch_fd(
-        self->config.environment, fd, ENVIRONMENT_READABLE, connection_ready, connection);
+    connection->fd = fd;
 }
 
 static cs_error_t open_group(struct corosync *self, struct connection *connection,
@@ -213,7 +224,7 @@ static cs_error_t open_group(struct corosync *self, struct connection *connectio
         cpg_finalize(*handle);
         return result;
     }
-    watch(self, connection, fd);
+    note_open(connection, fd);
     return CS_OK;
 }
 
@@ -245,10 +256,9 @@ static cs_error_t open_quorum(struct corosync *self)
                                                 (quorum_model_data_t *)&model, &type, self);
     if (result != CS_OK)
         return result;
-    if (type != QUORUM_SET) {
-        log_error(self->config.log, ERROR_COROSYNC, "corosync has no quorum provider");
+    self->lacks_quorum_provider = type != QUORUM_SET;
+    if (self->lacks_quorum_provider)
         result = CS_ERR_NOT_SUPPORTED;
-    }
     if (result == CS_OK)
         result = quorum_fd_get(self->quorum_handle, &fd);
     if (result == CS_OK)
@@ -257,7 +267,7 @@ static cs_error_t open_quorum(struct corosync *self)
         quorum_finalize(self->quorum_handle);
         return result;
     }
-    watch(self, &self->quorum, fd);
+    note_open(&self->quorum, fd);
     return CS_OK;
 }
 
@@ -290,7 +300,7 @@ static cs_error_t connect_some(struct corosync *self)
     if (result == CS_OK)
         result = join_group(self, &self->workers, self->workers_handle, false);
     if (result == CS_OK)
-        self->self = (struct membership_process){node_id, (uint32_t)getpid()};
+        self->node_id = node_id;
     return result;
 }
 
@@ -299,7 +309,6 @@ static void close_connection(struct connection *connection)
     struct corosync *self = connection->corosync;
     if (!connection->is_open)
         return;
-    environment_event_unwatch(connection->watch);
     if (connection == &self->quorum)
         quorum_finalize(self->quorum_handle);
     else
@@ -329,35 +338,77 @@ static void arm(struct corosync *self, uint64_t in_ns)
                           environment_boot_ns(self->config.environment) + in_ns);
 }
 
+static void set_connected(struct corosync *self, bool is_connected)
+{
+    struct connection *connections[] = {&self->quorum, &self->workers, &self->guards};
+    if (self->is_connected == is_connected)
+        return;
+    self->is_connected = is_connected;
+    for (size_t i = 0; i < sizeof(connections) / sizeof(connections[0]); i++) {
+        struct connection *connection = connections[i];
+        if (is_connected)
+            connection->watch =
+                environment_event_watch_fd(self->config.environment, connection->fd,
+                                           ENVIRONMENT_READABLE, connection_ready, connection);
+        else
+            environment_event_unwatch(connection->watch);
+    }
+    if (is_connected)
+        self->self = (struct membership_process){self->node_id, (uint32_t)getpid()};
+}
+
+static void *reconnect(void *argument)
+{
+    struct corosync *self = argument;
+    cs_error_t result = CS_ERR_LIBRARY;
+    while (result != CS_OK) {
+        bool is_busy = result == CS_ERR_TRY_AGAIN;
+        const struct timespec pause = {.tv_nsec =
+                                           (long)(is_busy ? RETRY_BUSY_NS : RETRY_CONNECT_NS)};
+        if (!is_busy)
+            close_all(self);
+        nanosleep(&pause, NULL);
+        if (atomic_load(&self->stops_reconnecting))
+            return NULL;
+        result = connect_some(self);
+    }
+    environment_event_post(self->config.environment, &self->reconnected);
+    return NULL;
+}
+
+static void start_reconnecting(struct corosync *self)
+{
+    self->is_reconnecting = pthread_create(&self->reconnector, NULL, reconnect, self) == 0;
+    if (!self->is_reconnecting)
+        arm(self, RETRY_CONNECT_NS);
+}
+
+static void reconnected(struct environment_post *post)
+{
+    struct corosync *self =
+        (struct corosync *)(void *)((char *)post - offsetof(struct corosync, reconnected));
+    struct membership_event event = {.type = MEMBERSHIP_EVENT_RECONNECTED};
+    pthread_join(self->reconnector, NULL);
+    self->is_reconnecting = false;
+    set_connected(self, true);
+    log_notice(self->config.log, "corosync is back");
+    self->busy++;
+    tell(self, &event);
+    self->busy--;
+    destroy_if_closed(self);
+}
+
 static void lose(struct corosync *self)
 {
     struct membership_event event = {.type = MEMBERSHIP_EVENT_LOST};
-    bool was_connected = self->is_connected;
-    self->is_connected = false;
-    close_all(self);
+    if (!self->is_connected)
+        return;
+    set_connected(self, false);
     forget_outgoing(self);
-    arm(self, RETRY_CONNECT_NS);
-    if (!was_connected)
+    if (self->is_closed)
         return;
+    start_reconnecting(self);
     log_error(self->config.log, ERROR_COROSYNC, "the connection to corosync is lost");
-    tell(self, &event);
-}
-
-static void reconnect(struct corosync *self)
-{
-    struct membership_event event = {.type = MEMBERSHIP_EVENT_RECONNECTED};
-    cs_error_t result = connect_some(self);
-    if (result == CS_ERR_TRY_AGAIN) {
-        arm(self, RETRY_BUSY_NS);
-        return;
-    }
-    if (result != CS_OK) {
-        close_all(self);
-        arm(self, RETRY_CONNECT_NS);
-        return;
-    }
-    self->is_connected = true;
-    log_notice(self->config.log, "corosync is back");
     tell(self, &event);
 }
 
@@ -405,8 +456,8 @@ static void timer_fired(struct environment_timer *timer)
     self->busy++;
     if (self->is_connected)
         send_waiting(self);
-    else
-        reconnect(self);
+    else if (!self->is_reconnecting)
+        start_reconnecting(self);
     self->busy--;
     destroy_if_closed(self);
 }
@@ -449,6 +500,7 @@ int corosync_open(const struct corosync_open_config *config, struct corosync **o
     CHECK(self != NULL);
     self->config = *config;
     self->timer.fire = timer_fired;
+    self->reconnected.function = reconnected;
     TAILQ_INIT(&self->outgoing);
     self->workers.corosync = self->guards.corosync = self->quorum.corosync = self;
     cs_error_t result = connect_some(self);
@@ -457,13 +509,16 @@ int corosync_open(const struct corosync_open_config *config, struct corosync **o
         result = connect_some(self);
     }
     if (result != CS_OK) {
-        log_error(config->log, ERROR_COROSYNC, "corosync does not let this node in (error %d)",
-                  (int)result);
+        if (self->lacks_quorum_provider)
+            log_error(config->log, ERROR_COROSYNC, "corosync has no quorum provider");
+        else
+            log_error(config->log, ERROR_COROSYNC, "corosync does not let this node in (error %d)",
+                      (int)result);
         close_all(self);
         free(self);
         return -ERROR_COROSYNC;
     }
-    self->is_connected = true;
+    set_connected(self, true);
     *out = self;
     return 0;
 }
@@ -485,6 +540,12 @@ void corosync_close(struct corosync *self)
     self->is_closed = true;
     drain(self);
     environment_timer_disarm(self->config.environment, &self->timer);
+    if (self->is_reconnecting) {
+        atomic_store(&self->stops_reconnecting, true);
+        pthread_join(self->reconnector, NULL);
+        environment_event_post_cancel(self->config.environment, &self->reconnected);
+    }
+    set_connected(self, false);
     close_all(self);
     forget_outgoing(self);
     destroy_if_closed(self);

@@ -13,7 +13,8 @@
 
 #define GUARD_DRAINED_MAGIC 0x44524e55u
 
-enum { JOIN_TRIES = 500, JOIN_TRY_NS = 20000000 };
+// Few tries: the guard has a lease to watch, and opens the connection again later.
+enum { JOIN_TRIES = 10, JOIN_TRY_NS = 20000000 };
 
 struct corosync_guard {
     cpg_handle_t handle;

@@ -103,6 +103,7 @@ struct lease_sighting heartbeat_sighting(const struct heartbeat_content *content
                                    .version = content->version,
                                    .state = content->state,
                                    .node_id = content->node_id,
+                                   .beat_ms = content->beat_ms,
                                    .lease_ms = content->lease_ms,
                                    .io_max_ms = content->io_max_ms,
                                    .is_valid = true};

@@ -89,6 +89,7 @@ struct lease_sighting {
     uint64_t version; // of the block
     uint32_t state;   // enum heartbeat_state
     uint32_t node_id;
+    uint32_t beat_ms;   // 0: not published
     uint32_t lease_ms;  // 0: not published
     uint32_t io_max_ms; // 0: not published; HEARTBEAT_IO_UNBOUNDED
     bool is_valid;

@@ -137,12 +137,14 @@ struct membership_joiner *membership_self_joiner(struct membership *self)
 void membership_suspend(struct membership *self)
 {
     const struct membership_view *view = &self->state->view;
+    membership_grace_reset(self);
     if (!self->is_running)
         return;
     self->is_running = false;
     self->mailbox_asked = false;
     if (self->standing == MEMBERSHIP_MEMBER)
         self->standing = MEMBERSHIP_SUSPENDED;
+    self->suspended_generation = self->state->generation;
     self->companion_count = 0;
     for (uint32_t i = 0; i < view->member_count; i++)
         self->companions[self->companion_count++] = membership_member_node(&view->members[i]);
@@ -155,14 +157,30 @@ static bool companions_are_settled(struct membership *self)
 {
     if (SABOTAGE(membership_resume_early))
         return true;
-    for (uint32_t i = 0; i < self->state->view.dead_count && self->has_run; i++)
-        if (self->state->view.dead[i].pid == 0)
+    // Joiners count too: one may have become a member in a view that this node has missed.
+    for (uint32_t i = 0; i < self->state->view.dead_count && self->has_run; i++) {
+        const struct membership_dead *dead = &self->state->view.dead[i];
+        if (dead->pid == 0 || dead->died_generation > self->suspended_generation)
             return false;
-    for (uint32_t i = 0; i < self->companion_count; i++)
-        if (membership_state_dead(self->state, self->companions[i].node_id,
-                                  self->companions[i].incarnation) != NULL)
-            return false;
+    }
     return true;
+}
+
+// The locks that a node holds stay valid until it is fenced, so its I/O continues without quorum
+// (rule 56). What it must not do is act on a view in which its companions are dead. They may have
+// installed views of their own, and granted locks on resources that this node believes it masters:
+//
+//   n1      cut off, I/O continues ........... view {n1}: R looks free ── PAUSE until recovered
+//   n2, n3  view {n2 n3}, n2 writes under R ── both lose power before their note lands
+void membership_consider_pause(struct membership *self)
+{
+    if (self->is_running || !self->has_run || self->is_paused || !self->has_state)
+        return;
+    if (companions_are_settled(self) && !SABOTAGE(membership_pause_without_quorum))
+        return;
+    self->is_paused = true;
+    if (!SABOTAGE(membership_pause_skipped))
+        membership_emit(self, MEMBERSHIP_EFFECT_PAUSE);
 }
 
 static bool may_run(struct membership *self)
@@ -174,6 +192,7 @@ static bool may_run(struct membership *self)
 static void resume(struct membership *self)
 {
     self->is_running = self->has_run = true;
+    self->is_paused = false;
     self->mailbox_asked = false;
     self->companion_count = 0;
     if (self->standing == MEMBERSHIP_SUSPENDED)
@@ -226,6 +245,7 @@ void membership_act(struct membership *self)
     if (membership_has_ended(self))
         return;
     leave_alone(self);
+    membership_consider_pause(self);
     membership_round_drive(self);
     bool is_settled = self->has_state && self->round.phase == ROUND_COMPLETE;
     if (is_settled && !membership_has_ended(self)) {
@@ -245,7 +265,11 @@ uint64_t membership_deadline_ns(const struct membership *self)
     uint64_t at_ns = membership_round_deadline_ns(self);
     if (membership_has_ended(self))
         return UINT64_MAX;
-    if (self->is_lost && self->lost_ns + self->config.patience_ns < at_ns)
+    if (membership_links_deadline_ns(self) < at_ns)
+        at_ns = membership_links_deadline_ns(self);
+    if (membership_ring_is_quorate(self) && membership_grace_deadline_ns(self) < at_ns)
+        at_ns = membership_grace_deadline_ns(self);
+    if (self->is_lost && !self->has_run && self->lost_ns + self->config.patience_ns < at_ns)
         at_ns = self->lost_ns + self->config.patience_ns;
     return at_ns;
 }
@@ -272,6 +296,11 @@ bool membership_knows(const struct membership *self, uint32_t node_id, uint64_t 
     if (self->has_state && membership_state_knows(self->state, node_id, incarnation))
         return true;
     return membership_prepared_knows(self, node_id, incarnation);
+}
+
+bool membership_has_member(const struct membership *self, uint32_t node_id, uint64_t incarnation)
+{
+    return self->has_state && membership_state_member(self->state, node_id, incarnation) != NULL;
 }
 
 uint64_t membership_changed_ns(const struct membership *self)

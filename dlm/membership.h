@@ -121,6 +121,8 @@ enum membership_event_type {
                                     // stranger
     MEMBERSHIP_EVENT_STRANGER, // a slot that is not free shows `node`, which membership_knows not
     MEMBERSHIP_EVENT_TICK,
+    MEMBERSHIP_EVENT_HEARTBEATS,   // `beating_slots` has changed (rule 57)
+    MEMBERSHIP_EVENT_RECONFIGURED, // `is_two_node`, after corosync reloaded its configuration
 };
 
 struct membership_left {
@@ -183,6 +185,8 @@ struct membership_event {
         } founded;
         struct membership_node node; // LUN_SEEN, FENCED, REPLAYED, STRANGER
         int error;                   // END
+        uint64_t beating_slots;      // bit N: the member in slot N still writes its heartbeat
+        bool is_two_node;
     };
 };
 
@@ -199,12 +203,13 @@ enum membership_effect_type {
     MEMBERSHIP_EFFECT_FENCE,         // make `node` write no more, FENCED
     MEMBERSHIP_EFFECT_FENCE_CANCEL,  // it is fenced, whoever did it
     MEMBERSHIP_EFFECT_REPLAY,        // replay the journal of node.slot, free it, REPLAYED
-    MEMBERSHIP_EFFECT_SUSPEND,       // drain, submit nothing, answer nothing, beat on
+    MEMBERSHIP_EFFECT_SUSPEND,       // no quorum: I/O continues, but no view can change
     MEMBERSHIP_EFFECT_CHECK_MAILBOX, // read mailbox and all slots once more, MAILBOX_CLEAN
     MEMBERSHIP_EFFECT_RESUME,        // go on (also after the first view)
     MEMBERSHIP_EFFECT_LEFT,          // leave the group now: everybody knows
     MEMBERSHIP_EFFECT_FEATURES,      // view->features, view->version have changed
     MEMBERSHIP_EFFECT_ENDED,         // `error`: this life is over
+    MEMBERSHIP_EFFECT_PAUSE, // between SUSPEND and RESUME: submit and answer nothing (rule 56)
 };
 
 struct membership_effect {
@@ -251,6 +256,7 @@ struct membership_config {
     struct membership_process self;
     uint8_t volume_id[16]; // messages about another volume are not ours
     uint64_t patience_ns;  // a process that does not answer a round for so long is expelled: L
+    uint64_t grace_ns;     // for a member that left the group and still beats (rule 57); 0: none
     bool is_two_node;      // corosync's two_node (rule 26)
     uint16_t version_min, version_max; // of the protocol that this program speaks
     uint64_t features;                 // that this program knows
@@ -285,6 +291,11 @@ uint32_t membership_slot(const struct membership *membership);
 // to a life that was let in by members who have all died since, while we were apart: a STRANGER. It
 // becomes one of the dead. Look at all slots from time to time, and on CHECK_MAILBOX.
 bool membership_knows(const struct membership *membership, uint32_t node_id, uint64_t incarnation);
+// Whether this incarnation is a member. Unlike the view, a joiner can ask this too.
+bool membership_has_member(const struct membership *membership, uint32_t node_id,
+                           uint64_t incarnation);
+// Bit N: this node is waiting out the grace period of the member in slot N.
+uint64_t membership_awaited_slots(const struct membership *membership);
 uint64_t membership_changed_ns(const struct membership *membership);
 // Nodes that have a slot and are not in the view yet: whoever leaves last must not give the claim
 // back while there are any, for they may beat.

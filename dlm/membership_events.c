@@ -132,7 +132,8 @@ static void on_drained(struct membership *self, const struct membership_event *e
 
 static void on_expel(struct membership *self, const struct membership_event *event)
 {
-    struct membership_wish wish = {.type = MEMBERSHIP_MESSAGE_EXPEL, .node = event->expel.node};
+    struct membership_wish wish = {
+        .type = MEMBERSHIP_MESSAGE_EXPEL, .node = event->expel.node, .is_request = true};
     memcpy(wish.reason, event->expel.reason, sizeof(wish.reason));
     wish.reason[sizeof(wish.reason) - 1] = '\0';
     if (self->has_state &&
@@ -179,12 +180,16 @@ static void on_leave(struct membership *self)
     }
 }
 
+// Only a mount that is still joining gives up on corosync. A member keeps its locks until its
+// mailbox says that it was fenced (rule 56).
 static void on_tick(struct membership *self)
 {
-    if (self->is_lost && self->now_ns >= self->lost_ns + self->config.patience_ns &&
+    if (self->is_lost && !self->has_run &&
+        self->now_ns >= self->lost_ns + self->config.patience_ns &&
         self->standing != MEMBERSHIP_OUT)
         membership_end(self, -ERROR_COROSYNC, "corosync is gone and has not come back");
     membership_round_tick(self);
+    membership_links_tick(self);
 }
 
 static void dispatch(struct membership *self, const struct membership_event *event)
@@ -246,6 +251,12 @@ static void dispatch(struct membership *self, const struct membership_event *eve
         break;
     case MEMBERSHIP_EVENT_MAILBOX_CLEAN:
         membership_mailbox_clean(self);
+        break;
+    case MEMBERSHIP_EVENT_HEARTBEATS:
+        self->grace.beating_slots = event->beating_slots;
+        break;
+    case MEMBERSHIP_EVENT_RECONFIGURED:
+        self->config.is_two_node = event->is_two_node;
         break;
     case MEMBERSHIP_EVENT_TICK:
         break;

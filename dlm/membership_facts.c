@@ -170,6 +170,7 @@ static void deliver_features(struct membership *self, struct membership_process 
 static void deliver_expel(struct membership *self, const struct membership_message *message)
 {
     struct membership_process victim = message->expel.process;
+    membership_grace_deny(self, victim);
     if (membership_process_is_excluded(self, victim) ||
         membership_process_find(self, victim) == NULL)
         return;
@@ -181,6 +182,10 @@ static void deliver_expel(struct membership *self, const struct membership_messa
 }
 
 // --- links (rule 20) -------------------------------------------------------------------------
+
+// When a network comes back, corosync delivers the reports that were queued during the outage
+// before TCP has reconnected. A link gets this long to come up after both ends have reported it.
+#define LINK_VERDICT_DELAY_NS ((uint64_t)4000 * 1000 * 1000)
 
 static bool link_is_down(const struct membership *self, uint32_t node_id, uint32_t peer_node_id)
 {
@@ -196,7 +201,7 @@ static void link_set(struct membership *self, uint32_t node_id, uint32_t peer_no
         if (self->links[i].node_id == node_id && self->links[i].peer_node_id == peer_node_id)
             self->links[i] = self->links[--self->link_count];
     if (is_down && self->link_count < MEMBERSHIP_EVIDENCE_MAX)
-        self->links[self->link_count++] = (struct membership_link_report){node_id, peer_node_id};
+        self->links[self->link_count++] = (struct membership_link_report){node_id, peer_node_id, 0};
 }
 
 // How many links of a node both ends say are down.
@@ -252,9 +257,39 @@ static void deliver_link(struct membership *self, struct membership_process from
         peer == reporter)
         return;
     link_set(self, reporter->node_id, peer->node_id, message->link.is_down);
-    bool is_confirmed = link_is_down(self, peer->node_id, reporter->node_id);
-    if (message->link.is_down && (is_confirmed || SABOTAGE(membership_link_one_end)))
-        judge_link(self, reporter, peer);
+    uint64_t delay_ns = SABOTAGE(membership_link_verdict_early) ? 0 : LINK_VERDICT_DELAY_NS;
+    for (uint32_t i = 0; i < self->link_count; i++) {
+        struct membership_link_report *report = &self->links[i];
+        if (report->node_id == reporter->node_id && report->peer_node_id == peer->node_id)
+            report->verdict_ns = self->now_ns + delay_ns;
+        if (report->node_id == peer->node_id && report->peer_node_id == reporter->node_id)
+            report->verdict_ns = 0; // the later of the two reports counts
+    }
+}
+
+uint64_t membership_links_deadline_ns(const struct membership *self)
+{
+    uint64_t at_ns = UINT64_MAX;
+    for (uint32_t i = 0; self->round.phase == ROUND_COMPLETE && i < self->link_count; i++) {
+        if (self->links[i].verdict_ns != 0 && self->links[i].verdict_ns < at_ns)
+            at_ns = self->links[i].verdict_ns;
+    }
+    return at_ns;
+}
+
+void membership_links_tick(struct membership *self)
+{
+    for (uint32_t i = 0; self->round.phase == ROUND_COMPLETE && i < self->link_count; i++) {
+        struct membership_link_report *report = &self->links[i];
+        if (report->verdict_ns == 0 || self->now_ns < report->verdict_ns)
+            continue;
+        report->verdict_ns = 0;
+        const struct membership_member *reporter = member_of_node(self->state, report->node_id);
+        const struct membership_member *peer = member_of_node(self->state, report->peer_node_id);
+        bool is_confirmed = link_is_down(self, report->peer_node_id, report->node_id);
+        if (reporter != NULL && peer != NULL && (is_confirmed || SABOTAGE(membership_link_one_end)))
+            judge_link(self, reporter, peer);
+    }
 }
 
 // --- dispatch --------------------------------------------------------------------------------

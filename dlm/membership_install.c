@@ -62,6 +62,7 @@ static void tell_view(struct membership *self)
         return;
     self->view_told = self->state->view.epoch;
     *self->shown = self->state->view;
+    membership_consider_pause(self); // before the lock manager grants anything in this view
     membership_emit(self, MEMBERSHIP_EFFECT_VIEW)->view = self->shown;
 }
 
@@ -252,5 +253,7 @@ void membership_acks_complete(struct membership *self)
     if (self->is_prepared && self->prepared->generation != self->state->generation)
         install_prepared(self);
     self->is_prepared = false;
+    self->link_count = 0; // reports that still hold are sent again
+    membership_grace_reset(self);
     membership_wishes_unsend(self);
 }

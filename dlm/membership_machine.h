@@ -5,6 +5,7 @@
 //   membership_events.c  events in
 //   membership_tasks.c   what a member does in a view
 //   membership_round.c   START, SYNC, ACK: how everybody comes to the same state
+//   membership_grace.c   a round waits for a member that still writes its heartbeat
 //   membership_install.c which state that is, and what it makes of this life
 //   membership_prepared.c  what was prepared in rings that broke
 //   membership_facts.c   ordered facts on delivery
@@ -49,6 +50,7 @@ struct membership_wish {
     struct membership_node node;
     struct membership_process process; // EXPEL
     bool is_down;                      // LINK
+    bool is_request;                   // EXPEL: from an event, not from a timeout of the machine
     bool is_sent;
     char reason[MEMBERSHIP_REASON_BYTES];
 };
@@ -63,6 +65,15 @@ struct membership_evidence {
 struct membership_link_report { // `node_id` says that its link to `peer` is down
     uint32_t node_id;
     uint32_t peer_node_id;
+    uint64_t verdict_ns; // when to expel one end if the link is still down; 0: not this report
+};
+
+struct membership_grace { // masks have one bit for each slot
+    uint64_t beating_slots;
+    uint64_t awaited_slots; // members for which this node withholds its SYNC
+    uint64_t denied_slots;  // members whose expulsion was requested while they were absent
+    uint64_t until_ns;      // 0: the grace period has not begun
+    uint64_t started_ns;    // when this node last repeated START
 };
 
 struct membership {
@@ -88,6 +99,7 @@ struct membership {
     uint32_t trigger_count;            // causes for a round so far in this ring, as seen here
     uint32_t start_sent_count;         // trigger_count when we last sent a START; 0: not since
     uint32_t round_number;             // of our own STARTs
+    struct membership_grace grace;
 
     // the replicated state, and the one that waits for its ACKs
     bool has_state;
@@ -114,8 +126,10 @@ struct membership {
 
     // suspension (rule 18)
     bool is_running, has_run;
+    bool is_paused; // PAUSE was emitted since the last RESUME
     bool mailbox_asked;
-    uint32_t companion_count; // members when we were suspended
+    uint64_t suspended_generation; // of the state when we were suspended
+    uint32_t companion_count;      // members when we were suspended
     struct membership_node companions[MEMBERSHIP_NODES_MAX];
 
     uint32_t wish_count;
@@ -150,6 +164,8 @@ struct membership_joiner *membership_self_joiner(struct membership *self);
 // After anything has changed: fences, replays, slots, wishes, resume.
 void membership_act(struct membership *self);
 void membership_suspend(struct membership *self);
+// Emits PAUSE if the state suggests that other nodes went on while this one was suspended.
+void membership_consider_pause(struct membership *self);
 // The mailbox that was asked for has been read.
 void membership_mailbox_clean(struct membership *self);
 // Memory, CHECKed.
@@ -167,6 +183,8 @@ void membership_tasks_order(struct membership *self);
 void membership_round_trigger(struct membership *self);
 // The ring has changed, or is gone: nothing of the old one counts any more.
 void membership_round_reset(struct membership *self);
+// Multicasts START, whichever process is the starter.
+void membership_round_start(struct membership *self);
 // Says whatever is due: START, SYNC, ACK.
 void membership_round_drive(struct membership *self);
 void membership_round_deliver(struct membership *self, struct membership_process from,
@@ -180,6 +198,17 @@ void membership_processes_free(struct membership_member_process *processes, uint
 void membership_process_exclude(struct membership *self, struct membership_process process);
 struct membership_member_process *membership_process_find(const struct membership *self,
                                                           struct membership_process process);
+
+// --- membership_grace.c ----------------------------------------------------------------------
+
+// Call when this node's SYNC is due. True: withhold it. May send START.
+bool membership_grace_delays_sync(struct membership *self);
+uint64_t membership_grace_deadline_ns(const struct membership *self);
+// A round has completed or quorum is lost: the next absence gets a full grace period.
+void membership_grace_reset(struct membership *self);
+// Whether this node is waiting for the process, and how an EXPEL ends that wait.
+bool membership_grace_covers(const struct membership *self, struct membership_process process);
+void membership_grace_deny(struct membership *self, struct membership_process process);
 
 // --- membership_install.c --------------------------------------------------------------------
 
@@ -205,6 +234,9 @@ void membership_prepared_forget(struct membership *self);
 
 void membership_facts_deliver(struct membership *self, struct membership_process from,
                               const struct membership_message *message);
+// Expels one end of each link that has stayed down; when to call it again.
+void membership_links_tick(struct membership *self);
+uint64_t membership_links_deadline_ns(const struct membership *self);
 
 // --- membership_wishes.c ---------------------------------------------------------------------
 

@@ -106,20 +106,25 @@ void membership_round_reset(struct membership *self)
 
 // --- START -----------------------------------------------------------------------------------
 
-static void send_start(struct membership *self)
+void membership_round_start(struct membership *self)
 {
     struct membership_message message = {.type = MEMBERSHIP_MESSAGE_START};
+    message.round = (struct membership_round_id){self->config.self, ++self->round_number};
+    message.start.excluded_count = self->excluded_count;
+    memcpy(message.start.excluded, self->excluded,
+           self->excluded_count * sizeof(self->excluded[0]));
+    membership_send(self, &message);
+}
+
+static void send_start(struct membership *self)
+{
     const struct membership_process *lowest = starter(self);
     if (lowest == NULL || !membership_process_equal(*lowest, self->config.self))
         return;
     if (self->start_sent_count == self->trigger_count)
         return; // on its way
     self->start_sent_count = self->trigger_count;
-    message.round = (struct membership_round_id){self->config.self, ++self->round_number};
-    message.start.excluded_count = self->excluded_count;
-    memcpy(message.start.excluded, self->excluded,
-           self->excluded_count * sizeof(self->excluded[0]));
-    membership_send(self, &message);
+    membership_round_start(self);
 }
 
 static bool start_names(const struct membership_message *message, struct membership_process process)
@@ -272,7 +277,8 @@ void membership_round_drive(struct membership *self)
     struct membership_member_process *process = membership_process_find(self, self->config.self);
     if (!process->is_expected)
         return;
-    if (self->round.phase == ROUND_SYNCING && !self->round.has_sent_sync)
+    if (self->round.phase == ROUND_SYNCING && !self->round.has_sent_sync &&
+        !membership_grace_delays_sync(self))
         send_sync(self);
     if (self->round.phase == ROUND_ACKING && !self->round.has_sent_ack)
         send_ack(self);

@@ -28,6 +28,23 @@ static void add_silent(const struct membership *self, const struct membership_wo
     text_add(text, " to answer\n");
 }
 
+static void add_awaited(const struct membership *self, const struct membership_words *words,
+                        struct text *text)
+{
+    const uint64_t second_ns = 1000000000;
+    uint64_t until_ns = self->grace.until_ns;
+    uint64_t left_ns = until_ns > self->now_ns ? until_ns - self->now_ns : 0;
+    for (uint32_t i = 0; i < self->state->view.member_count; i++) {
+        const struct membership_member *member = &self->state->view.members[i];
+        if ((self->grace.awaited_slots >> member->slot & 1) == 0)
+            continue;
+        text_add(text, "waiting for ");
+        add_name(text, words, member->node_id);
+        text_add(text, " to return to corosync, %" PRIu64 " s left\n",
+                 (left_ns + second_ns - 1) / second_ns);
+    }
+}
+
 static void add_fencing(const struct membership_dead *dead, const struct membership_words *words,
                         struct text *text)
 {
@@ -73,7 +90,9 @@ void membership_status_to_text(const struct membership *self, const struct membe
         text_add(text, "waiting for quorum\n");
         return;
     }
-    if (self->round.phase == ROUND_SYNCING || self->round.phase == ROUND_ACKING)
+    if (self->grace.awaited_slots != 0)
+        add_awaited(self, words, text);
+    else if (self->round.phase == ROUND_SYNCING || self->round.phase == ROUND_ACKING)
         add_silent(self, words, text);
     else if (self->round.phase == ROUND_NONE)
         text_add(text, "agreeing on who is in the cluster\n");
@@ -124,6 +143,8 @@ static const char *const event_names[] = {
     [MEMBERSHIP_EVENT_MAILBOX_CLEAN] = "mailbox-clean",
     [MEMBERSHIP_EVENT_STRANGER] = "stranger",
     [MEMBERSHIP_EVENT_TICK] = "tick",
+    [MEMBERSHIP_EVENT_HEARTBEATS] = "heartbeats",
+    [MEMBERSHIP_EVENT_RECONFIGURED] = "reconfigured",
 };
 
 static void add_node(struct text *text, const struct membership_node *node)
@@ -197,6 +218,7 @@ static const char *const effect_names[] = {
     [MEMBERSHIP_EFFECT_LEFT] = "left",
     [MEMBERSHIP_EFFECT_FEATURES] = "features",
     [MEMBERSHIP_EFFECT_ENDED] = "ended",
+    [MEMBERSHIP_EFFECT_PAUSE] = "pause",
 };
 
 void membership_effect_to_text(const struct membership_effect *effect, struct text *text)

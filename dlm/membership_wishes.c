@@ -69,6 +69,8 @@ static bool expulsion_is_open(struct membership *self, struct membership_wish *w
             return false;
         wish->process = membership_member_process(member);
     }
+    if (membership_grace_covers(self, wish->process))
+        return wish->is_request;
     return membership_process_find(self, wish->process) != NULL &&
            !membership_process_is_excluded(self, wish->process);
 }

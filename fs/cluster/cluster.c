@@ -52,6 +52,7 @@ void cluster_event(struct cluster *cluster, const struct membership_event *event
     cluster->event_count = 0;
     cluster->is_stepping = false;
     arm_deadline(cluster);
+    cluster_grace_log(cluster);
 }
 
 void cluster_simple_event(struct cluster *cluster, enum membership_event_type type)
@@ -78,6 +79,7 @@ static void deadline_passed(struct environment_timer *timer)
 {
     struct cluster *cluster =
         (struct cluster *)(void *)((char *)timer - offsetof(struct cluster, deadline));
+    cluster_grace_observe(cluster);
     cluster_simple_event(cluster, MEMBERSHIP_EVENT_TICK);
 }
 
@@ -141,8 +143,15 @@ void cluster_helper_ended(struct cluster *cluster)
 static void corosync_said(void *context, const struct membership_event *event)
 {
     struct cluster *cluster = context;
-    if (cluster->membership != NULL && !cluster->has_left)
-        cluster_event(cluster, event);
+    if (cluster->membership == NULL || cluster->has_left)
+        return;
+    cluster_grace_observe(cluster);
+    cluster_event(cluster, event);
+}
+
+static void corosync_reloaded(void *context, const struct corosync_config *fresh)
+{
+    cluster_nodes_reload(context, fresh);
 }
 
 static void deliver(void *context, struct dlm_node from, const uint8_t *bytes, size_t length)
@@ -197,6 +206,7 @@ static void presence_ended(void *context, int error, const char *reason)
 
 static void presence_changed(void *context)
 {
+    cluster_grace_note_progress(context);
     cluster_watch_heartbeats(context);
 }
 
@@ -233,6 +243,7 @@ static int open_transport(struct cluster *cluster)
         .nodes = corosync->nodes,
         .node_count = corosync->node_count,
         .port = cluster->config.port,
+        .spare_ports = cluster->config.spare_ports,
         .context = cluster,
         .deliver = deliver,
         .link_changed = link_changed,
@@ -243,11 +254,23 @@ static int open_transport(struct cluster *cluster)
     config.hello.version_max = CLUSTER_PROTOCOL_VERSION;
     memcpy(config.hello.volume_id, geometry->uuid, 16);
     transport_key_derive(config.key, corosync->key, corosync->key_bytes, geometry->uuid);
+    memcpy(cluster->link_key, config.key, sizeof(config.key));
     int result = transport_new(&config, &cluster->transport);
     explicit_bzero(config.key, sizeof(config.key));
-    if (result != 0)
+    if (result == -EADDRINUSE && config.spare_ports > 0)
+        log_error(cluster->config.log, 0,
+                  "TCP ports %u to %u are all in use: choose another one with -o port=NUMBER",
+                  config.port, config.port + config.spare_ports);
+    else if (result == -EADDRINUSE)
+        log_error(cluster->config.log, 0,
+                  "TCP port %u is in use: give port= another number, or omit the option",
+                  config.port);
+    else if (result != 0)
         log_error(cluster->config.log, 0, "listening for the other nodes on port %u: %s",
                   cluster->config.port, error_text(result));
+    else
+        log_notice(cluster->config.log, "listening for the other nodes on TCP port %u",
+                   transport_port(cluster->transport));
     return result;
 }
 
@@ -260,7 +283,11 @@ static int open_corosync(struct cluster *cluster)
         .event = corosync_said,
     };
     memcpy(config.volume_id, cluster->config.volume->geometry.uuid, 16);
-    return corosync_open(&config, &cluster->corosync);
+    int result = corosync_open(&config, &cluster->corosync);
+    if (result != 0)
+        return result;
+    return corosync_watch_start(config.environment, config.log, corosync_reloaded, cluster,
+                                &cluster->corosync_watch);
 }
 
 static void make_membership(struct cluster *cluster)
@@ -268,6 +295,7 @@ static void make_membership(struct cluster *cluster)
     struct membership_config config = {
         .self = corosync_self(cluster->corosync),
         .patience_ns = cluster->config.lease.lease_ns,
+        .grace_ns = cluster->config.network_grace_ns,
         .is_two_node = cluster->corosync_config->is_two_node,
         .version_min = CLUSTER_PROTOCOL_VERSION,
         .version_max = CLUSTER_PROTOCOL_VERSION_STALLS,
@@ -511,6 +539,8 @@ static void cluster_free(struct cluster *cluster)
     environment_timer_disarm(cluster->config.environment, &cluster->deadline);
     if (cluster->guard_watch != NULL)
         environment_event_unwatch(cluster->guard_watch);
+    if (cluster->corosync_watch != NULL)
+        corosync_watch_stop(cluster->corosync_watch);
     if (cluster->corosync != NULL)
         corosync_close(cluster->corosync);
     if (cluster->transport != NULL)
@@ -520,6 +550,8 @@ static void cluster_free(struct cluster *cluster)
     if (cluster->membership != NULL)
         membership_free(cluster->membership);
     membership_effects_deinit(&cluster->effects);
+    corosync_config_wipe(cluster->corosync_config);
+    explicit_bzero(cluster->link_key, sizeof(cluster->link_key));
     free(cluster->corosync_config);
     free(cluster);
 }

@@ -33,6 +33,8 @@ struct cluster_config {
     const struct lun_map *luns;        // the worker's description of each LUN
     int guard_socket;                  // -1: none
     uint16_t port;                     // of the lock traffic; 0: any
+    uint16_t spare_ports;              // how many ports after `port` to try if it is in use
+    uint64_t network_grace_ns;         // rule 57; 0: none
     bool has_fence_command;
     bool allows_lease; // lease fencing is safe on this device, or the administrator said so
     enum reservation_use reservations;

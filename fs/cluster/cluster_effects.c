@@ -16,12 +16,6 @@
 
 enum { REPLAY_AGAIN_NS = 1000 * 1000 * 1000 };
 
-static const char *name_of(struct cluster *cluster, uint32_t node_id)
-{
-    const struct transport_node *node = corosync_config_node(cluster->corosync_config, node_id);
-    return node != NULL ? node->name : "unknown node";
-}
-
 // --- views -----------------------------------------------------------------------------------
 
 static void install_in_locks(struct cluster *cluster, const struct membership_view *view)
@@ -55,10 +49,11 @@ static void log_view(struct cluster *cluster, const struct membership_view *view
 {
     TEXT(text, 512);
     for (uint32_t i = 0; i < view->member_count; i++)
-        text_add(&text, "%s%s", i > 0 ? " " : "", name_of(cluster, view->members[i].node_id));
+        text_add(&text, "%s%s", i > 0 ? " " : "",
+                 cluster_node_name(cluster, view->members[i].node_id));
     for (uint32_t i = 0; i < view->dead_count; i++)
         text_add(&text, "%s%s (slot %u)",
-                 i > 0 ? ", " : "; to recover: ", name_of(cluster, view->dead[i].node_id),
+                 i > 0 ? ", " : "; to recover: ", cluster_node_name(cluster, view->dead[i].node_id),
                  view->dead[i].slot);
     log_notice(cluster->config.log, "view %llu: %s", (unsigned long long)view->epoch, text.bytes);
 }
@@ -71,6 +66,8 @@ static void install_view(struct cluster *cluster, const struct membership_view *
     cluster->config.volume->member_slots = slots;
     log_view(cluster, view);
     cluster_peers_set_view(cluster, view);
+    if (cluster->link_key_is_pending)
+        cluster_nodes_update_links(cluster);
     add_links(cluster, view);
     install_in_locks(cluster, view);
     cluster_reservation_follow(cluster);
@@ -181,7 +178,11 @@ static void renew_and_beat(void *argument)
 {
     struct slot_job *job = argument;
     struct cluster *cluster = job->cluster;
-    int result = cluster_reservation_renew(cluster);
+    int result = cluster_nodes_adopt_id(cluster);
+    if (result != 0)
+        cluster_fail(cluster, result, "reading the members' heartbeats");
+    else if (cluster->reservation_key != 0)
+        result = cluster_reservation_renew(cluster);
     if (result != 0)
         cluster_fail(cluster, result, "this node's key on the LUN");
     else if (!cluster->is_closing && cluster->failure == 0)
@@ -192,10 +193,6 @@ static void renew_and_beat(void *argument)
 
 static void take_slot(struct cluster *cluster, const struct membership_node *node)
 {
-    if (cluster->reservation_key == 0) {
-        beat_in_slot(cluster, node->slot);
-        return;
-    }
     struct slot_job *job = malloc(sizeof(*job));
     CHECK(job != NULL);
     *job = (struct slot_job){cluster, node->slot};
@@ -226,7 +223,7 @@ static void fence(struct cluster *cluster, const struct membership_effect *effec
         .yields = effect->fence.yields,
         .yield_ns = lease->beat_ns + lease->io_max_ns,
     };
-    text_copy(victim.name, sizeof(victim.name), name_of(cluster, node->node_id));
+    text_copy(victim.name, sizeof(victim.name), cluster_node_name(cluster, node->node_id));
     text_copy(victim.reason, sizeof(victim.reason), effect->fence.reason);
     log_notice(cluster->config.log, "fencing %s (slot %u, incarnation %llu): %s", victim.name,
                node->slot, (unsigned long long)node->incarnation, victim.reason);
@@ -289,8 +286,8 @@ static void orphans(void *argument)
 // had. A volume that is only being mounted does so when it starts (fs/daemon/worker.c).
 static void recovered(struct cluster *cluster, const struct membership_node *node)
 {
-    log_notice(cluster->config.log, "%s (slot %u) is recovered", name_of(cluster, node->node_id),
-               node->slot);
+    log_notice(cluster->config.log, "%s (slot %u) is recovered",
+               cluster_node_name(cluster, node->node_id), node->slot);
     dlm_service_recovered(cluster->locks, (struct dlm_node){node->node_id, node->incarnation});
     struct cluster_peer *peer = cluster_peer_find(cluster, node->node_id, node->incarnation);
     bool is_ours = peer != NULL && peer->is_replayed_here;
@@ -308,14 +305,22 @@ static void recovered(struct cluster *cluster, const struct membership_node *nod
 
 static void suspend(struct cluster *cluster)
 {
-    int running = GATE_RUNNING;
-    atomic_compare_exchange_strong(&cluster->config.volume->gate->state, &running, GATE_SUSPENDED);
     cluster->runs = false;
     cluster->checks_mailbox = false;
+    log_line(cluster->config.log, LOG_LEVEL_WARNING, ERROR_QUORUM_LOST,
+             "no quorum: I/O under the locks that this node holds continues; requests that need "
+             "another node may wait");
+}
+
+static void pause_io(struct cluster *cluster)
+{
+    int running = GATE_RUNNING;
+    atomic_compare_exchange_strong(&cluster->config.volume->gate->state, &running, GATE_SUSPENDED);
+    cluster->is_paused = true;
     if (cluster->presence != NULL)
         heartbeat_set_state(presence_heartbeat(cluster->presence), HEARTBEAT_SUSPENDED);
-    log_line(cluster->config.log, LOG_LEVEL_WARNING, ERROR_QUORUM_LOST, "%s: I/O waits",
-             error_text(-ERROR_QUORUM_LOST));
+    log_warning(cluster->config.log,
+                "a node failed while this one had no quorum: I/O waits until it is recovered");
 }
 
 // A fresh mailbox read: one that began after now, so the one under way does not count.
@@ -331,10 +336,12 @@ static void check_mailbox(struct cluster *cluster)
 static void resume(struct cluster *cluster)
 {
     int suspended = GATE_SUSPENDED;
-    if (!atomic_compare_exchange_strong(&cluster->config.volume->gate->state, &suspended,
-                                        GATE_RUNNING))
-        return; // ended
+    atomic_compare_exchange_strong(&cluster->config.volume->gate->state, &suspended, GATE_RUNNING);
+    if (gate_has_ended(cluster->config.volume->gate))
+        return;
     cluster->runs = true;
+    cluster->is_paused = false;
+    cluster->lun_was_stalled = false;
     heartbeat_set_state(presence_heartbeat(cluster->presence), HEARTBEAT_RUNNING);
     gated_device_gate_moved(cluster->config.gated_device);
     gated_device_gate_moved(cluster->config.volume->recovery_device);
@@ -402,6 +409,9 @@ void cluster_carry_out(struct cluster *cluster, const struct membership_effect *
         break;
     case MEMBERSHIP_EFFECT_SUSPEND:
         suspend(cluster);
+        break;
+    case MEMBERSHIP_EFFECT_PAUSE:
+        pause_io(cluster);
         break;
     case MEMBERSHIP_EFFECT_CHECK_MAILBOX:
         check_mailbox(cluster);

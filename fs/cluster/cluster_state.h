@@ -53,7 +53,10 @@ struct cluster {
     struct cluster_config config;
     struct corosync_config *corosync_config;
     struct corosync *corosync;
+    struct corosync_watch *corosync_watch;
     struct transport *transport;
+    uint8_t link_key[TRANSPORT_KEY_BYTES]; // derived from corosync's current key
+    bool link_key_is_pending;              // ... and not yet given to the transport
     struct membership *membership;
     struct membership_effects effects;
     struct dlm_service *locks;
@@ -84,9 +87,14 @@ struct cluster {
     bool proves_lun; // joiner: LUN_PROVED is still owed
     uint64_t proves_since_ns;
     bool has_view;
-    bool runs;
-    bool checks_mailbox;   // a resume waits for our mailbox and for a look at all slots
-    bool mailbox_is_clean; // ... no more for the mailbox
+    bool runs;            // in a quorate view; I/O continues without one unless `is_paused`
+    bool is_paused;       // rule 56
+    bool lun_was_stalled; // while this node had no quorum
+    uint64_t lun_answered_ns;
+    uint64_t beating_slots; // as last reported to the membership machine
+    uint64_t awaited_slots; // as last logged
+    bool checks_mailbox;    // a resume waits for our mailbox and for a look at all slots
+    bool mailbox_is_clean;  // ... no more for the mailbox
     uint64_t mailbox_round_wanted;
     uint64_t mailbox_clean_ns;
     bool looks_for_slots;     // a look at the superblock is under way
@@ -134,6 +142,24 @@ void cluster_peers_set_view(struct cluster *cluster, const struct membership_vie
 
 // cluster_strangers.c: looks at all slots if it is time, or if a resume waits for it
 void cluster_strangers_tick(struct cluster *cluster);
+
+// cluster_grace.c
+// Tells the membership machine which members still write their heartbeats, if that has changed.
+void cluster_grace_observe(struct cluster *cluster);
+// The heartbeat thread has reported progress, which it does at least once in each beat.
+void cluster_grace_note_progress(struct cluster *cluster);
+// Logs the beginning and the end of a grace period.
+void cluster_grace_log(struct cluster *cluster);
+
+// cluster_nodes.c
+// The name from corosync's node list, or "unknown node".
+const char *cluster_node_name(const struct cluster *cluster, uint32_t node_id);
+// Applies a configuration that corosync has reloaded. `fresh` is only read, during the call.
+void cluster_nodes_reload(struct cluster *cluster, const struct corosync_config *fresh);
+// Gives the lock links the current node list and, if all members can follow it, the current key.
+void cluster_nodes_update_links(struct cluster *cluster);
+// A joiner takes the cluster id from a member's heartbeat (rule 58). 0 or an error. Waits.
+int cluster_nodes_adopt_id(struct cluster *cluster);
 
 // cluster_claim.c
 int cluster_claim_acquire(struct cluster *cluster);

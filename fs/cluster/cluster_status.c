@@ -32,6 +32,8 @@ static struct cluster_node_status *add_node(struct cluster *cluster, struct clus
 
 static const char *member_state(struct cluster *cluster, const struct cluster_node_status *node)
 {
+    if (node->is_self && cluster->failure == 0 && !cluster->runs && !cluster->is_paused)
+        return "running without quorum";
     if (node->is_self)
         return cluster->failure != 0 ? "ended" : cluster->runs ? "running" : "suspended";
     struct heartbeat_slot_info info;

@@ -57,6 +57,15 @@ static bool set_port(struct mount_options *options, const char *value)
     if (!parse_number(value, 1, UINT16_MAX, &port))
         return false;
     options->port = (uint16_t)port;
+    options->has_port = true;
+    return true;
+}
+
+static bool set_network_grace(struct mount_options *options, const char *value)
+{
+    if (strcmp(value, "0") != 0)
+        return parse_duration_ms(value, &options->network_grace_ms);
+    options->network_grace_ms = 0;
     return true;
 }
 
@@ -208,6 +217,7 @@ static const struct {
     const char *expects;
 } values[] = {
     {"port", set_port, "a port number, 1 to 65535"},
+    {"network-grace", set_network_grace, "a time of at most 3600s, such as 30s, or 0"},
     {"lanes", set_lanes, "a number of threads, 1 to 64"},
     {"cache", set_cache, "a size of at least 8M, such as 512M or 4G"},
     {"lease", set_lease, "a time such as 5 or 5s or 5000ms"},
@@ -360,6 +370,7 @@ void mount_options_init(struct mount_options *options)
 {
     *options = (struct mount_options){
         .port = MOUNT_PORT_DEFAULT,
+        .network_grace_ms = MOUNT_NETWORK_GRACE_MS_DEFAULT,
         .beat_ms = MOUNT_BEAT_MS_DEFAULT,
         .lease_ms = MOUNT_LEASE_MS_DEFAULT,
         .stall_timeout_ms = MOUNT_STALL_TIMEOUT_MS_DEFAULT,
@@ -449,8 +460,13 @@ void mount_options_to_text(const struct mount_options *options, struct text *tex
         text_add(text, ",log=%s", options->log_path);
     else if (options->log != MOUNT_LOG_AUTO)
         add_option(text, options->log == MOUNT_LOG_STDERR ? "log=stderr" : "log=syslog");
-    text_add(text, ",port=%u,lease=%ums,beat=%ums", options->port, options->lease_ms,
-             options->beat_ms);
+    if (options->has_port)
+        text_add(text, ",port=%u", options->port);
+    if (options->network_grace_ms == 0)
+        add_option(text, "network-grace=0");
+    else if (options->network_grace_ms != MOUNT_NETWORK_GRACE_MS_DEFAULT)
+        text_add(text, ",network-grace=%ums", options->network_grace_ms);
+    text_add(text, ",lease=%ums,beat=%ums", options->lease_ms, options->beat_ms);
     if (options->stall_timeout_ms == 0)
         add_option(text, "stall-timeout=unlimited");
     else if (options->stall_timeout_ms != MOUNT_STALL_TIMEOUT_MS_DEFAULT)

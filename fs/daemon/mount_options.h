@@ -31,6 +31,8 @@ struct mount_options {
     enum mount_log log;
     enum reservation_use reservations; // reservations: of the LUN, in a cluster
     uint16_t port;                     // of the lock traffic
+    bool has_port;                     // port= was given: no other port is tried
+    uint32_t network_grace_ms;         // for a node that left corosync and still beats; 0: none
     uint32_t lease_ms;         // how long a node may write after its last acknowledged heartbeat
     uint32_t beat_ms;          // how often it beats
     uint32_t stall_timeout_ms; // how long I/O waits for a stalled LUN; 0: without limit
@@ -46,6 +48,8 @@ struct mount_options {
 enum {
     MOUNT_CACHE_BYTES_MIN = 8 << 20,
     MOUNT_PORT_DEFAULT = 7713,
+    MOUNT_PORT_DEFAULT_LAST = 7776,
+    MOUNT_NETWORK_GRACE_MS_DEFAULT = 30000,
     MOUNT_BEAT_MS_DEFAULT = 1000,
     MOUNT_LEASE_MS_DEFAULT = 5000,
     MOUNT_STALL_TIMEOUT_MS_DEFAULT = 600000,

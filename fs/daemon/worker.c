@@ -312,6 +312,9 @@ static int join_cluster(struct worker *worker)
         .luns = block_device_aio_luns(worker->device),
         .guard_socket = worker->context->guard_socket,
         .port = worker->context->options->port,
+        .spare_ports =
+            worker->context->options->has_port ? 0 : MOUNT_PORT_DEFAULT_LAST - MOUNT_PORT_DEFAULT,
+        .network_grace_ns = (uint64_t)worker->context->options->network_grace_ms * 1000000,
         .has_fence_command = worker->context->options->fence[0] != '\0',
         .allows_lease = worker->allows_lease,
         .reservations =

@@ -166,6 +166,12 @@ corosync_start() {
     disown "$SPAWNED_PID"
 }
 
+# corosync_stop NODE [SIGNAL]: returns when the node's corosync has ended.
+corosync_stop() {
+    node_exec "$1" pkill "-${2:-TERM}" -x corosync
+    wait_until 20 "corosync of $1 to end" not node_exec "$1" pgrep -x -r S,R,D corosync
+}
+
 # corosync_members NODE [EXEC]: the members that its corosync sees, when it is quorate: "1 2 3"; fails when it is not.
 # EXEC: what runs a command there, if not node_exec.
 corosync_members() {

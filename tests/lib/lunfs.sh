@@ -40,10 +40,12 @@ lunfs_format() {
 }
 
 # lunfs_mount NODE [OPTIONS]: returns when the mount is live there; its log is NODE/log/lunfs.
+# MOUNT_OPTIONS, if set, applies to every mount.
 lunfs_mount() {
     local node=$1
     shift
-    node_exec "$node" mount.lunfs "$(lun_path "$node")" "$MOUNT" -o "log=stderr${1:+,$1}" \
+    node_exec "$node" mount.lunfs "$(lun_path "$node")" "$MOUNT" \
+        -o "log=stderr${MOUNT_OPTIONS:+,$MOUNT_OPTIONS}${1:+,$1}" \
         >> "$RUN_DIR/$node/log/lunfs" 2>&1 < /dev/null
 }
 

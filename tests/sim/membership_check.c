@@ -13,6 +13,7 @@
 //   - a beat of an old life falls on the block of the slot's next one
 //   - a life empties its mailbox of a note against it
 //   - a member has missed a view
+//   - a life that others left behind while it had no quorum does I/O in its next view
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
@@ -290,6 +291,23 @@ static void check_mailbox_was_read(struct sim_life *life)
     if (has_note && sim->disk.mailbox_landed_ns[life->slot] < since_ns)
         sim_fail(sim, "n%u.%" PRIu64 " goes on with a note in its mailbox", life->process.node_id,
                  life->incarnation);
+}
+
+// Before a view is told. Its lock manager knows nothing of what was granted in a view without it.
+void check_pause(struct sim_life *life, const struct membership_view *view)
+{
+    struct sim *sim = life->sim;
+    struct membership_node self = {life->process.node_id, life->slot, life->incarnation};
+    for (uint32_t i = 0; life->has_io && !life->runs && i < view->dead_count; i++) {
+        const struct sim_life *dead =
+            sim_life_of(sim, view->dead[i].node_id, view->dead[i].incarnation);
+        const struct sim_epoch *last =
+            dead != NULL && dead->has_io ? epoch_find(sim, dead->last_epoch, dead) : NULL;
+        if (last != NULL && stands_in(last->dead, last->dead_count, &self))
+            sim_fail(sim,
+                     "n%u.%" PRIu64 " does I/O before n%u, which went on without it, is recovered",
+                     self.node_id, self.incarnation, dead->process.node_id);
+    }
 }
 
 void check_resume(struct sim_life *life)

@@ -61,7 +61,7 @@ static void mount_soon(struct sim_node *node, uint64_t in_ns)
         world_event_arm(&node->sim->world, &node->mount, node->sim->world.now_ns + in_ns);
 }
 
-static void power_off(struct sim_node *node)
+void sim_power_off(struct sim_node *node)
 {
     if (!node->is_up)
         return;
@@ -84,7 +84,7 @@ static void power_on(struct sim_node *node)
 }
 
 // Corosync dies on a live node; it comes back soon or late. The worker connects again.
-static void corosync_dies(struct sim_node *node)
+void sim_corosync_dies(struct sim_node *node)
 {
     struct membership_event lost = {.type = MEMBERSHIP_EVENT_LOST};
     struct sim_life *life = node->life;
@@ -101,7 +101,7 @@ static void corosync_dies(struct sim_node *node)
         life_die(life, true);
 }
 
-static void corosync_returns(struct sim_node *node)
+void sim_corosync_returns(struct sim_node *node)
 {
     if (!node->is_up || node->totem.has_corosync)
         return;
@@ -109,7 +109,7 @@ static void corosync_returns(struct sim_node *node)
     node->totem.restarted = true;
 }
 
-static void reconnect(struct sim_node *node)
+void sim_reconnect(struct sim_node *node)
 {
     struct membership_event event = {.type = MEMBERSHIP_EVENT_RECONNECTED};
     struct sim_life *life = node->life;
@@ -131,7 +131,7 @@ static void bring_back(struct sim *sim)
     for (uint32_t i = 0; i < sim->node_count; i++) {
         if (sim->is_healing || sim_one_in(sim, 2)) {
             power_on(&sim->nodes[i]);
-            corosync_returns(&sim->nodes[i]);
+            sim_corosync_returns(&sim->nodes[i]);
         }
     }
     if (sim->is_healing)
@@ -139,7 +139,7 @@ static void bring_back(struct sim *sim)
     else
         reform_any(sim);
     for (uint32_t i = 0; i < sim->node_count; i++) {
-        reconnect(&sim->nodes[i]);
+        sim_reconnect(&sim->nodes[i]);
         if (sim->nodes[i].life == NULL)
             mount_soon(&sim->nodes[i], sim_between(sim, 0, 2000 * MS));
     }
@@ -424,9 +424,9 @@ static void cause_fault(struct sim *sim)
         bring_back(sim);
         break;
     case 4:
-        power_off(node);
+        sim_power_off(node);
         if (sim_one_in(sim, 3))
-            power_off(any_node(sim));
+            sim_power_off(any_node(sim));
         if (!sim_one_in(sim, 4))
             reform_any(sim); // noticed at once; else with the next ring
         break;
@@ -445,11 +445,11 @@ static void cause_fault(struct sim *sim)
             life_leave(node->life);
         break;
     case 9:
-        corosync_dies(node);
+        sim_corosync_dies(node);
         if (sim_one_in(sim, 2))
-            corosync_returns(node);
+            sim_corosync_returns(node);
         reform_any(sim);
-        reconnect(node);
+        sim_reconnect(node);
         break;
     case 10:
         if (node->life != NULL && sim_one_in(sim, 2)) {
@@ -524,7 +524,7 @@ static void make_nodes(struct sim *sim)
         mount_soon(&sim->nodes[i], sim_between(sim, 0, 3000 * MS));
 }
 
-static void run_until(struct sim *sim, uint64_t until_ns)
+void sim_run_until(struct sim *sim, uint64_t until_ns)
 {
     while (!sim->is_failed && sim->world.now_ns < until_ns && world_step(&sim->world))
         continue;
@@ -546,7 +546,7 @@ static void heal(struct sim *sim)
     }
     bring_back(sim);
     while (!sim->is_failed && sim->world.now_ns < HISTORY_NS + HEALING_NS) {
-        run_until(sim, sim->world.now_ns + 500 * MS);
+        sim_run_until(sim, sim->world.now_ns + 500 * MS);
         if (!check_all_settled(sim))
             settled_ns = 0;
         else if (settled_ns == 0)
@@ -579,6 +579,8 @@ void sim_run(uint64_t seed, struct scheduler *scheduler, FILE *trace, struct sim
     sim->epochs = calloc(SIM_EPOCHS_MAX, sizeof(*sim->epochs));
     CHECK(sim->lives != NULL && sim->epochs != NULL);
     world_init(&sim->world, seed, scheduler);
+    // Most aimed faults need the others to act at once, so most histories have no grace period.
+    sim->grace_ns = seed % 8 == 3 || seed % 8 == 5 ? 2 * SIM_LEASE_NS : 0;
     disk_init(sim);
     make_nodes(sim);
     sim->fault.fire = fault_fires;
@@ -589,8 +591,11 @@ void sim_run(uint64_t seed, struct scheduler *scheduler, FILE *trace, struct sim
     sim->ripping.fire = rip;
     sim->tearing.fire = tear;
     sim->backs_turn.fire = next_act_behind_the_back;
-    world_event_arm(&sim->world, &sim->fault, 500 * MS + sim_below(sim, 8000 * MS));
-    run_until(sim, HISTORY_NS);
+    if (seed % 8 == 5)
+        sim_drill(sim);
+    world_event_arm(&sim->world, &sim->fault,
+                    sim->world.now_ns + 500 * MS + sim_below(sim, 8000 * MS));
+    sim_run_until(sim, HISTORY_NS);
     if (!sim->is_failed)
         heal(sim);
     *result = (struct sim_result){.is_failed = sim->is_failed,

@@ -208,6 +208,7 @@ void life_start(struct sim_node *node)
     life->found.fire = life_found_fires;
     struct membership_config config = {.self = life->process,
                                        .patience_ns = SIM_LEASE_NS,
+                                       .grace_ns = sim->grace_ns,
                                        .is_two_node = sim->totem.is_two_node,
                                        .version_min = 1,
                                        .version_max = 1,

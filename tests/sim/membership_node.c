@@ -31,7 +31,7 @@ void life_arm_in(struct sim_life *life, struct world_event *event, uint64_t in_n
 // The gate, as lanes see it.
 bool life_may_write(const struct sim_life *life)
 {
-    return life->runs && !life->has_ended && !life->is_leaving && life->heartbeat != NULL &&
+    return life->has_io && !life->has_ended && !life->is_leaving && life->heartbeat != NULL &&
            lease_is_valid(&life->heartbeat->lease, life_now(life));
 }
 
@@ -131,6 +131,7 @@ static void begin_fence(struct sim_life *life, const struct membership_effect *e
 
 static void told_view(struct sim_life *life, const struct membership_view *view)
 {
+    check_pause(life, view);
     bool is_first = check_view(life, view);
     for (uint32_t i = 0; i < SIM_SLOTS; i++)
         life->was_expelled[i] = false;
@@ -143,7 +144,7 @@ static void resume(struct sim_life *life)
     struct sim *sim = life->sim;
     check_resume(life);
     life->companion_count = 0;
-    life->runs = true;
+    life->runs = life->has_io = true;
     heartbeat_machine_set_state(life->heartbeat, HEARTBEAT_RUNNING);
     sim->disk.is_dirty[life->slot] = true;
     sim->disk.dirty_node[life->slot] = life->process.node_id;
@@ -161,6 +162,11 @@ static void suspend(struct sim_life *life)
     for (uint32_t i = 0; i < view->member_count; i++)
         life->companions[life->companion_count++] = (struct membership_node){
             view->members[i].node_id, view->members[i].slot, view->members[i].incarnation};
+}
+
+static void pause_io(struct sim_life *life)
+{
+    life->has_io = false;
     if (life->heartbeat != NULL && !life->is_leaving)
         heartbeat_machine_set_state(life->heartbeat, HEARTBEAT_SUSPENDED);
 }
@@ -237,6 +243,9 @@ static void carry_out(struct sim_life *life, const struct membership_effect *eff
         break;
     case MEMBERSHIP_EFFECT_SUSPEND:
         suspend(life);
+        break;
+    case MEMBERSHIP_EFFECT_PAUSE:
+        pause_io(life);
         break;
     case MEMBERSHIP_EFFECT_CHECK_MAILBOX:
         life->has_asked_mailbox = true;

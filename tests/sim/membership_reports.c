@@ -79,18 +79,39 @@ static void report_stalls(struct sim_life *life)
     }
 }
 
+// As fs/cluster/cluster_grace.c does it.
+static void report_heartbeats(struct sim_life *life)
+{
+    const struct membership_view *view = membership_view_get(life->membership);
+    struct membership_event event = {.type = MEMBERSHIP_EVENT_HEARTBEATS};
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        const struct membership_member *member = &view->members[i];
+        const struct lease_watch *watch = &slot_of(life, member->slot)->watch;
+        if (watch->last.incarnation == member->incarnation && watch->last.state != HEARTBEAT_FREE &&
+            watch->last.state != HEARTBEAT_STOPPED &&
+            lease_watch_silent_ns(watch) < 2 * life->heartbeat->config.lease.beat_ns)
+            event.beating_slots |= UINT64_C(1) << member->slot;
+    }
+    if (event.beating_slots == life->beating_slots)
+        return;
+    life->beating_slots = event.beating_slots;
+    life_event(life, &event);
+}
+
 // What a life tells of its lock links: down for 3 s, or up again.
 static void report_links(struct sim_life *life)
 {
     const struct membership_view *view = membership_view_get(life->membership);
     const struct sim *sim = life->sim;
     const uint64_t *down_ns = sim->link_down_ns[life->process.node_id - 1];
-    for (uint32_t i = 0; life->runs && i < view->member_count; i++) {
+    for (uint32_t i = 0; i < view->member_count; i++) {
         const struct membership_member *member = &view->members[i];
         uint32_t at = member->node_id - 1;
         bool is_new = life->link_reported[at] != member->incarnation;
         bool is_down = down_ns[at] != 0 && sim->world.now_ns > down_ns[at] + 3000 * MS;
         if (is_down == (life->link_told[at] && !is_new) || member->incarnation == life->incarnation)
+            continue;
+        if (is_down && !life->runs)
             continue;
         life->link_told[at] = is_down;
         if (is_down)
@@ -156,6 +177,10 @@ void life_heartbeat_changed(struct sim_life *life)
         life_ends(life, life->heartbeat->end_reason);
         life_event(life, &event);
     }
+    // heartbeat_stop gives up when FREE cannot be written within the lease.
+    if (life->is_leaving && life->heartbeat->state_durable != HEARTBEAT_FREE &&
+        !lease_is_valid(&life->heartbeat->lease, life_now(life)))
+        life_ends(life, "its slot could not be freed");
     if (life->has_ended) {
         if (life->in_flight == 0)
             heartbeat_machine_set_state(life->heartbeat, HEARTBEAT_STOPPED);
@@ -166,6 +191,7 @@ void life_heartbeat_changed(struct sim_life *life)
     report_frees(life);
     report_looks(life);
     report_stalls(life);
+    report_heartbeats(life);
     if (life->is_alive)
         report_links(life);
     if (life->is_alive)

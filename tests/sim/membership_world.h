@@ -7,6 +7,7 @@
 //   membership_disk.c     the slot table: I/O that is late, lost, or lands after its process died
 //   membership_node.c     a life: carries out effects, beats, writes data while it may
 //   membership_check.c    what must never happen
+//   membership_drills.c   single faults whose outcome is certain
 //   membership_history.c  faults, and the end: all is healed, all must run
 //
 // Every node has a clock of its own, up to 5 % off. Data writes stand for all that a life does to
@@ -104,6 +105,8 @@ struct sim_life {
     bool is_alive, is_paused, is_connected;
     uint64_t deaf_until_ns; // its corosync hangs: it hears nothing, and goes on
     bool runs;              // RESUME came after the last SUSPEND
+    bool has_io;            // RESUME came after the last PAUSE
+    uint64_t beating_slots; // as last reported
     bool has_ended;         // ENDED, or its heartbeat has
     bool is_leaving, says_left;
     bool is_stepping;
@@ -172,6 +175,7 @@ void check_mailbox_emptied(struct sim_life *life);
 void check_tie_break(struct sim_life *writer, uint32_t victim_slot);
 void check_expelled(struct sim_life *life, const char *reason);
 void check_replay_begins(struct sim_life *life, const struct membership_node *node);
+void check_pause(struct sim_life *life, const struct membership_view *view);
 void check_resume(struct sim_life *life);
 // Whether all nodes run, in a view of all, and nothing is left to be recovered.
 bool check_all_settled(const struct sim *sim);
@@ -193,7 +197,8 @@ struct sim {
     struct sim_life *lives; // SIM_LIVES_MAX
     uint32_t epoch_count;
     struct sim_epoch *epochs;
-    bool is_healing; // no new faults
+    bool is_healing;   // no new faults
+    uint64_t grace_ns; // of all nodes (rule 57)
     struct totem totem;
     // LINK(a, b): the lock link of node a to node b is down, as a sees it, since then; 0: it is up.
     uint64_t link_down_ns[SIM_NODES_MAX][SIM_NODES_MAX];
@@ -230,6 +235,12 @@ void sim_view_installed(struct sim_life *life);
 void sim_proved_delivered(struct sim_node *node);
 void sim_has_left(struct sim_life *life);
 void sim_slot_taken(struct sim_life *life);
+void sim_drill(struct sim *sim);
+void sim_run_until(struct sim *sim, uint64_t until_ns);
+void sim_power_off(struct sim_node *node);
+void sim_corosync_dies(struct sim_node *node);
+void sim_corosync_returns(struct sim_node *node);
+void sim_reconnect(struct sim_node *node);
 // The node is alone in its ring from now on.
 void sim_isolate(struct sim_node *node);
 uint64_t sim_below(struct sim *sim, uint64_t bound);

@@ -40,7 +40,7 @@ endif
 
 # Membership: whole lives of nodes, their heartbeats and leases, under a simulated corosync.
 MEMBERSHIP_SIM_SOURCES := tests/sim/membership_check.c tests/sim/membership_corosync.c \
-                          tests/sim/membership_disk.c tests/sim/membership_found.c \
+                          tests/sim/membership_disk.c tests/sim/membership_drills.c tests/sim/membership_found.c \
                           tests/sim/membership_history.c tests/sim/membership_life.c \
                           tests/sim/membership_node.c tests/sim/membership_reports.c \
                           tests/sim/totem.c tests/sim/world.c tests/sim/sabotage_switch.c

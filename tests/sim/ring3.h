@@ -262,6 +262,14 @@ struct world *ring3_totem_world(struct ring3_totem *totem);
 void ring3_totem_machine(struct ring3_machine *machine, bool is_up);
 // Corosync alone dies on a machine that runs on, or is started again: in the next ring.
 void ring3_totem_corosync(struct ring3_machine *machine, bool is_up);
+// Corosync reloads its configuration, with a new key or without this machine, which is off. The
+// machine is added again when it comes up.
+void ring3_totem_change_key(struct ring3 *ring3);
+void ring3_totem_remove(struct ring3_machine *machine);
+// Whether the life has yet to hear of a reload.
+bool ring3_totem_is_reloading(const struct ring3_life *life);
+// Rule 57. Every other history has none, so that more nodes are fenced while they run.
+uint64_t ring3_network_grace_ns(const struct ring3 *ring3);
 // Rings of the machines that reach each other.
 void ring3_totem_reform(struct ring3 *ring3);
 void ring3_totem_worker_gone(struct ring3_life *life);

@@ -8,6 +8,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/error.h"
+#include "fs/base/memory.h"
 #include "fs/base/text.h"
 #include "tests/sim/ring3.h"
 #include "tests/sim/totem.h"
@@ -27,11 +28,22 @@ struct ring3_node {
     bool waits_for_ring; // came while its corosync was in none: joins with the next
 };
 
+struct corosync_watch {
+    struct world_event reload; // first; armed: the life has yet to hear of a reload
+    LIST_ENTRY(corosync_watch) link;
+    struct ring3_life *life;
+    corosync_changed *changed;
+    void *context;
+};
+
 struct ring3_totem {
     struct totem totem; // first
     struct world world;
     struct ring3 *ring3;
     struct ring3_node nodes[TOTEM_NODES_MAX];
+    uint8_t key;      // changes with each new key
+    uint32_t removed; // mask of 1 << node id: not in the node list
+    LIST_HEAD(corosync_watches, corosync_watch) watches;
 };
 
 static struct ring3_node *node_of(const struct ring3_machine *machine)
@@ -72,19 +84,25 @@ static void trace(struct totem *totem, const char *line)
 int corosync_config_read(struct corosync_config *config, struct log *log)
 {
     const struct ring3_life *life = ((const struct ring3_log *)log)->life;
+    const struct ring3_totem *totem = life->ring3->totem;
     *config = (struct corosync_config){
         .cluster_name = "ring3",
         .cluster_id = "ring 3 cluster",
         .node_id = life->machine->node_id,
-        .node_count = life->ring3->machine_count,
         .token_ms = 1000,
         .is_two_node = life->ring3->machine_count == 2,
         .has_wait_for_all = life->ring3->machine_count == 2,
         .key_bytes = 1,
+        .key = {totem->key},
     };
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        config->nodes[i].node_id = i + 1;
-        snprintf(config->nodes[i].name, sizeof(config->nodes[i].name), "n%u", i + 1);
+    config->cluster_id[15] = totem->key;
+    for (uint32_t id = 1; id <= life->ring3->machine_count; id++) {
+        if ((totem->removed >> id & 1) != 0 && id != config->node_id)
+            continue;
+        struct transport_node *node = &config->nodes[config->node_count++];
+        node->node_id = id;
+        node->address_count = 1;
+        snprintf(node->name, sizeof(node->name), "n%u", id);
     }
     return 0;
 }
@@ -92,7 +110,48 @@ int corosync_config_read(struct corosync_config *config, struct log *log)
 const struct transport_node *corosync_config_node(const struct corosync_config *config,
                                                   uint32_t node_id)
 {
-    return node_id >= 1 && node_id <= config->node_count ? &config->nodes[node_id - 1] : NULL;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (config->nodes[i].node_id == node_id)
+            return &config->nodes[i];
+    }
+    return NULL;
+}
+
+static void reload_is_heard(struct world_event *event)
+{
+    struct corosync_watch *watch = (struct corosync_watch *)event;
+    struct ring3_life *life = watch->life;
+    if (life->is_killed)
+        return;
+    if (ring3_life_is_paused(life)) {
+        ring3_arm_in(life->ring3, event, 50 * RING3_MS);
+        return;
+    }
+    struct corosync_config *fresh = memory_new(sizeof(*fresh));
+    corosync_config_read(fresh, &life->log.log);
+    watch->changed(watch->context, fresh);
+    free(fresh);
+}
+
+int corosync_watch_start(struct environment *environment, struct log *log,
+                         corosync_changed *changed, void *context, struct corosync_watch **out)
+{
+    struct corosync_watch *watch = memory_new(sizeof(*watch));
+    struct ring3_life *life = (struct ring3_life *)environment;
+    (void)log;
+    *watch = (struct corosync_watch){
+        .reload.fire = reload_is_heard, .life = life, .changed = changed, .context = context};
+    LIST_INSERT_HEAD(&life->ring3->totem->watches, watch, link);
+    ring3_arm_in(life->ring3, &watch->reload, RING3_MS);
+    *out = watch;
+    return 0;
+}
+
+void corosync_watch_stop(struct corosync_watch *watch)
+{
+    world_event_disarm(watch->life->ring3->world, &watch->reload);
+    LIST_REMOVE(watch, link);
+    free(watch);
 }
 
 void corosync_config_wipe(struct corosync_config *config)
@@ -154,6 +213,12 @@ void corosync_leave(struct corosync *corosync)
     corosync->has_left = true;
 }
 
+bool corosync_sees(const struct corosync *corosync, uint32_t node_id)
+{
+    const struct totem_ring *ring = node_of(corosync->life->machine)->totem.ring;
+    return ring != NULL && (ring->nodes >> node_id & 1) != 0;
+}
+
 bool corosync_is_connected(const struct corosync *corosync)
 {
     return !corosync->life->is_killed && node_of(corosync->life->machine)->totem.has_corosync;
@@ -194,6 +259,54 @@ struct world *ring3_totem_world(struct ring3_totem *totem)
     return &totem->world;
 }
 
+// Late enough, at times, for a view with a new host to come before the node list with it.
+static void reload(struct ring3 *ring3)
+{
+    struct corosync_watch *watch;
+    LIST_FOREACH (watch, &ring3->totem->watches, link)
+        ring3_arm_in(ring3, &watch->reload, ring3_between(ring3, RING3_MS, 2500 * RING3_MS));
+}
+
+void ring3_totem_change_key(struct ring3 *ring3)
+{
+    ring3_trace(ring3, "corosync gets another key");
+    ring3->totem->key++;
+    reload(ring3);
+}
+
+void ring3_totem_remove(struct ring3_machine *machine)
+{
+    CHECK(!machine->is_up);
+    ring3_trace(machine->ring3, "n%u is removed from the node list", machine->node_id);
+    machine->ring3->totem->removed |= 1u << machine->node_id;
+    reload(machine->ring3);
+}
+
+static void add_if_removed(struct ring3_machine *machine)
+{
+    if ((machine->ring3->totem->removed >> machine->node_id & 1) == 0)
+        return;
+    ring3_trace(machine->ring3, "n%u is added to the node list", machine->node_id);
+    machine->ring3->totem->removed &= ~(1u << machine->node_id);
+    reload(machine->ring3);
+}
+
+bool ring3_totem_is_reloading(const struct ring3_life *life)
+{
+    const struct corosync_watch *watch;
+    LIST_FOREACH (watch, &life->ring3->totem->watches, link) {
+        if (watch->life == life)
+            return watch->reload.heap_slot != 0;
+    }
+    return false;
+}
+
+uint64_t ring3_network_grace_ns(const struct ring3 *ring3)
+{
+    // Not the seed's lowest bits: they choose what else a history has.
+    return ring3->options.seed / 64 % 2 != ring3->options.seed / 3 % 2 ? 2 * ring3->lease_ns : 0;
+}
+
 void ring3_totem_machine(struct ring3_machine *machine, bool is_up)
 {
     struct ring3_node *node = node_of(machine);
@@ -202,6 +315,7 @@ void ring3_totem_machine(struct ring3_machine *machine, bool is_up)
         totem_stop(&node->totem);
         return;
     }
+    add_if_removed(machine);
     node->totem.has_corosync = true;
     node->totem.restarted = true;
 }

@@ -137,3 +137,26 @@ bool ring3_fault_corosync(struct ring3 *ring3, struct ring3_machine *machine)
     ring3_later(ring3, machine, corosync_returns, ring3_fault_between(ring3, 5, 10000));
     return true;
 }
+
+static void host_is_added(struct sequel *sequel)
+{
+    ring3_machine_power(sequel->machine, true);
+}
+
+// A new key shows only when a link is made, so a node mounts again after it.
+bool ring3_fault_reload(struct ring3 *ring3, struct ring3_machine *machine)
+{
+    if (machine->life == NULL || !machine->life->is_mounted)
+        return false;
+    bool removes_host = ring3_fault_choose(ring3, 2) == 0;
+    if (!removes_host || ring3_fault_choose(ring3, 2) == 0)
+        ring3_totem_change_key(ring3);
+    if (!removes_host) {
+        ring3_life_leave(machine->life);
+        return true;
+    }
+    ring3_machine_power(machine, false);
+    ring3_totem_remove(machine);
+    ring3_later(ring3, machine, host_is_added, ring3_fault_between(ring3, 1000, 15000));
+    return true;
+}

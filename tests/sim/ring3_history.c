@@ -116,7 +116,7 @@ static uint64_t bound_ns(const struct ring3 *ring3)
 static uint64_t promised_ns(const struct ring3 *ring3)
 {
     struct lease_config lease = lease_config_of(ring3->lease_ns, ring3->io_max_ns);
-    uint64_t link_ns = 3000 * RING3_MS;
+    uint64_t link_ns = (3000 + 4000) * RING3_MS; // until it is reported, and judged
     uint64_t expel_ns = lease.lease_ns > link_ns ? lease.lease_ns : link_ns;
     uint64_t fence_ns = lease_silence_ns(&lease) + 2 * lease.beat_ns;
     uint64_t claim_ns = 2 * lease.beat_ns + lease.io_max_ns;

@@ -163,6 +163,7 @@ static int join(struct ring3_life *life)
         .reservations = life->ring3->has_reservations ? RESERVATIONS_ON : RESERVATIONS_OFF,
         .command_ns = life->ring3->io_max_ns,
         .lease = life->lease,
+        .network_grace_ns = ring3_network_grace_ns(life->ring3),
         .context = life,
         .ended = member_ended,
     };

@@ -10,6 +10,7 @@
 #include "dlm/session.h"
 #include "fs/base/check.h"
 #include "fs/base/error.h"
+#include "fs/cluster/cluster_state.h"
 #include "tests/sim/ring3.h"
 
 enum { UNACKED_BYTES_MAX = 64 << 20 };
@@ -31,6 +32,7 @@ struct transport {
     TAILQ_HEAD(peers, peer) peers;
     TAILQ_HEAD(frames, frame) held; // in order
     uint64_t connects;
+    uint32_t listed; // mask of 1 << node id
 };
 
 // A frame, or (no length, no header sequence) nothing: it is in no list, and finds its ends again.
@@ -222,6 +224,24 @@ static void pump(struct peer *peer)
 
 // --- connecting ------------------------------------------------------------------------------
 
+// Keys and node lists may differ only while one end has yet to hear of a reload (rule 58).
+static bool accept_each_other(const struct transport *a, const struct transport *b)
+{
+    const struct ring3_life *first = a->life, *second = b->life;
+    if (memcmp(first->cluster->corosync_config->cluster_id,
+               second->cluster->corosync_config->cluster_id, 16) != 0)
+        ring3_fail(first->ring3, "lives %u and %u are members with different cluster ids",
+                   first->number, second->number);
+    if (memcmp(a->config.key, b->config.key, sizeof(a->config.key)) == 0 &&
+        (a->listed >> second->machine->node_id & 1) != 0 &&
+        (b->listed >> first->machine->node_id & 1) != 0)
+        return true;
+    if (!ring3_totem_is_reloading(first) && !ring3_totem_is_reloading(second))
+        ring3_fail(first->ring3, "lives %u and %u refuse each other after a reload", first->number,
+                   second->number);
+    return false;
+}
+
 // The other end, if it waits for this one as well.
 static struct peer *other_end(const struct peer *peer)
 {
@@ -233,7 +253,10 @@ static struct peer *other_end(const struct peer *peer)
         !hear_each_other(peer->transport->life->machine, machine))
         return NULL;
     struct peer *other = find_peer(life->transport, peer->transport->config.hello.sender);
-    return other != NULL && other->connection == 0 ? other : NULL;
+    if (other == NULL || other->connection != 0 || life->cluster == NULL ||
+        peer->transport->life->cluster == NULL)
+        return NULL;
+    return accept_each_other(peer->transport, life->transport) ? other : NULL;
 }
 
 static void stand(struct peer *peer, uint64_t connection)
@@ -294,8 +317,22 @@ static void attempt_fires(struct world_event *event)
 void transport_key_derive(uint8_t key[TRANSPORT_KEY_BYTES], const uint8_t *authkey,
                           size_t authkey_bytes, const uint8_t volume_id[16])
 {
-    (void)authkey, (void)authkey_bytes, (void)volume_id; // nobody listens here
-    memset(key, 0, TRANSPORT_KEY_BYTES);
+    (void)volume_id; // nobody listens here
+    CHECK(authkey_bytes == 1);
+    memset(key, authkey[0], TRANSPORT_KEY_BYTES);
+}
+
+void transport_set_key(struct transport *transport, const uint8_t key[TRANSPORT_KEY_BYTES])
+{
+    memcpy(transport->config.key, key, TRANSPORT_KEY_BYTES);
+}
+
+void transport_set_nodes(struct transport *transport, const struct transport_node *nodes,
+                         uint32_t node_count)
+{
+    transport->listed = 0;
+    for (uint32_t i = 0; i < node_count; i++)
+        transport->listed |= 1u << nodes[i].node_id;
 }
 
 int transport_new(const struct transport_config *config, struct transport **out)
@@ -306,6 +343,7 @@ int transport_new(const struct transport_config *config, struct transport **out)
     transport->life = (struct ring3_life *)config->environment;
     transport->life->transport = transport;
     transport->life->incarnation = config->hello.sender.incarnation;
+    transport_set_nodes(transport, config->nodes, config->node_count);
     TAILQ_INIT(&transport->peers);
     TAILQ_INIT(&transport->held);
     *out = transport;

@@ -59,7 +59,7 @@ static int teardown(void **state)
     return 0;
 }
 
-// Corosync's death is waited out for the length of a lease, no longer (rule 18).
+// A mount that is still joining waits for corosync for the length of a lease, no longer.
 static void test_corosync_does_not_come_back(void **state)
 {
     (void)state;

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+// The grace period of a member that has left corosync's group but still writes its heartbeat
+// (rule 57). Its corosync is restarting, or its network is not back yet:
+//
+//   n3      corosync stops ............................ back in the group ── SYNC
+//   n1, n2  START, no SYNC ── START ── START ── ... ─── START ────────────── SYNC ── same view
+//
+// A member that waits withholds its SYNC, so no view without n3 is installed. It also repeats
+// START, which restarts every process's round timeout. Without that, a process that does not wait
+// (a new mount, an older version, a shorter grace period) would expel the one that does.
+//
+// The wait ends at once when the heartbeat stops, when the member's guard reports that it has
+// drained, or when any member asks to expel it.
+#include "dlm/membership_machine.h"
+#include "fs/base/sabotage.h"
+
+// Well below the shortest round timeout that another process may use.
+#define START_INTERVAL_NS ((uint64_t)100 * 1000 * 1000)
+
+static bool has_drained(const struct membership *self, const struct membership_member *member)
+{
+    for (uint32_t i = 0; i < self->drained_count; i++) {
+        if (self->drained[i].node_id == member->node_id &&
+            self->drained[i].incarnation == member->incarnation)
+            return true;
+    }
+    return false;
+}
+
+static bool deserves_grace(const struct membership *self, const struct membership_member *member)
+{
+    uint64_t slot = UINT64_C(1) << member->slot;
+    if (member->is_leaving || (self->grace.denied_slots & slot) != 0 ||
+        membership_member_is(member, self->config.self) ||
+        membership_process_find(self, membership_member_process(member)) != NULL)
+        return false;
+    if (SABOTAGE(membership_grace_for_silent))
+        return true;
+    return (self->grace.beating_slots & slot) != 0 && !has_drained(self, member);
+}
+
+static uint64_t absent_slots(const struct membership *self)
+{
+    uint64_t slots = 0;
+    if (!self->has_run || self->config.grace_ns == 0 || SABOTAGE(membership_no_grace))
+        return 0;
+    for (uint32_t i = 0; i < self->state->view.member_count; i++) {
+        if (deserves_grace(self, &self->state->view.members[i]))
+            slots |= UINT64_C(1) << self->state->view.members[i].slot;
+    }
+    return slots;
+}
+
+// Both halves of a two-node cluster wait for each other. The lower node id must fence first
+// (rule 26), also when the two notice the cut at different times and their clocks drift.
+static uint64_t grace_length_ns(const struct membership *self)
+{
+    const struct membership_member *leader = membership_state_leader(self->state);
+    uint64_t grace_ns = self->config.grace_ns;
+    if (self->config.is_two_node && leader != NULL && leader->node_id < self->config.self.node_id)
+        return grace_ns + grace_ns / 4;
+    return grace_ns;
+}
+
+void membership_grace_reset(struct membership *self)
+{
+    self->grace.until_ns = 0;
+    self->grace.awaited_slots = 0;
+    self->grace.denied_slots = 0;
+}
+
+bool membership_grace_delays_sync(struct membership *self)
+{
+    struct membership_grace *grace = &self->grace;
+    grace->awaited_slots = absent_slots(self);
+    if (grace->awaited_slots == 0)
+        return false;
+    if (grace->until_ns == 0)
+        grace->until_ns = self->now_ns + grace_length_ns(self);
+    if (self->now_ns >= grace->until_ns && !SABOTAGE(membership_grace_unbounded)) {
+        grace->awaited_slots = 0;
+        return false;
+    }
+    if (self->now_ns >= membership_grace_deadline_ns(self)) {
+        grace->started_ns = self->now_ns;
+        if (!SABOTAGE(membership_grace_round_idle))
+            membership_round_start(self);
+    }
+    return true;
+}
+
+uint64_t membership_grace_deadline_ns(const struct membership *self)
+{
+    uint64_t last_ns = self->round.began_ns;
+    if (self->grace.awaited_slots == 0 || self->round.phase != ROUND_SYNCING ||
+        self->round.has_sent_sync)
+        return UINT64_MAX;
+    if (self->grace.started_ns > last_ns)
+        last_ns = self->grace.started_ns;
+    return last_ns + START_INTERVAL_NS;
+}
+
+static const struct membership_member *absent_member(const struct membership *self,
+                                                     struct membership_process process)
+{
+    for (uint32_t i = 0; self->has_state && i < self->state->view.member_count; i++) {
+        const struct membership_member *member = &self->state->view.members[i];
+        if (membership_member_is(member, process) && membership_process_find(self, process) == NULL)
+            return member;
+    }
+    return NULL;
+}
+
+bool membership_grace_covers(const struct membership *self, struct membership_process process)
+{
+    const struct membership_member *member = absent_member(self, process);
+    return member != NULL && (self->grace.awaited_slots >> member->slot & 1) != 0;
+}
+
+void membership_grace_deny(struct membership *self, struct membership_process process)
+{
+    const struct membership_member *member = absent_member(self, process);
+    if (member != NULL)
+        self->grace.denied_slots |= UINT64_C(1) << member->slot;
+}
+
+uint64_t membership_awaited_slots(const struct membership *self)
+{
+    return membership_has_ended(self) ? 0 : self->grace.awaited_slots;
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// The evidence for a member's grace period (rule 57): whether its heartbeat still moves on the LUN.
+#include "fs/cluster/cluster_state.h"
+
+// A node counts as alive until two of its heartbeats are overdue. With a very short beat, the
+// minimum keeps one slow write from counting as a death.
+static uint64_t silence_limit_ns(uint64_t beat_ns)
+{
+    const uint64_t minimum_ns = 1000000000;
+    return 2 * beat_ns > minimum_ns ? 2 * beat_ns : minimum_ns;
+}
+
+static bool is_beating(struct cluster *cluster, const struct membership_member *member)
+{
+    struct heartbeat_slot_info info;
+    heartbeat_slot_get(presence_heartbeat(cluster->presence), member->slot, &info);
+    if (info.changed_ns == 0 || !info.sighting.is_valid)
+        return true; // no evidence either way
+    if (info.sighting.incarnation != member->incarnation || info.sighting.state == HEARTBEAT_FREE ||
+        info.sighting.state == HEARTBEAT_STOPPED)
+        return false;
+    // If the outage took this node's storage path too, a silent member is probably still in it.
+    return cluster->lun_was_stalled ||
+           info.silent_ns < silence_limit_ns((uint64_t)info.sighting.beat_ms * 1000000);
+}
+
+void cluster_grace_observe(struct cluster *cluster)
+{
+    const struct membership_view *view = membership_view_get(cluster->membership);
+    struct membership_event event = {.type = MEMBERSHIP_EVENT_HEARTBEATS};
+    if (cluster->presence != NULL) {
+        for (uint32_t i = 0; i < view->member_count; i++) {
+            const struct membership_member *member = &view->members[i];
+            if (member->node_id != cluster_node_id(cluster) && is_beating(cluster, member))
+                event.beating_slots |= UINT64_C(1) << member->slot;
+        }
+    }
+    if (event.beating_slots == cluster->beating_slots)
+        return;
+    cluster->beating_slots = event.beating_slots;
+    cluster_event(cluster, &event);
+}
+
+void cluster_grace_note_progress(struct cluster *cluster)
+{
+    uint64_t now_ns = environment_boot_ns(cluster->config.environment);
+    uint64_t limit_ns = silence_limit_ns(cluster->config.lease.beat_ns);
+    if (cluster->has_view && !cluster->runs && now_ns > cluster->lun_answered_ns + limit_ns)
+        cluster->lun_was_stalled = true;
+    cluster->lun_answered_ns = now_ns;
+}
+
+void cluster_grace_log(struct cluster *cluster)
+{
+    const struct membership_view *view = membership_view_get(cluster->membership);
+    uint64_t awaited = membership_awaited_slots(cluster->membership);
+    uint64_t changed = awaited ^ cluster->awaited_slots;
+    cluster->awaited_slots = awaited;
+    for (uint32_t i = 0; changed != 0 && i < view->member_count; i++) {
+        const struct membership_member *member = &view->members[i];
+        const char *name = cluster_node_name(cluster, member->node_id);
+        if ((changed >> member->slot & 1) == 0)
+            continue;
+        if ((awaited >> member->slot & 1) != 0)
+            log_notice(cluster->config.log,
+                       "%s has left the corosync group but its heartbeat is recent: waiting for "
+                       "it to return (network-grace=%llums)",
+                       name, (unsigned long long)cluster->config.network_grace_ns / 1000000);
+        else
+            log_notice(cluster->config.log, "no longer waiting for %s", name);
+    }
+}

@@ -120,7 +120,7 @@ _host_files() {
     install -m 0400 "$RUN_DIR/main.authkey" "$tree/etc/corosync/authkey"
     sed -i "s/no_path_retry queue/no_path_retry $NO_PATH/" "$tree/etc/multipath.conf"
     # On a busy machine an emulated boot takes longer than the 90 s that systemd waits for a device.
-    echo "LABEL=vms $VOLUME lunfs _netdev,nofail,x-systemd.requires=corosync.service,x-systemd.device-timeout=10min${MOUNT_OPTIONS:+,$MOUNT_OPTIONS} 0 0" > "$tree/etc/fstab"
+    echo "LABEL=vms $VOLUME lunfs _netdev,nofail,x-systemd.after=corosync.service,x-systemd.device-timeout=10min${MOUNT_OPTIONS:+,$MOUNT_OPTIONS} 0 0" > "$tree/etc/fstab"
     for unit in san-network san-connect; do
         ln -s "../$unit.service" "$tree/etc/systemd/system/multi-user.target.wants/"
     done

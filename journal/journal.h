@@ -74,6 +74,7 @@ struct journal_config {
     uint8_t format_id[16];
     uint64_t commit_interval_ns;     // oldest change to commit; 0: 5 s
     uint64_t checkpoint_interval_ns; // commit to write-back at leisure; 0: 10 s
+    bool provisions; // journal_open writes the whole ring once, so that a thin LUN allocates it
 };
 
 enum { JOURNAL_BLOCKS_MIN = 32 };

@@ -125,6 +125,8 @@ int journal_open(const struct journal_config *config, struct journal **journal_o
         return result;
     if (header.state != JOURNAL_STATE_CLEAN)
         return -EBUSY;
+    if (config->provisions)
+        journal_provision(config);
     lamport_observe(config->clock, header.version_max);
     start_life(config, &header);
     result = journal_header_write_both(config, &header);

@@ -5,4 +5,4 @@ journal_SHELL := journal/io.c journal/header_store.c journal/block.c journal/loc
                  journal/admission.c journal/transaction.c journal/commit.c \
                  journal/record_write.c journal/write_back.c journal/checkpoint.c \
                  journal/rest.c journal/retire.c journal/life.c journal/scan.c journal/replay.c \
-                 journal/status.c
+                 journal/provision.c journal/status.c

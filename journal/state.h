@@ -261,6 +261,11 @@ void journal_checkpoint_timer_fire(struct environment_timer *timer);
 // Ends a rest before a handle opens. 0 or -ERROR_JOURNAL_FAILED.
 int journal_wake(struct journal *journal);
 
+// --- provision.c -----------------------------------------------------------------------------
+
+// Of a clean journal. A failure is only logged. Waits.
+void journal_provision(const struct journal_config *config);
+
 // --- header_store.c --------------------------------------------------------------------------
 
 // The newest valid copy: 0, -ERROR_JOURNAL_HEADER, -errno.

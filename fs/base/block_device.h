@@ -31,9 +31,10 @@ struct block_device;
 // Owned by the caller, alive until `complete` is called.
 struct block_request {
     enum block_operation operation;
-    uint64_t offset; // bytes on the device
-    size_t length;   // bytes
-    void *buffer;    // READ, WRITE only
+    uint64_t offset;   // bytes on the device
+    size_t length;     // bytes
+    void *buffer;      // READ, WRITE only
+    bool is_impatient; // a write that would rather fail than wait long for a full thin pool
     // Called on the core's thread, perhaps before submit returns. Result: 0 or -errno, never short.
     void (*complete)(struct block_request *request, int result);
     void *context;        // the caller's

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/queue.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "fs/base/block_device_luns.h"
@@ -52,6 +53,8 @@ struct block_device_aio {
     struct block_request *first_waiting,
         *last_waiting; // for an operation; linked by implementation
     unsigned in_flight;
+    bool submits_nowait;      // every LUN so far has accepted RWF_NOWAIT
+    struct blocker submitter; // completions come through the ring, and only failures through it
     struct blocker flusher;
     struct blocker discarder;
     struct blocker zeroer; // not behind discards: these may take long, and a write must not come
@@ -101,6 +104,34 @@ static void perform_zeroes(struct block_device_aio *aio, struct operation_list *
     struct operation *operation;
     TAILQ_FOREACH (operation, batch, link)
         operation->result = zero_or_transfer(aio, operation->request);
+}
+
+static int submit_one(const struct block_device_aio *aio, struct iocb *iocb)
+{
+    int result;
+    do {
+        result = io_submit(aio->context, 1, &iocb);
+    } while (result == -EINTR);
+    return result;
+}
+
+// An operation that was submitted belongs to the core again at once, so it leaves the batch first.
+static void perform_submits(struct block_device_aio *aio, struct operation_list *batch)
+{
+    struct operation_list queued = TAILQ_HEAD_INITIALIZER(queued);
+    struct operation *operation;
+    TAILQ_CONCAT(&queued, batch, link);
+    while ((operation = TAILQ_FIRST(&queued)) != NULL) {
+        TAILQ_REMOVE(&queued, operation, link);
+        int result = submit_one(aio, &operation->iocb);
+        if (result == 1)
+            continue;
+        // The kernel is short of memory for requests (its queue is as deep as our pool): not to
+        // wait for a completion that may never come, do it here.
+        operation->result =
+            result == -EAGAIN ? block_device_luns_transfer(&aio->luns, operation->request) : result;
+        TAILQ_INSERT_TAIL(batch, operation, link);
+    }
 }
 
 // Takes all that is queued; false when the thread must end.
@@ -170,6 +201,19 @@ static void complete(struct block_device_aio *aio, struct operation *operation, 
     request->complete(request, result);
 }
 
+// True if the kernel refused the transfer only because of RWF_NOWAIT: the submitter has it then.
+static bool resubmit_blocking(struct block_device_aio *aio, struct operation *operation,
+                              long result)
+{
+    if (operation->iocb.aio_rw_flags == 0 || (result != -EAGAIN && result != -EOPNOTSUPP))
+        return false;
+    if (result == -EOPNOTSUPP)
+        aio->submits_nowait = false;
+    operation->iocb.aio_rw_flags = 0;
+    blocker_queue(&aio->submitter, operation);
+    return true;
+}
+
 static void start_transfer(struct block_device_aio *aio, struct operation *operation)
 {
     const struct block_request *request = operation->request;
@@ -186,16 +230,14 @@ static void start_transfer(struct block_device_aio *aio, struct operation *opera
         io_prep_pwrite(iocb, fd, request->buffer, request->length, (long long)on_lun);
     io_set_eventfd(iocb, aio->event_fd);
     iocb->data = operation;
-    int result;
-    do {
-        result = io_submit(aio->context, 1, &iocb);
-    } while (result == -EINTR);
-    if (result == 1)
+    if (!aio->submits_nowait) {
+        blocker_queue(&aio->submitter, operation);
         return;
-    // The kernel is short of memory for requests (its queue is as deep as our pool): not to wait
-    // for a completion that may never come, do it here.
-    complete(aio, operation,
-             result == -EAGAIN ? block_device_luns_transfer(&aio->luns, request) : result);
+    }
+    iocb->aio_rw_flags = RWF_NOWAIT;
+    int result = submit_one(aio, iocb);
+    if (result != 1 && !resubmit_blocking(aio, operation, result))
+        complete(aio, operation, result);
 }
 
 static void start(struct block_device_aio *aio, struct block_request *request)
@@ -253,13 +295,16 @@ static void aio_submit(struct block_device *device, struct block_request *reques
 
 // --- completing ------------------------------------------------------------------------------
 
-// Never short: what the kernel cut off is past the end of a file that shrank under us.
-static int result_of(const struct io_event *event, const struct block_request *request)
+// A short transfer has no error code, although a file on a full file system has a reason. Repeating
+// it with blocking calls completes it, or tells why it fails.
+static void reap_transfer(struct block_device_aio *aio, const struct io_event *event)
 {
+    struct operation *operation = event->data;
     long result = (long)event->res;
-    if (result < 0)
-        return (int)result;
-    return (size_t)result == request->length ? 0 : -EIO;
+    if (result >= 0 && (size_t)result < operation->request->length)
+        blocker_queue(&aio->zeroer, operation);
+    else if (!resubmit_blocking(aio, operation, result))
+        complete(aio, operation, result < 0 ? (int)result : 0);
 }
 
 static unsigned reap_transfers(struct block_device_aio *aio)
@@ -267,10 +312,8 @@ static unsigned reap_transfers(struct block_device_aio *aio)
     struct io_event events[AIO_DEPTH];
     struct timespec no_wait = {0};
     int count = io_getevents(aio->context, 0, AIO_DEPTH, events, &no_wait);
-    for (int i = 0; i < count; i++) {
-        struct operation *operation = events[i].data;
-        complete(aio, operation, result_of(&events[i], operation->request));
-    }
+    for (int i = 0; i < count; i++)
+        reap_transfer(aio, &events[i]);
     return count > 0 ? (unsigned)count : 0;
 }
 
@@ -298,6 +341,7 @@ unsigned block_device_aio_reap(struct block_device *device)
     ssize_t ignored = read(aio->event_fd, &signals, sizeof(signals));
     (void)ignored; // EAGAIN: nothing was signalled, looking does no harm
     unsigned count = reap_transfers(aio);
+    count += reap_blocker(aio, &aio->submitter);
     count += reap_blocker(aio, &aio->flusher);
     count += reap_blocker(aio, &aio->discarder);
     count += reap_blocker(aio, &aio->zeroer);
@@ -311,6 +355,7 @@ static void aio_close(struct block_device *device)
 {
     struct block_device_aio *aio = aio_of(device);
     CHECK(aio->in_flight == 0 && aio->first_waiting == NULL);
+    blocker_stop(&aio->submitter);
     blocker_stop(&aio->flusher);
     blocker_stop(&aio->discarder);
     blocker_stop(&aio->zeroer);
@@ -339,6 +384,7 @@ static struct block_device_aio *aio_new(const char *path, unsigned flags,
     CHECK(aio != NULL);
     block_device_luns_init(&aio->luns, opened);
     aio->is_prompt = (flags & BLOCK_DEVICE_PROMPT) != 0;
+    aio->submits_nowait = true;
     aio->device = (struct block_device){
         .operations = &aio_operations,
         .size_bytes = opened->size_bytes,
@@ -368,6 +414,7 @@ static int start_machinery(struct block_device_aio *aio)
         io_destroy(aio->context);
         return result;
     }
+    blocker_start(&aio->submitter, aio, perform_submits);
     blocker_start(&aio->flusher, aio, perform_flushes);
     blocker_start(&aio->discarder, aio, perform_discards);
     blocker_start(&aio->zeroer, aio, perform_zeroes);

@@ -10,6 +10,9 @@
 // With BLOCK_DEVICE_PROMPT a small read or write that finds nothing else in flight is done inside
 // of submit: one system call instead of four. The core then blocks for as long as the LUN takes.
 //
+// io_submit blocks while the queue of a block device is full, or a file is locked, as in a stall.
+// The core therefore submits with RWF_NOWAIT, and a thread submits what the kernel has refused.
+//
 // A transfer that stands on two LUNs of a volume, of which there is one place between each two, is
 // done by a thread of its own, too.
 //
@@ -25,7 +28,7 @@
 #include "fs/base/stripes.h"
 
 // `flags`: BLOCK_DEVICE_*. As block_device_open_path, and -EAGAIN if the system's aio limit
-// (fs.aio-max-nr) is used up. Starts two threads. Release with block_device_close, with nothing in
+// (fs.aio-max-nr) is used up. Starts its threads. Release with block_device_close, with nothing in
 // flight (CHECKed).
 int block_device_aio_open(const char *path, unsigned flags, struct block_device **device);
 

@@ -157,7 +157,8 @@ static void corosync_reloaded(void *context, const struct corosync_config *fresh
 static void deliver(void *context, struct dlm_node from, const uint8_t *bytes, size_t length)
 {
     struct cluster *cluster = context;
-    dlm_service_frame(cluster->locks, from, bytes, length);
+    if (!cluster_stall_take_report(cluster, from, bytes, length))
+        dlm_service_frame(cluster->locks, from, bytes, length);
 }
 
 static void link_changed(void *context, struct dlm_node peer, bool is_up, uint64_t since_ns)
@@ -369,6 +370,7 @@ int cluster_presence_start(struct cluster *cluster, uint32_t slot, uint64_t repl
         .luns = cluster->config.luns,
         .has_volatile_cache = cluster->config.device->has_volatile_cache,
         .sight = volume_sight(cluster->config.volume, cluster->config.device),
+        .device_name = cluster->config.device->name,
         .guard_socket = cluster->config.guard_socket,
         .node_id = cluster->corosync_config->node_id,
         .replaced_incarnation = replaced_incarnation,

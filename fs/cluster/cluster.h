@@ -40,6 +40,7 @@ struct cluster_config {
     enum reservation_use reservations;
     uint64_t command_ns; // how long this host lets the LUN work on one command
     struct lease_config lease;
+    uint64_t stall_grace_ns; // how long a member whose LUN is stalled may block other nodes
     void *context;
     // This node's life in the cluster is over; the volume has failed by then.
     void (*ended)(void *context, int error);

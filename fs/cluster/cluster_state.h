@@ -34,6 +34,9 @@ struct cluster_peer {
     bool link_is_up;
     bool link_down_told;
     uint64_t link_since_ns;
+    uint64_t stall_reported_ns; // its latest stall report; 0: none
+    uint64_t blocking_since_ns; // since when those say that it blocks others; 0: they do not
+    bool is_stalled;
     bool was_expelled;     // asked for, once
     bool is_replayed_here; // this node replays its journal
 };
@@ -100,6 +103,9 @@ struct cluster {
     bool looks_for_slots;     // a look at the superblock is under way
     bool looks_for_strangers; // a look is under way
     uint64_t strangers_looked_ns;
+    uint64_t cannot_judge_ns;  // when this node last had no lease or no quorum
+    uint64_t locks_scanned_ns; // for a stall report
+    bool locks_block_others;
     bool has_left;
     bool is_closing;
     int failure;
@@ -139,6 +145,19 @@ struct cluster_peer *cluster_peer_find(struct cluster *cluster, uint32_t node_id
                                        uint64_t incarnation);
 struct cluster_peer *cluster_peer_get(struct cluster *cluster, const struct membership_node *node);
 void cluster_peers_set_view(struct cluster *cluster, const struct membership_view *view);
+
+// cluster_stall.c
+void cluster_stall_tick(struct cluster *cluster); // reports this node's stall, if there is one
+// False: the payload is not a stall report.
+bool cluster_stall_take_report(struct cluster *cluster, struct dlm_node from, const uint8_t *bytes,
+                               size_t length);
+// Whether this node can tell anything from the silence of others now. To be called at every tick.
+bool cluster_stall_may_judge(struct cluster *cluster, uint64_t now_ns);
+// Why the member must be expelled; NULL if it stays.
+const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *peer,
+                                const struct heartbeat_slot_info *info, uint64_t now_ns);
+bool cluster_stall_is_stalled(struct cluster *cluster, uint32_t node_id, uint64_t incarnation);
+void cluster_stall_to_text(const struct cluster *cluster, struct text *text); // lines
 
 // cluster_strangers.c: looks at all slots if it is time, or if a resume waits for it
 void cluster_strangers_tick(struct cluster *cluster);

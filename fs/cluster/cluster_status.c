@@ -32,6 +32,9 @@ static struct cluster_node_status *add_node(struct cluster *cluster, struct clus
 
 static const char *member_state(struct cluster *cluster, const struct cluster_node_status *node)
 {
+    if (cluster->failure == 0 &&
+        cluster_stall_is_stalled(cluster, node->node_id, node->incarnation))
+        return "stalled";
     if (node->is_self && cluster->failure == 0 && !cluster->runs && !cluster->is_paused)
         return "running without quorum";
     if (node->is_self)
@@ -99,6 +102,7 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
     const struct membership_words words = {name_of, add_fencing, cluster};
     claim_wait_to_text(&cluster->claim, &why);
     membership_status_to_text(cluster->membership, &words, &why);
+    cluster_stall_to_text(cluster, &why);
 }
 
 // --- an administrator's word -------------------------------------------------------------------

@@ -10,6 +10,9 @@
 #include "fs/volume/volume_look.h"
 #include "fs/volume/volume_luns.h"
 
+// A refusal is always safe, so a joiner does not wait for an I/O bound of many minutes.
+#define PROOF_IO_NS_MAX ((uint64_t)30 * 1000 * 1000 * 1000)
+
 // --- peers -----------------------------------------------------------------------------------
 
 struct cluster_peer *cluster_peer_find(struct cluster *cluster, uint32_t node_id,
@@ -149,20 +152,23 @@ static void look_at_joiner(struct cluster *cluster, struct cluster_peer *peer,
 }
 
 static void look_at_member(struct cluster *cluster, struct cluster_peer *peer,
-                           const struct heartbeat_slot_info *info)
+                           const struct heartbeat_slot_info *info, uint64_t now)
 {
-    if (peer->was_expelled || info->changed_ns == 0 ||
-        info->silent_ns <= cluster->config.lease.lease_ns)
+    if (peer->was_expelled || info->changed_ns == 0)
+        return;
+    const char *reason = cluster_stall_judge(cluster, peer, info, now);
+    if (reason == NULL)
         return;
     peer->was_expelled = true;
     struct membership_node node = peer->node;
-    cluster_expel(cluster, &node, "its heartbeat has stopped");
+    cluster_expel(cluster, &node, reason);
 }
 
 static void look_at_peers(struct cluster *cluster)
 {
     struct heartbeat *heartbeat = presence_heartbeat(cluster->presence);
     uint64_t now = environment_boot_ns(cluster->config.environment);
+    bool may_judge = cluster_stall_may_judge(cluster, now);
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
         struct cluster_peer *peer = &cluster->peers[i];
         struct heartbeat_slot_info info;
@@ -170,7 +176,8 @@ static void look_at_peers(struct cluster *cluster)
         if (peer->is_joiner)
             look_at_joiner(cluster, peer, &info);
         else if (peer->is_in_view && cluster->runs) {
-            look_at_member(cluster, peer, &info);
+            if (may_judge)
+                look_at_member(cluster, peer, &info, now);
             look_at_link(cluster, peer, now);
         }
     }
@@ -193,7 +200,10 @@ static void give_up_proof(struct cluster *cluster)
 {
     const struct lease_config *lease = &cluster->config.lease;
     uint64_t now = environment_boot_ns(cluster->config.environment);
-    if (now >= cluster->proves_since_ns + lease_silence_ns(lease) + 2 * lease->beat_ns)
+    uint64_t silence_ns = lease_silence_ns(lease);
+    if (silence_ns > lease->lease_ns + PROOF_IO_NS_MAX)
+        silence_ns = lease->lease_ns + PROOF_IO_NS_MAX;
+    if (now >= cluster->proves_since_ns + silence_ns + 2 * lease->beat_ns)
         cluster_refuse_lun(cluster, -ERROR_SAME_LUN, "proving that it is the members' LUN");
 }
 
@@ -280,9 +290,11 @@ static void tick(struct environment_timer *timer)
     learn_slots(cluster);
     gated_device_gate_moved(cluster->config.gated_device);
     gated_device_gate_moved(cluster->config.volume->recovery_device);
+    presence_watch_stall(cluster->presence);
+    cluster_stall_tick(cluster);
     cluster_watch_heartbeats(cluster);
     cluster_keys_tick(cluster);
-    if (!cluster->is_closing)
+    if (!cluster->is_closing && !presence_is_stalled(cluster->presence))
         cluster_claim_keep(cluster);
 }
 

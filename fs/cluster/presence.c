@@ -8,6 +8,7 @@
 
 #include "dlm/fence.h"
 #include "fs/base/check.h"
+#include "fs/base/error.h"
 #include "fs/daemon/guard.h"
 
 struct presence {
@@ -15,6 +16,7 @@ struct presence {
     struct heartbeat *heartbeat;
     uint32_t slot;
     uint64_t incarnation;
+    uint64_t stalled_beat_ns; // the last acknowledged beat before a stall; 0: there is no stall
 };
 
 // --- the heartbeat thread's callbacks ----------------------------------------------------------
@@ -63,7 +65,50 @@ static void ended(void *context, int error, const char *reason)
 static void changed(void *context)
 {
     struct presence *presence = context;
+    presence_watch_stall(presence);
     presence->config.changed(presence->config.context);
+}
+
+// --- stalls ----------------------------------------------------------------------------------
+
+static unsigned long long stalled_s(const struct presence *presence)
+{
+    return (environment_boot_ns(presence->config.environment) - presence->stalled_beat_ns) /
+           1000000000;
+}
+
+void presence_watch_stall(struct presence *presence)
+{
+    const struct presence_config *config = &presence->config;
+    uint64_t now_ns = environment_boot_ns(config->environment);
+    uint64_t until_ns = atomic_load(&config->gate->lease_until_ns);
+    if (until_ns == 0 || gate_has_ended(config->gate))
+        return;
+    bool is_stalled = !gate_has_lease(config->gate, now_ns);
+    if (is_stalled && !presence_is_stalled(presence)) {
+        presence->stalled_beat_ns = until_ns - config->lease.lease_ns;
+        log_line(config->log, LOG_LEVEL_WARNING, ERROR_LUN_STALLED, "%s: %s", config->device_name,
+                 error_text(-ERROR_LUN_STALLED));
+    } else if (!is_stalled && presence_is_stalled(presence)) {
+        log_notice(config->log, "%s: the LUN responds again after %llu s: I/O continues",
+                   config->device_name, stalled_s(presence));
+        presence->stalled_beat_ns = 0;
+    }
+    uint64_t timeout_ns = config->lease.stall_timeout_ns;
+    if (timeout_ns != 0 && now_ns >= until_ns + timeout_ns)
+        config->ended(config->context, -ERROR_STALL_TIMEOUT, "waiting for the LUN");
+}
+
+bool presence_is_stalled(const struct presence *presence)
+{
+    return presence->stalled_beat_ns != 0;
+}
+
+void presence_stall_to_text(const struct presence *presence, struct text *text)
+{
+    if (presence_is_stalled(presence) && !gate_has_ended(presence->config.gate))
+        text_add(text, "waiting for the LUN, which has not responded for %llu s\n",
+                 stalled_s(presence));
 }
 
 // --- life ------------------------------------------------------------------------------------

@@ -15,6 +15,7 @@
 #include "fs/volume/gate.h"
 
 struct presence;
+struct text;
 
 struct presence_config {
     struct environment *environment; // a real one
@@ -25,6 +26,7 @@ struct presence_config {
     const struct lun_map *luns; // the worker's description of each LUN
     bool has_volatile_cache;
     struct lun_sight sight;
+    const char *device_name;       // for the log; outlives the presence
     int guard_socket;              // -1: no guard
     uint32_t node_id;              // 0: local
     uint64_t replaced_incarnation; // 0, or whose slot is taken over (fs/cluster/slot_takeover.h)
@@ -45,6 +47,14 @@ int presence_stop(struct presence *presence);
 // The end after a failure: nothing is in flight any more and nothing will be: beats STOPPED if it
 // still may, then no more.
 void presence_abandon(struct presence *presence);
+
+// To be called at least once a beat. Logs when the LUN stalls and when it returns, and calls
+// `ended` after the stall timeout: the heartbeat's thread cannot while the path holds its I/O.
+void presence_watch_stall(struct presence *presence);
+// Whether I/O is suspended because the lease has expired.
+bool presence_is_stalled(const struct presence *presence);
+// One line about that; nothing if it is not.
+void presence_stall_to_text(const struct presence *presence, struct text *text);
 
 struct heartbeat *presence_heartbeat(struct presence *presence);
 uint32_t presence_slot(const struct presence *presence);

@@ -49,8 +49,8 @@ static int replay(struct volume *volume, const struct recovery_victim *victims, 
               "stays locked%s",
               volume->device->name, victims[0].slot, count > 1 ? " and others" : "",
               (unsigned long long)report.error_address, error_text(result),
-              result == -EIO ? " until a replay succeeds"
-                             : ": unmount everywhere and run fsck.lunfs");
+              !error_is_check(result) ? " until a replay succeeds"
+                                      : ": unmount everywhere and run fsck.lunfs");
     return result;
 }
 

@@ -113,13 +113,15 @@ static void tick(struct environment_timer *timer)
                           environment_boot_ns(environment) + solo->config.lease.beat_ns);
     if (solo->presence != NULL) {
         struct heartbeat *heartbeat = presence_heartbeat(solo->presence);
+        presence_watch_stall(solo->presence);
         heartbeat_set_lamport(heartbeat, solo->config.volume->clock.now);
         block_device_measure(solo->config.device);
         heartbeat_set_sight(heartbeat, volume_sight(solo->config.volume, solo->config.device));
     }
     gated_device_gate_moved(solo->config.gated_device);
     gated_device_gate_moved(solo->config.volume->recovery_device);
-    if (solo->is_beating)
+    if (solo->is_beating || solo->failure != 0 ||
+        (solo->presence != NULL && presence_is_stalled(solo->presence)))
         return;
     solo->is_beating = true;
     coroutine_start(environment->scheduler, "claim beat", beat, solo);
@@ -184,6 +186,7 @@ static int take_slot(struct solo *solo)
         .luns = solo->config.luns,
         .has_volatile_cache = solo->config.device->has_volatile_cache,
         .sight = volume_sight(solo->config.volume, solo->config.device),
+        .device_name = solo->config.device->name,
         .guard_socket = solo->config.guard_socket,
         .replaced_incarnation = solo->replaced,
         .context = solo,
@@ -288,6 +291,7 @@ int solo_join(struct solo *solo)
     result = take_slot(solo);
     if (result != 0)
         return result;
+    heartbeat_allow_renewal(presence_heartbeat(solo->presence));
     open_gate(solo); // replay writes through it
     result = recover_all(solo);
     if (result != 0)
@@ -345,6 +349,8 @@ void solo_status_to_text(const struct solo *solo, struct text *text)
         waits_to_text(solo, text);
     else if (solo->step == SOLO_REPLAYING)
         text_add(text, "replaying the journals of who did not leave cleanly\n");
+    if (solo->presence != NULL)
+        presence_stall_to_text(solo->presence, text);
 }
 
 int solo_lun_joins(const struct solo *solo, int descriptor)

@@ -57,6 +57,8 @@ static const char *state_text(struct volume *volume)
     static const char *const states[] = {"running", "suspended", "ended"};
     if (volume_check(volume) != 0)
         return "failed";
+    if (volume_check_gate(volume) == -EAGAIN)
+        return states[GATE_SUSPENDED];
     return states[atomic_load(&volume->gate->state)];
 }
 

@@ -381,7 +381,7 @@ static struct guard_sight look(struct guard *guard)
     struct gate *gate = &guard->page->gate;
     return (struct guard_sight){
         .now_ms = now_ms(),
-        .lease_until_ms = atomic_load(&gate->lease_until_ns) / 1000000,
+        .lease_until_ms = gate_guarded_until_ns(gate) / 1000000,
         .lease_ms = guard->config->options->lease_ms,
         .has_ended = gate_has_ended(gate),
         .is_drained = atomic_load(&guard->page->is_drained),

@@ -31,6 +31,7 @@
 #include "fs/daemon/startup.h"
 #include "fs/daemon/startup_progress.h"
 #include "fs/daemon/worker_luns.h"
+#include "fs/daemon/write_barrier.h"
 #include "fs/export/export.h"
 #include "fs/files/inode_table.h"
 #include "fs/fuse/fuse_server.h"
@@ -39,6 +40,7 @@
 #include "fs/operations/file_job.h"
 #include "fs/structures/cache.h"
 #include "fs/volume/gated_device.h"
+#include "fs/volume/io_retry.h"
 #include "fs/volume/scrubber.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
@@ -67,6 +69,7 @@ struct worker {
     struct environment_watch *device_watch;
     struct worker_luns luns; // behind the first one
     struct write_log writes; // to all of them
+    struct io_retry retry;
     struct geometry geometry;
     struct lease_config lease;
     bool allows_lease;
@@ -145,6 +148,29 @@ static void set_lease(struct worker *worker)
                     worker->allows_lease ? "" : " would not be safe and is off (lease-unsafe)");
 }
 
+// What lets the mount outlive a LUN that stalls or fails for a while (rules 47 and 49).
+static int prepare_for_stalls(struct worker *worker)
+{
+    const struct mount_options *options = worker->context->options;
+    worker->retry = (struct io_retry){
+        .log = &worker->log.log,
+        .name = worker->device->name,
+        .gate = &worker->context->page->gate,
+        .luns = block_device_aio_luns(worker->device),
+        .timeout_ns = (uint64_t)options->stall_timeout_ms * 1000000,
+    };
+    gated_device_retry(worker->gated, &worker->retry);
+    gated_device_retry(worker->recovery, &worker->retry);
+    int result = write_barrier_start(worker->retry.gate, (uint64_t)options->lease_ms * 1000000,
+                                     &worker->luns.barrier);
+    if (result == 0)
+        result = write_barrier_add(worker->luns.barrier, lun_map_first(worker->retry.luns));
+    if (result != 0)
+        log_error(&worker->log.log, 0, "%s: cannot set up the write barrier: %s",
+                  worker->device->name, error_text(result));
+    return result;
+}
+
 static int open_device(struct worker *worker)
 {
     unsigned flags = worker->context->options->no_recovery ? BLOCK_DEVICE_READ_ONLY : 0;
@@ -170,13 +196,14 @@ static int open_device(struct worker *worker)
         .recovery = worker->recovery,
     };
     worker_luns_init(&worker->luns);
-    return 0;
+    return prepare_for_stalls(worker);
 }
 
 static void close_device(struct worker *worker)
 {
     if (worker->device == NULL)
         return;
+    write_barrier_stop(worker->luns.barrier);
     block_device_close(worker->gated);
     block_device_close(worker->recovery);
     environment_event_unwatch(worker->device_watch);
@@ -289,6 +316,7 @@ static int make_volume(struct worker *worker)
                 .no_directory_atime = (options->mount_flags & MS_NODIRATIME) != 0,
                 .cache_bytes = cache_bytes(options),
                 .keep_pages = !options->is_direct && !options->no_recovery,
+                .provisions_journal = true,
                 .keep_names = options->keep_names,
             },
         .geometry = worker->geometry,
@@ -321,6 +349,7 @@ static int join_cluster(struct worker *worker)
             worker->luns.are_luns ? worker->context->options->reservations : RESERVATIONS_OFF,
         .command_ns = worker->luns.timeouts.command_ms * 1000000,
         .lease = worker->lease,
+        .stall_grace_ns = (uint64_t)worker->context->options->stall_grace_ms * 1000000,
         .context = worker,
         .ended = member_ended,
     };

@@ -15,6 +15,7 @@
 #include "fs/cluster/solo.h"
 #include "fs/daemon/guard.h"
 #include "fs/daemon/lun_holder.h"
+#include "fs/daemon/write_barrier.h"
 #include "fs/format/format_change.h"
 
 struct candidate {
@@ -54,11 +55,11 @@ static int find_and_open(void *argument)
     int result = guard_lun_find(context->lun_socket, candidate->id, &candidate->found);
     if (result == 0)
         result = hold(candidate);
-    return result != 0
-               ? result
-               : block_device_open_path(candidate->found.path,
+    if (result == 0)
+        result = block_device_open_path(candidate->found.path,
                                         context->options->no_recovery ? BLOCK_DEVICE_READ_ONLY : 0,
                                         &candidate->opened);
+    return result != 0 ? result : write_barrier_add(candidate->luns->barrier, candidate->opened.fd);
 }
 
 // --- whether it may join ---------------------------------------------------------------------
@@ -154,6 +155,7 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
     }
     if (result != 0) {
         atomic_store(&luns->context->page->luns.count, number - 1);
+        write_barrier_remove(luns->barrier, candidate->opened.fd);
         if (candidate->opened.fd >= 0)
             close(candidate->opened.fd);
         if (luns->has_joined)
@@ -212,6 +214,7 @@ static void drop(struct lun_access *access, uint32_t number)
         cluster_lun_leaves(luns->cluster, number);
     atomic_store(&luns->context->page->luns.count, number - 1);
     block_device_flush(luns->device, luns->environment->scheduler);
+    write_barrier_remove(luns->barrier, descriptor);
     if (descriptor >= 0)
         close(descriptor);
     errand_run(luns->environment, hold_only_open, luns);

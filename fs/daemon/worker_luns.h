@@ -14,12 +14,14 @@ struct cluster;
 struct environment;
 struct solo;
 struct worker_context;
+struct write_barrier;
 
 struct worker_luns {
     struct lun_access access; // first; for struct volume_config
     struct environment *environment;
     const struct worker_context *context;
     struct block_device *device, *gated, *recovery;
+    struct write_barrier *barrier; // covers each of them
     // Once the mount has joined, one of them, or none.
     struct cluster *cluster;
     struct solo *solo;

@@ -496,6 +496,7 @@ struct exports *exports_new(const struct exports_config *config)
         .luns = config->luns,
         .writes = volume->writes,
         .sector_bytes = volume->device->sector_bytes,
+        .core_retries = true,
         .failed = lane_failed,
         .context = exports,
     };

@@ -206,6 +206,10 @@ static void transferred(struct export_request *request)
         forward(request);
         return;
     }
+    if (lane_must_repeat(disk->volume, !is_read, error)) {
+        forward(request);
+        return;
+    }
     // The core writes it again, which is the rare way to wait until it may be answered.
     if (error == 0 && !is_read && disk->is_settled != NULL && !disk->is_settled(disk)) {
         forward(request);

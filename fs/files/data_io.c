@@ -25,7 +25,7 @@ static void piece_completed(struct block_request *request, int result)
 }
 
 static int transfer_all(struct volume *volume, enum block_operation operation,
-                        const struct data_piece *pieces, size_t count)
+                        const struct data_piece *pieces, size_t count, bool is_impatient)
 {
     struct transfer transfer = {.scheduler = volume->scheduler, .in_flight = count};
     struct block_request *requests = memory_new((count + 1) * sizeof(*requests));
@@ -35,6 +35,7 @@ static int transfer_all(struct volume *volume, enum block_operation operation,
             .offset = pieces[i].volume_block * BLOCK_BYTES,
             .length = pieces[i].block_count * BLOCK_BYTES,
             .buffer = pieces[i].buffer,
+            .is_impatient = is_impatient,
             .complete = piece_completed,
             .context = &transfer,
         };
@@ -50,12 +51,17 @@ static int transfer_all(struct volume *volume, enum block_operation operation,
 
 int data_io_read(struct volume *volume, const struct data_piece *pieces, size_t count)
 {
-    return transfer_all(volume, BLOCK_READ, pieces, count);
+    return transfer_all(volume, BLOCK_READ, pieces, count, false);
 }
 
 int data_io_write(struct volume *volume, const struct data_piece *pieces, size_t count)
 {
-    return transfer_all(volume, BLOCK_WRITE, pieces, count);
+    return transfer_all(volume, BLOCK_WRITE, pieces, count, false);
+}
+
+int data_io_write_impatiently(struct volume *volume, const struct data_piece *pieces, size_t count)
+{
+    return transfer_all(volume, BLOCK_WRITE, pieces, count, true);
 }
 
 int data_io_zero(struct volume *volume, uint64_t volume_block, uint64_t block_count)
@@ -63,7 +69,7 @@ int data_io_zero(struct volume *volume, uint64_t volume_block, uint64_t block_co
     enum { PIECE_BLOCKS = 256 };
     if (volume->device->makes_zeros) {
         struct data_piece all = {volume_block, block_count, NULL};
-        return transfer_all(volume, BLOCK_ZERO, &all, 1);
+        return transfer_all(volume, BLOCK_ZERO, &all, 1, false);
     }
     size_t count = (size_t)((block_count + PIECE_BLOCKS - 1) / PIECE_BLOCKS);
     struct data_piece *pieces = memory_new((count + 1) * sizeof(*pieces));

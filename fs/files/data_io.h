@@ -22,3 +22,5 @@ int data_io_read(struct volume *volume, const struct data_piece *pieces, size_t 
 int data_io_write(struct volume *volume, const struct data_piece *pieces, size_t count);
 // Zeroes in [volume_block, volume_block + block_count), by the LUN itself where it can. The same.
 int data_io_zero(struct volume *volume, uint64_t volume_block, uint64_t block_count);
+// data_io_write that fails with -ENOSPC once a thin pool has been full for a short time.
+int data_io_write_impatiently(struct volume *volume, const struct data_piece *pieces, size_t count);

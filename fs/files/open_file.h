@@ -9,7 +9,8 @@ struct pass;
 
 struct open_file {
     struct open_inode *inode;
-    int flags; // open(2)'s
+    int flags;         // open(2)'s
+    bool is_impatient; // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
 };
 
 // Takes over a handle of `inode` (open_inode.handles counts it).

@@ -217,6 +217,7 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
         .luns = config->luns,
         .writes = volume->writes,
         .sector_bytes = volume->device->sector_bytes,
+        .core_retries = true,
         .failed = lane_failed,
         .context = server,
     };

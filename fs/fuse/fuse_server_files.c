@@ -247,6 +247,8 @@ static int run_write(struct fuse_request *request)
     struct open_file *file = request->handle->file;
     atomic_fetch_add_explicit(&server->core_writes, 1, memory_order_relaxed);
     open_file_set_flags(file, request->in.data.flags);
+    // QEMU locks the images that it uses: a VM's write waits for a full pool, and a copy's fails.
+    file->is_impatient = !request->handle->took_locks;
     int result = fuse_request_drop_privileges(request);
     if (result != 0)
         return result;

@@ -10,6 +10,7 @@
 #include "fs/base/lun_map.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
+#include "fs/volume/io_retry.h"
 
 // One huge page: the kernel pins it in one step, and a transfer is one segment for the LUN's
 // adapter.
@@ -80,6 +81,13 @@ bool lane_enter(const struct lane_volume *volume, struct pass *pass, unsigned ki
     return false;
 }
 
+bool lane_must_repeat(const struct lane_volume *volume, bool is_write, int error)
+{
+    if (error != 0)
+        return volume->core_retries && io_error_is_transient(error);
+    return !is_write && !gate_has_lease(volume->gate, clock_ns(CLOCK_BOOTTIME));
+}
+
 static int device_failed(struct lane *lane, int error)
 {
     count(&lane->counters.errors, 1);
@@ -98,7 +106,7 @@ static int transfer(struct lane *lane, bool is_write, uint8_t *buffer, size_t le
         if (is_write)
             lane_note_written(lane->volume->writes, volume_offset, run);
         if (error != 0)
-            return device_failed(lane, error);
+            return error;
         buffer += run;
         length -= run;
         volume_offset += run;
@@ -123,8 +131,12 @@ static bool transfer_mapped(struct lane *lane, struct pass *pass, bool is_write,
         if (rounded != run && (is_write || offset + run < end))
             return false;
         *error = transfer(lane, is_write, buffer, rounded, volume_offset);
-        if (*error != 0)
+        if (lane_must_repeat(lane->volume, is_write, *error))
+            return false;
+        if (*error != 0) {
+            *error = device_failed(lane, *error);
             return true;
+        }
         buffer += run;
         offset += run;
     }

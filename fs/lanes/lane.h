@@ -38,6 +38,7 @@ struct lane_volume {
     const struct lun_map *luns; // the worker's one description of each LUN, O_DIRECT
     struct write_log *writes;   // NULL: nobody will ask what was written
     uint32_t sector_bytes;      // of the LUN: 512 or 4096
+    bool core_retries;          // a transient error is left to the core, which retries (rule 49)
     // Called on a lane's thread when the LUN refused an I/O: `error` is negative. May not block.
     void (*failed)(void *context, int error);
     void *context;
@@ -77,6 +78,9 @@ bool lane_write(struct lane *lane, struct pass *pass, uint64_t offset, const voi
 
 // On true the caller is counted in the pass, until pass_leave, and the lease was good after that.
 bool lane_enter(const struct lane_volume *volume, struct pass *pass, unsigned kind);
+// Whether the core must repeat a transfer that has ended with `error` (0 or negative): it failed in
+// a way that may pass, or it is a read that ended without a lease (rule 47).
+bool lane_must_repeat(const struct lane_volume *volume, bool is_write, int error);
 // The file was read or written just now. Before the pass is left: whoever drains it then finds the
 // time.
 void lane_note_read(struct pass *pass);

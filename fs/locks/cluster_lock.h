@@ -161,3 +161,7 @@ void lock_table_wait_demotions(struct lock_table *table);
 
 // One line a lock, for `lunfs locks`.
 void lock_table_to_text(const struct lock_table *table, struct text *text);
+
+// Whether another node has asked for a lock that this node should give up and has not yet. It looks
+// at every lock.
+bool lock_table_blocks_others(const struct lock_table *table);

@@ -51,9 +51,10 @@ struct cluster_lock {
     enum lock_right wanted;       // RIGHT_NONE: no request in flight
     enum lock_right keep;         // while is_blocking: what we may keep
     bool has_exclusive_holder;
-    bool is_blocking;  // another node waits for us
-    bool is_demoting;  // a coroutine gives the right up
-    bool is_cancelled; // the request in flight was taken back
+    bool is_blocking;    // another node waits for us
+    bool is_called_back; // while is_blocking: because it asked, not because we give the right up
+    bool is_demoting;    // a coroutine gives the right up
+    bool is_cancelled;   // the request in flight was taken back
     bool is_idle_linked;
     bool is_missed;     // a try or prefetch found it in use here
     unsigned loans;     // what the kernel keeps of what the lock protects

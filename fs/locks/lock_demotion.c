@@ -172,6 +172,7 @@ void cluster_lock_start_demotion(struct cluster_lock *lock, enum lock_right keep
     CHECK(!lock->is_demoting && lock->wanted == RIGHT_NONE && !lock->has_exclusive_holder);
     CHECK(keep < lock->right && lock_right_kept(lock->right, keep) == keep);
     lock->keep = keep;
+    lock->is_called_back = lock->is_called_back && lock->is_blocking;
     lock->is_blocking = true;
     lock->is_demoting = true;
     lock->table->demoting_count++;

@@ -71,7 +71,8 @@ static void on_denied(struct lock_service_client *client, uint64_t cookie, int e
     if (error == -EAGAIN)
         fail_tries(lock);
     else if (error == -EDEADLK && !lock->is_blocking && lock->right != RIGHT_NONE) {
-        lock->is_blocking = true; // the other upgrader waits for what we keep
+        lock->is_blocking = lock->is_called_back =
+            true; // the other upgrader waits for what we keep
         lock->keep = RIGHT_NONE;
     }
     cluster_lock_pump(lock);
@@ -85,7 +86,7 @@ static void on_blocking(struct lock_service_client *client, uint64_t cookie, enu
     if (!lock_type_of((uint32_t)lock->key.type)->yields)
         return;
     lock->keep = lock_right_kept(lock->is_blocking ? lock->keep : lock->right, keep);
-    lock->is_blocking = true;
+    lock->is_blocking = lock->is_called_back = true;
     if (lock->wanted != RIGHT_NONE && !lock->is_cancelled) {
         lock->is_cancelled = true;
         lock->table->service->operations->cancel(lock->table->service, lock->cookie);
@@ -270,4 +271,14 @@ void cluster_lock_pump(struct cluster_lock *lock)
         ask_for(lock, first);
     else
         cluster_lock_settle(lock);
+}
+
+bool lock_table_blocks_others(const struct lock_table *table)
+{
+    for (const struct cluster_lock *lock = table->by_cookie; lock != NULL;
+         lock = lock->by_cookie.next) {
+        if (lock->is_blocking && lock->is_called_back && !is_held_on(lock))
+            return true;
+    }
+    return false;
 }

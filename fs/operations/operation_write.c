@@ -50,10 +50,11 @@ struct writing {
     uint64_t first_block, end_block;
     uint64_t size; // of the file before it
     struct block_range range;
-    bool is_page;     // written back by the kernel
-    bool is_part;     // of blocks: lanes are kept out
-    bool is_growing;  // the file
-    bool is_unlocked; // the lock went before the data
+    bool is_impatient; // as its open_file
+    bool is_page;      // written back by the kernel
+    bool is_part;      // of blocks: lanes are kept out
+    bool is_growing;   // the file
+    bool is_unlocked;  // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;
     uint8_t *bounce; // whole blocks, if the data are not
@@ -292,7 +293,8 @@ static int transfer(struct writing *w)
         const struct extent *run = &w->runs[i];
         pieces[i] = (struct data_piece){run->volume_block, run->block_count, bytes_of(w, run)};
     }
-    return data_io_write(w->open->volume, pieces, w->run_count);
+    return w->is_impatient ? data_io_write_impatiently(w->open->volume, pieces, w->run_count)
+                           : data_io_write(w->open->volume, pieces, w->run_count);
 }
 
 // --- the lock --------------------------------------------------------------------------------
@@ -522,6 +524,7 @@ static ssize_t write_round(struct open_file *file, bool is_page, uint64_t *offse
 {
     struct writing *w = calloc(1, sizeof(*w));
     CHECK(w != NULL);
+    w->is_impatient = file->is_impatient;
     w->open = file->inode;
     w->data = data;
     w->is_page = is_page;

@@ -4,17 +4,27 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "fs/base/check.h"
 #include "fs/base/memory.h"
 #include "fs/base/write_log.h"
+#include "fs/volume/io_retry.h"
+
+// The lease can be renewed without anybody telling the device.
+static const uint64_t poll_ns = 50000000;
 
 struct gated_request {
     struct block_request inner; // first: its completion finds the rest
     struct gated_device *device;
     struct block_request *outer;
     struct gated_request *next; // free list
+    TAILQ_ENTRY(gated_request) held_link;
+    struct io_attempts attempts;
+    uint64_t retry_at_ns;
+    bool has_succeeded; // a read that is held only for the lease
 };
+TAILQ_HEAD(held_requests, gated_request);
 
 struct gated_device {
     struct block_device device; // first
@@ -25,26 +35,73 @@ struct gated_device {
     struct block_request *waiting; // linked through `implementation`, oldest first
     struct block_request **waiting_last;
     struct gated_request *free_requests;
+    struct held_requests held; // back from the LUN, and not completed yet
+    struct environment_timer poll;
+    bool is_polling;
+    struct io_retry *retry; // NULL: every error is final
     unsigned in_flight;
     struct write_log *writes;        // NULL: nobody will ask
     void (*shut_out)(void *context); // NULL: nobody wants to know
     void *context;
 };
 
-static void completed(struct block_request *inner, int result)
+static uint64_t now_ns(const struct gated_device *device)
 {
-    struct gated_request *request = (struct gated_request *)inner;
+    return environment_boot_ns(device->environment);
+}
+
+static void poll_soon(struct gated_device *device)
+{
+    if (device->is_polling)
+        return;
+    device->is_polling = true;
+    environment_timer_arm(device->environment, &device->poll, now_ns(device) + poll_ns);
+}
+
+static void finish(struct gated_request *request, int result)
+{
     struct gated_device *device = request->device;
     struct block_request *outer = request->outer;
-    bool changes = inner->operation != BLOCK_READ && inner->operation != BLOCK_FLUSH;
-    if (changes && device->writes != NULL)
-        write_log_note(device->writes, inner->offset, inner->length);
-    device->in_flight--;
     request->next = device->free_requests;
     device->free_requests = request;
     if (result == -EBADE && device->shut_out != NULL)
         device->shut_out(device->context);
     outer->complete(outer, result);
+}
+
+static bool is_retried(struct gated_request *request, int result)
+{
+    struct gated_device *device = request->device;
+    uint64_t delay_ns;
+    if (device->retry == NULL || (result == 0 && request->attempts.first_failed_ns == 0))
+        return false;
+    if (!io_retry_judge(device->retry, request->outer, &request->attempts, result,
+                        !gate_has_ended(device->gate), now_ns(device), &delay_ns))
+        return false;
+    request->retry_at_ns = now_ns(device) + delay_ns;
+    return true;
+}
+
+static void completed(struct block_request *inner, int result)
+{
+    struct gated_request *request = (struct gated_request *)inner;
+    struct gated_device *device = request->device;
+    bool changes = inner->operation != BLOCK_READ && inner->operation != BLOCK_FLUSH;
+    if (changes && device->writes != NULL)
+        write_log_note(device->writes, inner->offset, inner->length);
+    device->in_flight--;
+    request->has_succeeded = result == 0;
+    // Without a lease this node may be fenced, and the blocks that it read may be another file's.
+    bool is_doubtful = result == 0 && inner->operation == BLOCK_READ &&
+                       !gate_has_lease(device->gate, now_ns(device));
+    if (!is_retried(request, result) && !is_doubtful) {
+        finish(request, result);
+    } else if (gate_has_ended(device->gate)) {
+        finish(request, -EIO);
+    } else {
+        TAILQ_INSERT_TAIL(&device->held, request, held_link);
+        poll_soon(device);
+    }
 }
 
 static struct gated_request *request_take(struct gated_device *device)
@@ -59,10 +116,10 @@ static struct gated_request *request_take(struct gated_device *device)
     return request;
 }
 
-static void pass_on(struct gated_device *device, struct block_request *outer)
+static void attempt(struct gated_request *request)
 {
-    struct gated_request *request = request_take(device);
-    request->outer = outer;
+    struct gated_device *device = request->device;
+    const struct block_request *outer = request->outer;
     request->inner = (struct block_request){
         .operation = outer->operation,
         .offset = outer->offset,
@@ -72,6 +129,14 @@ static void pass_on(struct gated_device *device, struct block_request *outer)
     };
     device->in_flight++;
     block_device_submit(device->inner, &request->inner);
+}
+
+static void pass_on(struct gated_device *device, struct block_request *outer)
+{
+    struct gated_request *request = request_take(device);
+    request->outer = outer;
+    request->attempts = (struct io_attempts){0};
+    attempt(request);
 }
 
 static bool is_open(struct gated_device *device)
@@ -95,11 +160,45 @@ static void submit(struct block_device *block_device, struct block_request *requ
     request->implementation = NULL;
     *device->waiting_last = request;
     device->waiting_last = (struct block_request **)&request->implementation;
+    poll_soon(device);
+}
+
+static void release_held(struct gated_device *device)
+{
+    struct held_requests held = TAILQ_HEAD_INITIALIZER(held);
+    struct gated_request *request;
+    TAILQ_CONCAT(&held, &device->held, held_link);
+    while ((request = TAILQ_FIRST(&held)) != NULL) {
+        TAILQ_REMOVE(&held, request, held_link);
+        if (gate_has_ended(device->gate)) {
+            if (!request->has_succeeded)
+                is_retried(request, -EIO); // only to end its retries
+            finish(request, -EIO);
+        } else if (request->has_succeeded && gate_has_lease(device->gate, now_ns(device))) {
+            finish(request, 0);
+        } else if (!request->has_succeeded && now_ns(device) >= request->retry_at_ns &&
+                   is_open(device)) {
+            attempt(request);
+        } else {
+            TAILQ_INSERT_TAIL(&device->held, request, held_link);
+        }
+    }
+}
+
+static void poll_fired(struct environment_timer *timer)
+{
+    struct gated_device *device =
+        (struct gated_device *)(void *)((char *)timer - offsetof(struct gated_device, poll));
+    device->is_polling = false;
+    gated_device_gate_moved(&device->device);
+    if (device->waiting != NULL || !TAILQ_EMPTY(&device->held))
+        poll_soon(device);
 }
 
 void gated_device_gate_moved(struct block_device *block_device)
 {
     struct gated_device *device = (struct gated_device *)block_device;
+    release_held(device);
     while (device->waiting != NULL) {
         bool has_ended = gate_has_ended(device->gate);
         if (!has_ended && !is_open(device))
@@ -123,6 +222,11 @@ void gated_device_on_conflict(struct block_device *block_device, void (*shut_out
     device->context = context;
 }
 
+void gated_device_retry(struct block_device *device, struct io_retry *retry)
+{
+    ((struct gated_device *)device)->retry = retry;
+}
+
 void gated_device_note_writes(struct block_device *device, struct write_log *writes)
 {
     ((struct gated_device *)device)->writes = writes;
@@ -144,7 +248,8 @@ static uint64_t measure(struct block_device *block_device)
 static void close_gated(struct block_device *block_device)
 {
     struct gated_device *device = (struct gated_device *)block_device;
-    CHECK(device->waiting == NULL && device->in_flight == 0);
+    CHECK(device->waiting == NULL && device->in_flight == 0 && TAILQ_EMPTY(&device->held));
+    environment_timer_disarm(device->environment, &device->poll);
     struct gated_request *request;
     while ((request = device->free_requests) != NULL) {
         device->free_requests = request->next;
@@ -166,5 +271,7 @@ struct block_device *gated_device_new(struct block_device *inner, struct gate *g
     device->use = use;
     device->environment = environment;
     device->waiting_last = &device->waiting;
+    device->poll.fire = poll_fired;
+    TAILQ_INIT(&device->held);
     return &device->device;
 }

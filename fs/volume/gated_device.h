@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // The LUN as the core may touch it: a block device in front of the real one that keeps requests
 // back while the gate is shut and refuses them once the mount has ended. So cache, journal and
-// operations need not know of leases: no valid lease, no I/O.
+// operations need not know of leases: no valid lease, no I/O. It also retries what the LUN has
+// failed, and holds back the result of a read until the lease is valid (rules 47 and 49).
 #pragma once
 
 #include "fs/base/block_device.h"
 #include "fs/base/environment.h"
 #include "fs/volume/gate.h"
 
+struct io_retry;
 struct write_log;
 
 enum gated_use {
@@ -25,6 +27,8 @@ void gated_device_gate_moved(struct block_device *device);
 // this node there. `shut_out` is called on the core's thread, before the request completes.
 void gated_device_on_conflict(struct block_device *device, void (*shut_out)(void *context),
                               void *context);
+// From now on failed requests are retried as `retry` decides, which outlives the device.
+void gated_device_retry(struct block_device *device, struct io_retry *retry);
 // What is written through it is noted there, once it has ended. `writes` outlives it.
 void gated_device_note_writes(struct block_device *device, struct write_log *writes);
 // Requests handed to the inner device and not completed yet.

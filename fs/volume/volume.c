@@ -199,6 +199,7 @@ static int open_journal(struct volume *volume)
 {
     struct journal_config config;
     volume_journal_config(volume, volume->slot, &config);
+    config.provisions = volume->options.provisions_journal;
     if (SABOTAGE(freeze_join_meanwhile))
         return journal_open(&config, &volume->journal);
     int result = freeze_enter_to_mount(volume->freeze);

@@ -40,8 +40,9 @@ struct volume_options {
     bool read_only;   // from the start: then there is no journal; or since a remount
     bool no_recovery; // read-only, no journal replay, no cluster: reads what is there
     bool is_local;
-    bool discards;     // space that becomes free goes back to the LUN
-    bool strict_atime; // else relatime
+    bool discards;           // space that becomes free goes back to the LUN
+    bool provisions_journal; // a thin LUN allocates the whole journal at mount
+    bool strict_atime;       // else relatime
     bool no_atime, no_directory_atime;
     uint64_t cache_bytes;   // of metadata kept in memory; 0: CACHE_BYTES_DEFAULT
     uint32_t shown_extents; // of a file that lanes are shown at once; 0: OPEN_INODE_SHOWN_EXTENTS

@@ -11,6 +11,7 @@
 //     fail          every request gets EIO, as from a dead path
 //     hang          requests wait until the next command, as under queue_if_no_path; those that
 //                   still wait when `fail` comes fail for good, as when a device's timeout ends
+//     full          writes that need new space in a sparse BACKING get ENOSPC, as from a thin LUN
 //     delay MS      each write waits MS before it goes to BACKING
 //     rescan        `lun` has the size that BACKING has now; until then, the one of the start
 //
@@ -44,7 +45,7 @@ enum {
     ALIGNMENT_BYTES = 4096,
 };
 
-enum mode { MODE_PASS, MODE_FAIL, MODE_HANG };
+enum mode { MODE_PASS, MODE_FAIL, MODE_HANG, MODE_FULL };
 
 struct proxy {
     int backing;
@@ -80,7 +81,7 @@ static bool path_is_open(struct proxy *proxy, long *delay_ms)
     failures = proxy->failures;
     while (proxy->mode == MODE_HANG)
         pthread_cond_wait(&proxy->mode_changed, &proxy->lock);
-    is_open = proxy->mode == MODE_PASS && proxy->failures == failures;
+    is_open = proxy->mode != MODE_FAIL && proxy->failures == failures;
     *delay_ms = proxy->delay_ms;
     pthread_mutex_unlock(&proxy->lock);
     return is_open;
@@ -105,6 +106,14 @@ static ssize_t proxied_write(struct proxy *proxy, const void *buffer, size_t siz
     return done < 0 ? -errno : done;
 }
 
+static bool lacks_space(struct proxy *proxy, size_t size, off_t offset)
+{
+    pthread_mutex_lock(&proxy->lock);
+    bool is_full = proxy->mode == MODE_FULL;
+    pthread_mutex_unlock(&proxy->lock);
+    return is_full && lseek(proxy->backing, offset, SEEK_HOLE) < offset + (off_t)size;
+}
+
 static int rescan(struct proxy *proxy)
 {
     struct stat backing;
@@ -127,6 +136,8 @@ static int command_carry_out(struct proxy *proxy, const char *command)
         mode = MODE_FAIL;
     else if (strcmp(command, "hang") == 0)
         mode = MODE_HANG;
+    else if (strcmp(command, "full") == 0)
+        mode = MODE_FULL;
     else if (strcmp(command, "pass") != 0 && sscanf(command, "delay %ld", &delay_ms) != 1)
         return -EINVAL;
     pthread_mutex_lock(&proxy->lock);
@@ -187,9 +198,11 @@ static void op_setattr(fuse_req_t request, fuse_ino_t inode, struct stat *wanted
 }
 
 // libfuse 3.14 has no name for FOPEN_PARALLEL_DIRECT_WRITES, so the reply is written out by hand.
+// FOPEN_NOFLUSH: closing a descriptor of a block device does not wait for its I/O either.
 static void op_open(fuse_req_t request, fuse_ino_t inode, struct fuse_file_info *info)
 {
-    struct fuse_open_out reply = {.open_flags = FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES};
+    struct fuse_open_out reply = {.open_flags = FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES |
+                                                FOPEN_NOFLUSH};
 
     (void)info;
     if (inode == FUSE_ROOT_ID)
@@ -254,6 +267,10 @@ static void op_write(fuse_req_t request, fuse_ino_t inode, const char *data, siz
     }
     if (!path_is_open(proxy, &delay_ms)) {
         fuse_reply_err(request, EIO);
+        return;
+    }
+    if (lacks_space(proxy, size, offset)) {
+        fuse_reply_err(request, ENOSPC);
         return;
     }
     usleep((useconds_t)delay_ms * 1000);

@@ -37,6 +37,7 @@
 #include "fs/base/write_log.h"
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
+#include "fs/volume/io_retry.h"
 #include "fs/volume/volume_luns.h"
 #include "tests/sim/reservations.h"
 #include "tests/sim/ring3_model.h"
@@ -157,6 +158,7 @@ struct ring3_life {
     struct lun_table *room;   // that it copies to, or did last (ring3_removal.c)
     bool uses_room;           // in place of the LUN that has left
     struct gate gate;
+    struct io_retry retry;
     struct ring3_log log;
     struct geometry geometry;
     struct lease_config lease;
@@ -300,6 +302,8 @@ struct ring3_machine {
     unsigned component; // of the network: those with the same one reach each other
     struct ring3_life *life;
     struct world_event mount;
+    bool was_cut_off;              // from the LUN, so its lives may end (ring3_faults_outage.c)
+    uint64_t unblocked_ns;         // when its life last blocked no other node
     struct ring3_path path;        // to the LUN
     uint64_t lun_bytes;            // that it sees of it
     uint32_t luns;                 // mask of 1 << id: that it has (ring3_luns.c)
@@ -391,6 +395,9 @@ struct ring3 {
     struct scheduler *scheduler;
     struct sim_disk *disk;
     uint64_t lease_ns, io_max_ns, late_ns_max;
+    uint64_t stall_timeout_ns, stall_grace_ns;
+    uint64_t outage_until_ns; // no other one begins before
+    bool outage_is_cutoff;
     bool has_fence_command;
     bool has_reservations; // the LUN; else machines do not stand still as a whole
     struct sim_reservations reservations;
@@ -461,6 +468,12 @@ bool ring3_faults_are_due(const struct ring3 *ring3);
 void ring3_faults_look(struct ring3 *ring3); // after each step of the world
 void ring3_heal(struct ring3 *ring3);
 void ring3_faults_end(struct ring3 *ring3);
+
+// ring3_faults_outage.c
+bool ring3_has_only_outages(const struct ring3 *ring3);
+void ring3_outages_plan(struct ring3 *ring3); // the stall timeout and the grace period
+// The life has ended, or an operation of it has failed.
+void ring3_outages_check_death(struct ring3_life *life, int error);
 
 // ring3_freeze.c: freezes beside the clients' work, if the seed says so
 void ring3_freezes_start(struct ring3 *ring3);

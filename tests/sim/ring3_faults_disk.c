@@ -95,19 +95,22 @@ bool ring3_fault_eio(struct ring3 *ring3, struct ring3_machine *machine)
 static const struct ring3_path no_path = {.failing = ALL_OPERATIONS, .error_one_in = 1};
 
 // The others' waits are seen by their operations' bound; that it goes, here.
+static uint64_t patience_ns(const struct ring3 *ring3)
+{
+    return 2 * ring3->lease_ns + ring3->stall_timeout_ns + ring3->io_max_ns;
+}
+
 static void must_be_gone(struct sequel *sequel)
 {
     struct ring3_machine *machine = sequel->machine;
     const struct ring3_life *life = machine->life;
     uint64_t now_ns = sequel->ring3->world->now_ns;
-    uint64_t patience_ns = 2 * sequel->ring3->lease_ns + sequel->ring3->io_max_ns;
     uint64_t awake_ns =
         machine->still_until_ns > now_ns ? machine->still_until_ns : machine->woke_ns;
-    if (awake_ns + patience_ns > now_ns && awake_ns > 0) { // its time stood still, too
-        sequel->again_in_ns = awake_ns + patience_ns - now_ns;
-        return;
-    }
-    if (life != NULL && life->number == sequel->value && life->is_mounted)
+    if (awake_ns > 0 && awake_ns + patience_ns(sequel->ring3) > now_ns)
+        return; // its time stood still, too
+    if (life != NULL && life->number == sequel->value && life->is_mounted &&
+        machine->path.failing != 0)
         ring3_fail(sequel->ring3, "life %u is still mounted, and has no path to the LUN",
                    life->number);
 }
@@ -116,11 +119,11 @@ bool ring3_fault_broken(struct ring3 *ring3, struct ring3_machine *machine)
 {
     struct ring3_life *life = machine->life;
     if (life == NULL || !life->is_mounted || ring3_life_is_paused(life) ||
-        !spoil(ring3, machine, &no_path, ring3_fault_between(ring3, 10000, 20000)))
+        ring3->world->now_ns < ring3->outage_until_ns ||
+        !spoil(ring3, machine, &no_path, patience_ns(ring3) + ring3_fault_between(ring3, 1, 5000)))
         return false;
     ring3_trace(ring3, "n%u has no path to the LUN any more", machine->node_id);
-    ring3_later(ring3, machine, must_be_gone, 2 * ring3->lease_ns + ring3->io_max_ns)->value =
-        life->number;
+    ring3_later(ring3, machine, must_be_gone, patience_ns(ring3))->value = life->number;
     return true;
 }
 

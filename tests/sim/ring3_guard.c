@@ -107,13 +107,26 @@ static bool try_lock(struct ring3_guard *guard)
     return guard_slot_lock(guard->description, life->slot) == 0;
 }
 
+// The part of fs/daemon/write_barrier.c that the guard sees. A simulated write is submitted at the
+// moment of its lease check, so there are no descriptors to replace.
+static void run_write_barrier(struct ring3_life *life)
+{
+    uint64_t now_ns = environment_boot_ns(&life->world_node.environment);
+    if (ring3_life_is_paused(life))
+        return;
+    if (now_ns >= gate_bar_at_ns(&life->gate, life->lease.lease_ns))
+        gate_confirm_barrier(&life->gate, life->lease.lease_ns, now_ns);
+    else
+        atomic_store(&life->gate.barrier_until_ns, 0);
+}
+
 static struct guard_sight look(struct ring3_guard *guard)
 {
     struct ring3_life *life = guard->life;
     bool is_gone = life->is_killed || life->is_over;
     return (struct guard_sight){
         .now_ms = environment_boot_ns(&life->world_node.environment) / RING3_MS,
-        .lease_until_ms = atomic_load(&life->gate.lease_until_ns) / RING3_MS,
+        .lease_until_ms = gate_guarded_until_ns(&life->gate) / RING3_MS,
         .lease_ms = (uint32_t)(life->lease.lease_ns / RING3_MS),
         .has_ended = gate_has_ended(&life->gate),
         .is_drained = life->is_drained,
@@ -136,6 +149,7 @@ static void step(struct world_event *event)
         return;
     }
     hear(guard);
+    run_write_barrier(life);
     struct guard_sight sight = look(guard);
     struct guard_decision decision = guard_rules_step(&guard->rules, &sight);
     uint64_t wait_ms = decision.wait_ms;

@@ -94,6 +94,7 @@ void ring3_life_leave(struct ring3_life *life)
 // What it answers meanwhile counts as before: who asks again asks another life.
 void ring3_life_doubt(struct ring3_life *life)
 {
+    ring3_outages_check_death(life, -EIO);
     life->ring3->deaths++;
     ring3_life_leave(life);
 }

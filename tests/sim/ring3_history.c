@@ -141,6 +141,7 @@ static void begin(struct ring3 *ring3, const struct ring3_options *options)
     ring3->lease_ns = lease_ms[random_below(&random, options->is_short ? 1 : 3)] * RING3_MS;
     ring3->late_ns_max = (50 + random_below(&random, 900)) * RING3_MS;
     ring3->io_max_ns = ring3->late_ns_max + 50 * RING3_MS;
+    ring3_outages_plan(ring3);
     ring3->has_fence_command = random_one_in(&random, 4);
     ring3->machine_count = options->machine_count > 0 ? options->machine_count : machines;
     if (options->operation_count == 0)

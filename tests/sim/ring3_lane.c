@@ -61,6 +61,11 @@ bool ring3_lane_serves(struct ring3_life *life, struct open_file *open, bool is_
         return false;
     if (gate_is_open(&life->gate, environment_boot_ns(environment)))
         is_served = transfer(life, open, is_write, offset, buffer, length, result);
+    // lane_must_repeat, on the simulated clock
+    if (is_served &&
+        (*result < 0 ? io_error_is_transient((int)*result)
+                     : !is_write && !gate_has_lease(&life->gate, environment_boot_ns(environment))))
+        is_served = false;
     pass_leave(pass);
     life->ring3->result.transfers += is_served;
     return is_served;

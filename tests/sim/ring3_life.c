@@ -74,6 +74,7 @@ void ring3_life_mark_dead(struct ring3_life *life)
 static void volume_failed(void *context, int error)
 {
     struct ring3_life *life = context;
+    ring3_outages_check_death(life, error);
     ring3_life_mark_dead(life);
     if (life->cluster != NULL)
         cluster_volume_failed(life->cluster);
@@ -119,6 +120,12 @@ static void open_device(struct ring3_life *life)
     life->gated = gated_device_new(life->path, &life->gate, environment_of(life), GATED_ORDINARY);
     life->recovery =
         gated_device_new(life->path, &life->gate, environment_of(life), GATED_RECOVERY);
+    life->retry = (struct io_retry){.log = &life->log.log,
+                                    .name = life->path->name,
+                                    .gate = &life->gate,
+                                    .timeout_ns = life->ring3->stall_timeout_ns};
+    gated_device_retry(life->gated, &life->retry);
+    gated_device_retry(life->recovery, &life->retry);
     write_log_init(&life->writes);
     gated_device_note_writes(life->gated, &life->writes);
     gated_device_note_writes(life->recovery, &life->writes);
@@ -163,6 +170,7 @@ static int join(struct ring3_life *life)
         .reservations = life->ring3->has_reservations ? RESERVATIONS_ON : RESERVATIONS_OFF,
         .command_ns = life->ring3->io_max_ns,
         .lease = life->lease,
+        .stall_grace_ns = life->ring3->stall_grace_ns,
         .network_grace_ns = ring3_network_grace_ns(life->ring3),
         .context = life,
         .ended = member_ended,
@@ -344,6 +352,7 @@ void ring3_life_start(struct ring3_machine *machine)
     life->number = (unsigned)++ring3->result.lives;
     life->pid = ++machine->last_pid;
     life->lease = lease_config_of(ring3->lease_ns, ring3->io_max_ns);
+    life->lease.stall_timeout_ns = ring3->stall_timeout_ns;
     life->log = (struct ring3_log){.log = {LOG_LEVEL_NOTICE, write_log}, .life = life};
     world_node_init(&life->world_node, ring3->world);
     life->world_node.clock_base_ns = machine->clock_base_ns;

@@ -68,6 +68,16 @@ static bool run_removing(uint64_t seed, void **context, char failure[HUNT_FAILUR
     return run_with(options, context, failure);
 }
 
+static bool run_outages(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    const uint64_t one = 1;
+    struct ring3_options options = {.seed = seed,
+                                    .fault_count = UINT_MAX,
+                                    .faults =
+                                        one << RING3_FAULT_outage | one << RING3_FAULT_cutoff};
+    return run_with(options, context, failure);
+}
+
 // A guest that moves outlives workers.
 static bool run_guest(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {
@@ -158,7 +168,13 @@ int main(int argc, char **argv)
                                       .seconds_max = 600,
                                       .run = run_guest,
                                       .sentence = "the guest"};
+    static const char *const stalls[] = {"stall_", NULL};
+    static const struct hunt outages = {.subject = "whole nodes: outages of the LUN",
+                                        .prefixes = stalls,
+                                        .seconds_max = 600,
+                                        .run = run_outages};
     int status = hunt_main(&hunt, argc, argv);
+    status |= hunt_main(&outages, argc, argv);
     status |= hunt_main(&guest, argc, argv);
     status |= hunt_main(&reserved, argc, argv);
     status |= hunt_main(&moving, argc, argv);

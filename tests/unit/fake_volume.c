@@ -184,7 +184,7 @@ int operation_set_attributes(struct volume *volume, uint64_t inode, const struct
 static struct open_file *open_one(struct fake_file *file, int flags)
 {
     struct open_file *opened = calloc(1, sizeof(*opened));
-    *opened = (struct open_file){(struct open_inode *)file, flags};
+    *opened = (struct open_file){.inode = (struct open_inode *)file, .flags = flags};
     file->handles++;
     return opened;
 }

@@ -82,6 +82,16 @@ tests/unit/test_device_timeouts_SOURCES   := tests/unit/test_device_timeouts.c
 tests/unit/test_device_timeouts_LIBRARIES := base
 tests/unit/test_device_timeouts_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_io_retry
+tests/unit/test_io_retry_SOURCES   := tests/unit/test_io_retry.c fs/volume/io_retry.c
+tests/unit/test_io_retry_LIBRARIES := base
+tests/unit/test_io_retry_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_write_barrier
+tests/unit/test_write_barrier_SOURCES   := tests/unit/test_write_barrier.c fs/daemon/write_barrier.c
+tests/unit/test_write_barrier_LIBRARIES := base
+tests/unit/test_write_barrier_LDLIBS    := -lcmocka -levent_core
+
 UNIT_TESTS += tests/unit/test_gated_device
 tests/unit/test_gated_device_SOURCES   := tests/unit/test_gated_device.c
 tests/unit/test_gated_device_LIBRARIES := fs_core base
@@ -324,7 +334,7 @@ tests/unit/test_claim_rivals_LIBRARIES := mkfs_layout dlm format base
 tests/unit/test_claim_rivals_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_cluster_watch
-tests/unit/test_cluster_watch_SOURCES   := tests/unit/test_cluster_watch.c fs/cluster/cluster_watch.c dlm/lease.c
+tests/unit/test_cluster_watch_SOURCES   := tests/unit/test_cluster_watch.c fs/cluster/cluster_watch.c fs/cluster/cluster_stall.c dlm/lease.c
 tests/unit/test_cluster_watch_LIBRARIES := base
 tests/unit/test_cluster_watch_LDLIBS    := -lcmocka
 

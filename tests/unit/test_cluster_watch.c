@@ -21,6 +21,8 @@ enum { SELF = 2, SLOTS = 4 };
 
 static struct world {
     struct cluster cluster;
+    struct volume volume;
+    struct gate gate;
     struct membership_view view;
     bool is_watched[SLOTS];
     uint64_t silent_ns[SLOTS]; // as a watched slot shows it
@@ -41,7 +43,8 @@ void heartbeat_slot_get(struct heartbeat *heartbeat, uint32_t slot,
                         struct heartbeat_slot_info *info)
 {
     (void)heartbeat;
-    *info = (struct heartbeat_slot_info){.changed_ns = world.is_watched[slot] ? 1 : 0};
+    *info = (struct heartbeat_slot_info){.changed_ns = world.is_watched[slot] ? 1 : 0,
+                                         .lease = world.cluster.config.lease};
     if (world.is_watched[slot])
         info->silent_ns = world.silent_ns[slot];
 }
@@ -160,6 +163,18 @@ void gated_device_gate_moved(struct block_device *device)
     (void)device;
 }
 
+const struct transport_node *corosync_config_node(const struct corosync_config *config,
+                                                  uint32_t node_id)
+{
+    (void)config, (void)node_id;
+    return NULL;
+}
+
+void presence_watch_stall(struct presence *presence)
+{
+    (void)presence;
+}
+
 // --- the world -------------------------------------------------------------------------------
 
 static uint64_t boot_ns(struct environment *environment)
@@ -190,6 +205,9 @@ static int setup(void **state)
     world.cluster.config.lease.lease_ns = 5 * SECOND_NS;
     world.cluster.presence = (struct presence *)(void *)&world; // only asked whether it is there
     world.cluster.runs = true;
+    world.cluster.config.volume = &world.volume;
+    world.volume.gate = &world.gate;
+    atomic_store(&world.gate.lease_until_ns, UINT64_MAX);
     return 0;
 }
 

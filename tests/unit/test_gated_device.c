@@ -17,6 +17,7 @@ struct world {
     struct gate gate;
     struct block_device *gated;
     int answer;
+    bool outlasts_lease;
     unsigned submitted, completed, conflicts;
     int result;
 };
@@ -25,6 +26,8 @@ static void submit_inner(struct block_device *device, struct block_request *requ
 {
     struct world *world = (struct world *)device;
     world->submitted++;
+    if (world->outlasts_lease)
+        atomic_store(&world->gate.lease_until_ns, 1);
     request->complete(request, world->answer);
 }
 
@@ -127,6 +130,24 @@ static void test_other_errors_are_passed_on(void **state)
     assert_int_equal(world.result, -EIO);
 }
 
+// Rule 47: the node may have been fenced before the LUN read the blocks.
+static void test_late_read_waits_for_the_lease(void **state)
+{
+    (void)state;
+    open_gate();
+    world.outlasts_lease = true;
+    submit();
+    assert_int_equal(world.completed, 0);
+    open_gate();
+    assert_int_equal(world.completed, 1);
+    assert_int_equal(world.result, 0);
+    submit();
+    atomic_store(&world.gate.state, GATE_ENDED);
+    gated_device_gate_moved(world.gated);
+    assert_int_equal(world.completed, 2);
+    assert_int_equal(world.result, -EIO);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -134,6 +155,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_refuses_after_the_end, setup, teardown),
         cmocka_unit_test_setup_teardown(test_conflict_is_told_first, setup, teardown),
         cmocka_unit_test_setup_teardown(test_other_errors_are_passed_on, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_late_read_waits_for_the_lease, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a heartbeat does before its first beat; the rest of its life is the simulator's.
+// What a heartbeat does before its first beat and after a stall; the rest of its life is the
+// simulator's.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,6 +18,8 @@ static struct heartbeat_machine machine;
 static const struct geometry geometry = {.slot_count = 4, .slot_table_block = 32};
 static _Alignas(BLOCK_BYTES) uint8_t buffer[BLOCK_BYTES];
 
+static uint64_t now_ns;
+
 static int setup(void **state)
 {
     struct heartbeat_config config = {.lease = lease_config_default(1000000000),
@@ -27,13 +30,14 @@ static int setup(void **state)
                                       .state = HEARTBEAT_JOINING,
                                       .watch_ns = 500000000};
     (void)state;
-    heartbeat_machine_init(&machine, &config, buffer, 0);
+    now_ns = 1;
+    heartbeat_machine_init(&machine, &config, buffer, now_ns);
     return 0;
 }
 
 static void expect(enum heartbeat_io_type type)
 {
-    assert_int_equal(heartbeat_machine_next(&machine, 0)->type, type);
+    assert_int_equal(heartbeat_machine_next(&machine, now_ns)->type, type);
 }
 
 static void read_mailbox(uint64_t victim_incarnation)
@@ -41,7 +45,7 @@ static void read_mailbox(uint64_t victim_incarnation)
     struct mailbox_content content = {.victim_incarnation = victim_incarnation};
     expect(HEARTBEAT_IO_READ_MAILBOX);
     mailbox_encode(buffer, &geometry, SLOT, &content);
-    heartbeat_machine_completed(&machine, 0, 0);
+    heartbeat_machine_completed(&machine, 0, now_ns);
 }
 
 static void read_slot(enum heartbeat_state state, uint64_t incarnation)
@@ -49,7 +53,7 @@ static void read_slot(enum heartbeat_state state, uint64_t incarnation)
     struct heartbeat_content content = {.state = state, .incarnation = incarnation};
     expect(HEARTBEAT_IO_READ_BEAT);
     heartbeat_encode(buffer, &geometry, SLOT, &content);
-    heartbeat_machine_completed(&machine, 0, 0);
+    heartbeat_machine_completed(&machine, 0, now_ns);
 }
 
 // Whoever has not beaten has no last word either: the slot is somebody else's by now.
@@ -94,7 +98,7 @@ static void test_what_cannot_be_read_is_in_use(void **state)
     read_mailbox(0);
     expect(HEARTBEAT_IO_READ_BEAT);
     memset(buffer, 0, sizeof(buffer));
-    heartbeat_machine_completed(&machine, 0, 0);
+    heartbeat_machine_completed(&machine, 0, now_ns);
     expect_silence(HEARTBEAT_END_SLOT);
 }
 
@@ -103,20 +107,132 @@ static void test_an_error_is_no_answer(void **state)
     (void)state;
     read_mailbox(0);
     expect(HEARTBEAT_IO_READ_BEAT);
-    heartbeat_machine_completed(&machine, -5, 0);
-    const struct heartbeat_io *io = heartbeat_machine_next(&machine, 0);
+    heartbeat_machine_completed(&machine, -5, now_ns);
+    const struct heartbeat_io *io = heartbeat_machine_next(&machine, now_ns);
     assert_int_equal(io->type, HEARTBEAT_IO_NONE);
     io = heartbeat_machine_next(&machine, io->wake_ns);
     assert_int_equal(io->type, HEARTBEAT_IO_READ_BEAT);
+}
+
+// --- renewing an expired lease (rule 47) -------------------------------------------------------
+
+#define SECOND_NS ((uint64_t)1000000000)
+
+static void write_beat(void)
+{
+    expect(HEARTBEAT_IO_WRITE_BEAT);
+    heartbeat_machine_completed(&machine, 0, now_ns);
+}
+
+static void read_claim(enum claim_purpose purpose)
+{
+    const struct block_expectation is = {
+        .format_id = geometry.format_id, .address = FORMAT_CLAIM_BLOCK, .type = BLOCK_TYPE_CLAIM};
+    expect(HEARTBEAT_IO_READ_CLAIM);
+    memset(buffer, 0, sizeof(buffer));
+    format_block_init(buffer, &is);
+    ((struct claim_disk *)(void *)buffer)->purpose = le32_make(purpose);
+    format_block_seal(buffer, 1);
+    heartbeat_machine_completed(&machine, 0, now_ns);
+}
+
+static void run_and_stall(void)
+{
+    heartbeat_machine_allow_renewal(&machine);
+    read_mailbox(0);
+    read_slot(HEARTBEAT_FREE, OTHERS);
+    write_beat();
+    read_mailbox(0);
+    assert_true(lease_is_valid(&machine.lease, now_ns));
+    now_ns += 300 * SECOND_NS;
+}
+
+static void probe(void)
+{
+    read_claim(CLAIM_CLUSTER);
+    read_mailbox(0);
+    read_slot(HEARTBEAT_RUNNING, OURS);
+}
+
+static void test_lease_is_renewed_after_the_last_check(void **state)
+{
+    (void)state;
+    run_and_stall();
+    probe();
+    write_beat();
+    read_mailbox(0);
+    assert_false(lease_is_valid(&machine.lease, now_ns));
+    read_claim(CLAIM_CLUSTER);
+    assert_true(lease_is_valid(&machine.lease, now_ns));
+}
+
+static void test_tool_that_took_the_volume_prevents_renewal(void **state)
+{
+    static const enum claim_purpose purposes[] = {CLAIM_FSCK, CLAIM_MKFS, CLAIM_TOOL, CLAIM_IDLE};
+    for (size_t i = 0; i < sizeof(purposes) / sizeof(purposes[0]); i++) {
+        setup(state);
+        run_and_stall();
+        read_claim(purposes[i]);
+        expect_silence(HEARTBEAT_END_SLOT);
+
+        setup(state); // it took the claim just after the probe
+        run_and_stall();
+        probe();
+        write_beat();
+        read_mailbox(0);
+        read_claim(purposes[i]);
+        expect_silence(HEARTBEAT_END_SLOT);
+        assert_false(lease_is_valid(&machine.lease, now_ns));
+    }
+}
+
+// The note against this node may have been overwritten by one against its successor.
+static void test_recovered_node_does_not_beat(void **state)
+{
+    for (int has_successor = 0; has_successor <= 1; has_successor++) {
+        setup(state);
+        run_and_stall();
+        read_claim(CLAIM_CLUSTER);
+        read_mailbox(OTHERS);
+        read_slot(has_successor ? HEARTBEAT_RUNNING : HEARTBEAT_FREE,
+                  has_successor ? OTHERS : OURS);
+        expect_silence(HEARTBEAT_END_SLOT);
+    }
+}
+
+static void test_old_probe_is_repeated(void **state)
+{
+    (void)state;
+    run_and_stall();
+    probe();
+    now_ns += lease_probe_window_ns(&machine.config.lease);
+    probe();
+    write_beat();
+}
+
+static void test_stall_timeout_ends_it(void **state)
+{
+    (void)state;
+    machine.config.lease.stall_timeout_ns = 200 * SECOND_NS;
+    run_and_stall();
+    expect(HEARTBEAT_IO_NONE);
+    expect_silence(HEARTBEAT_END_STALL);
 }
 
 int main(void)
 {
 #define TEST(function) cmocka_unit_test_setup(function, setup)
     const struct CMUnitTest tests[] = {
-        TEST(test_a_free_slot_is_taken),        TEST(test_a_note_ends_it),
-        TEST(test_a_slot_in_use_is_left_alone), TEST(test_what_cannot_be_read_is_in_use),
+        TEST(test_a_free_slot_is_taken),
+        TEST(test_a_note_ends_it),
+        TEST(test_a_slot_in_use_is_left_alone),
+        TEST(test_what_cannot_be_read_is_in_use),
         TEST(test_an_error_is_no_answer),
+        TEST(test_lease_is_renewed_after_the_last_check),
+        TEST(test_tool_that_took_the_volume_prevents_renewal),
+        TEST(test_recovered_node_does_not_beat),
+        TEST(test_old_probe_is_repeated),
+        TEST(test_stall_timeout_ends_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

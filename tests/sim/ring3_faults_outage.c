@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+// Outages of the LUN that last far longer than a lease (rules 47 and 49). I/O either fails or is
+// held. In a history that has no other faults they are also checked:
+//
+//   outage   on one node for less than the grace period, or on all nodes for any time, with paths
+//            that return within half of it: no node may end, and no operation may fail
+//   cutoff   on one node for several grace periods: it may not block another node for longer
+#include "fs/cluster/cluster_state.h"
+#include "fs/locks/cluster_lock.h"
+#include "tests/sim/ring3_faults.h"
+
+enum { STEP_MS = 200, ALL_OPERATIONS = 1u << BLOCK_READ | 1u << BLOCK_WRITE | 1u << BLOCK_FLUSH };
+
+bool ring3_has_only_outages(const struct ring3 *ring3)
+{
+    const uint64_t one = 1;
+    // A history in which a LUN leaves kills nodes by itself.
+    return !ring3_has_moves(ring3) &&
+           (ring3->options.faults & ~(one << RING3_FAULT_outage | one << RING3_FAULT_cutoff)) == 0;
+}
+
+void ring3_outages_plan(struct ring3 *ring3)
+{
+    bool is_checked = ring3_has_only_outages(ring3);
+    uint64_t seed = ring3->options.seed;
+    ring3->stall_timeout_ns = is_checked ? 0 : (1 + seed % 4) * ring3->lease_ns;
+    ring3->stall_grace_ns = (is_checked ? 4 : 1 + seed / 4 % 2) * ring3->lease_ns;
+}
+
+// --- checks --------------------------------------------------------------------------------------
+
+void ring3_outages_check_death(struct ring3_life *life, int error)
+{
+    struct ring3 *ring3 = life->ring3;
+    if (ring3_has_only_outages(ring3) && !life->machine->was_cut_off && !ring3->is_unmounting)
+        ring3_fail(ring3, "life %u did not outlive an outage of the LUN (error %d)", life->number,
+                   error);
+}
+
+static void check_blocking(struct ring3_machine *machine)
+{
+    struct ring3 *ring3 = machine->ring3;
+    const struct ring3_life *life = machine->life;
+    uint64_t now_ns = ring3->world->now_ns;
+    if (life == NULL || !life->is_mounted || !lock_table_blocks_others(life->volume->locks))
+        machine->unblocked_ns = now_ns;
+    uint64_t allowed_ns = ring3->stall_grace_ns + 2 * ring3->lease_ns + 3000 * RING3_MS;
+    if (ring3_has_only_outages(ring3) && machine->was_cut_off &&
+        now_ns > machine->unblocked_ns + allowed_ns)
+        ring3_fail(ring3, "life %u has no LUN and blocks other nodes past the grace period",
+                   life->number);
+}
+
+// --- faults --------------------------------------------------------------------------------------
+
+// `value`: when the outage ends. `count`: whether I/O is held instead of failing.
+static void continue_outage(struct sequel *sequel)
+{
+    struct ring3_machine *machine = sequel->machine;
+    uint64_t now_ns = sequel->ring3->world->now_ns;
+    if (now_ns >= sequel->value) {
+        ring3_trace(sequel->ring3, "n%u: the outage is over", machine->node_id);
+        if (sequel->count == 0)
+            ring3_machine_set_path(machine, &(struct ring3_path){0});
+        return;
+    }
+    if (sequel->count != 0 && machine->life != NULL)
+        ring3_life_stall(machine->life, now_ns + 2 * STEP_MS * RING3_MS);
+    if (machine->was_cut_off && sequel->ring3->outage_is_cutoff)
+        check_blocking(machine);
+    sequel->again_in_ns = STEP_MS * RING3_MS;
+}
+
+static void begin_outage(struct ring3_machine *machine, uint64_t for_ns, bool is_held)
+{
+    struct ring3 *ring3 = machine->ring3;
+    uint64_t until_ns = ring3->world->now_ns + for_ns;
+    if (!is_held)
+        ring3_machine_set_path(machine,
+                               &(struct ring3_path){.failing = ALL_OPERATIONS, .error_one_in = 1});
+    struct sequel *sequel = ring3_later(ring3, machine, continue_outage, 1);
+    sequel->value = until_ns;
+    sequel->count = is_held;
+    machine->unblocked_ns = ring3->world->now_ns;
+    // Whoever was cut off has time to come back before the next one.
+    uint64_t quiet_ns =
+        until_ns + (ring3->outage_is_cutoff ? ring3->result.promised_ns : ring3->lease_ns);
+    if (quiet_ns > ring3->outage_until_ns)
+        ring3->outage_until_ns = quiet_ns;
+}
+
+static bool may_begin(const struct ring3 *ring3)
+{
+    for (unsigned i = 0; i < ring3->machine_count; i++) {
+        const struct ring3_machine *machine = &ring3->machines[i];
+        bool is_mounted = machine->life != NULL && machine->life->is_mounted;
+        if (machine->path.error_one_in != 0 || machine->path.slow_ns_max != 0 ||
+            (!is_mounted && ring3_has_only_outages(ring3)))
+            return false;
+    }
+    return ring3->world->now_ns >= ring3->outage_until_ns;
+}
+
+bool ring3_fault_outage(struct ring3 *ring3, struct ring3_machine *machine)
+{
+    uint64_t grace_ms = ring3->stall_grace_ns / RING3_MS;
+    bool is_held = ring3_fault_choose(ring3, 2) == 0;
+    if (!may_begin(ring3))
+        return false;
+    ring3->outage_is_cutoff = false;
+    if (ring3_fault_choose(ring3, 3) == 0) {
+        begin_outage(machine, ring3_fault_between(ring3, grace_ms / 4, grace_ms * 2 / 3), is_held);
+        return true;
+    }
+    uint64_t common_ns = ring3_fault_between(ring3, grace_ms / 4, 3 * grace_ms);
+    for (unsigned i = 0; i < ring3->machine_count; i++)
+        begin_outage(&ring3->machines[i], common_ns + ring3_fault_between(ring3, 0, grace_ms / 2),
+                     is_held);
+    return true;
+}
+
+bool ring3_fault_cutoff(struct ring3 *ring3, struct ring3_machine *machine)
+{
+    uint64_t grace_ms = ring3->stall_grace_ns / RING3_MS;
+    if (!may_begin(ring3) || machine->life == NULL)
+        return false;
+    ring3->outage_is_cutoff = machine->was_cut_off = true;
+    begin_outage(machine, ring3_fault_between(ring3, 2 * grace_ms, 4 * grace_ms),
+                 ring3_fault_choose(ring3, 2) == 0);
+    return true;
+}

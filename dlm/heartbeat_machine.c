@@ -333,6 +333,21 @@ static const struct heartbeat_io *next_probe(struct heartbeat_machine *machine, 
     return ask(machine, HEARTBEAT_IO_READ_CLAIM, machine->config.slot, now_ns);
 }
 
+// Only between two rounds of looks, so that a slow LUN does not get beats alone.
+static void hurry(struct heartbeat_machine *machine, uint64_t now_ns)
+{
+    const uint64_t period_ns = 20000000;
+    if (machine->wants_hurry)
+        machine->hurry_until_ns = now_ns + machine->config.hurry_ns;
+    machine->wants_hurry = false;
+    if (now_ns >= machine->hurry_until_ns || machine->failures > 0 || machine->watch_cursor > 0)
+        return;
+    if (machine->next_watch_ns > now_ns + period_ns)
+        machine->next_watch_ns = now_ns + period_ns;
+    if (machine->next_beat_ns > now_ns + period_ns)
+        machine->next_beat_ns = now_ns + period_ns;
+}
+
 const struct heartbeat_io *heartbeat_machine_next(struct heartbeat_machine *machine,
                                                   uint64_t now_ns)
 {
@@ -383,6 +398,7 @@ const struct heartbeat_io *heartbeat_machine_next(struct heartbeat_machine *mach
     }
     if (is_final(machine->state) && now_ns < failed_may_land_ns(machine))
         return ask_sleep(machine, failed_may_land_ns(machine));
+    hurry(machine, now_ns);
     if (now_ns >= machine->next_beat_ns)
         return ask_beat(machine, now_ns);
     io = next_order(machine, now_ns);
@@ -767,6 +783,8 @@ void heartbeat_machine_allow_renewal(struct heartbeat_machine *machine)
 void heartbeat_machine_watch(struct heartbeat_machine *machine, uint32_t slot, bool on)
 {
     CHECK(slot < HEARTBEAT_SLOTS_MAX);
+    if (on && machine->slots[slot].watch.last.state != HEARTBEAT_RUNNING)
+        machine->wants_hurry = true;
     if (machine->slots[slot].is_watched == on)
         return;
     machine->slots[slot].is_watched = on;

@@ -45,6 +45,9 @@ struct heartbeat_config {
     char node_name[FORMAT_NODE_NAME_BYTES];
     enum heartbeat_state state; // to begin with: HEARTBEAT_JOINING
     uint64_t watch_ns;          // between two looks at the watched slots
+    // For so long after it is told to watch a slot that does not show a running node, this one
+    // beats and looks every few milliseconds: a join waits for both sides to see the other's beats.
+    uint64_t hurry_ns;
 };
 
 enum heartbeat_io_type {
@@ -123,6 +126,8 @@ struct heartbeat_machine {
     uint64_t beat_lamport;
     uint64_t beat_submitted_ns;
     uint32_t order_slot; // of the note or the free under way
+    uint64_t hurry_until_ns;
+    bool wants_hurry;
     uint64_t next_beat_ns;
     uint64_t next_watch_ns;
     uint32_t watch_cursor;

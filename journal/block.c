@@ -22,6 +22,13 @@ bool journal_block_is_busy(const struct journal_block *block)
     return block->handle != NULL || has_state(block);
 }
 
+uint64_t journal_block_ticket(const struct journal_block *block)
+{
+    const struct journal_transaction *newest =
+        block->running != NULL ? block->running : block->committing;
+    return newest != NULL ? newest->ticket : 0;
+}
+
 static struct journal_lock *attach_lock(struct journal *journal, struct journal_block *block)
 {
     if (block->lock_state == NULL) {

@@ -137,6 +137,9 @@ void journal_block_init(struct journal_block *block, uint64_t address, struct lo
 // transaction, committed but not in place, in write-back, or freed and its revoke not yet durable.
 bool journal_block_is_busy(const struct journal_block *block);
 
+// The ticket of the newest transaction that changed the block and is not durable yet; 0: none.
+uint64_t journal_block_ticket(const struct journal_block *block);
+
 // --- transactions ----------------------------------------------------------------------------
 
 // The most credits one handle can ask for: an eighth of the ring. Larger operations are rolling

@@ -520,6 +520,11 @@ bool cluster_is_founder(const struct cluster *cluster)
     return cluster->is_founder;
 }
 
+bool cluster_has_old_member(const struct cluster *cluster)
+{
+    return membership_view_get(cluster->membership)->version < CLUSTER_PROTOCOL_VERSION_STALLS;
+}
+
 struct dlm_service *cluster_locks(struct cluster *cluster)
 {
     return cluster->locks;

@@ -11,6 +11,7 @@
 #include "fs/base/sabotage.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/inode_table_private.h"
+#include "fs/files/live_inode.h"
 #include "fs/files/look_ahead.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/reaper.h"
@@ -106,6 +107,9 @@ struct reaper *inode_table_reaper(struct volume *volume)
 void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket)
 {
     struct open_inode *open = open_inode_find(volume, number);
+    struct request_progress *progress = request_progress(volume->scheduler);
+    if (progress != NULL)
+        progress->has_changed = 1;
     if (open != NULL && open->ticket <= ticket)
         open->ticket = open->owed_ticket = ticket;
 }

@@ -27,11 +27,27 @@ struct live_inode_meant {
 
 enum { LIVE_INODES_MEANT_MAX = 2 };
 
+// How far a request has come, in memory that outlives the worker: the next worker decides by it
+// whether the request can be repeated (rule 53).
+struct request_progress {
+    uint64_t append_offset; // where an O_APPEND write began, plus 1; 0: it has not begun
+    uint32_t has_changed;   // a transaction of the request has changed an inode
+    uint32_t reserved;
+};
+
 struct live_inodes_meant {
     struct live_inode_meant of[LIVE_INODES_MEANT_MAX];
     uint32_t count;
-    uint64_t generation_mask; // the bits that the caller knows
+    uint64_t generation_mask;          // the bits that the caller knows
+    struct request_progress *progress; // NULL: not recorded
 };
+
+// That of the running coroutine's request, or NULL.
+static inline struct request_progress *request_progress(const struct scheduler *scheduler)
+{
+    const struct live_inodes_meant *meant = coroutine_local(scheduler);
+    return meant != NULL ? meant->progress : NULL;
+}
 
 // For all that the running coroutine does from now on: live_inode_load of one of these numbers in
 // another life is -ESTALE. `meant` stays the caller's, for as long as the coroutine runs.

@@ -26,6 +26,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/attributes.h"
+#include "fs/structures/cache.h"
 #include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
@@ -56,6 +57,10 @@ struct open_inode *open_inode_new(struct volume *volume, const struct inode *ino
     open->open_lock = open_lock;
     open->has_unknown_changes = true;
     pass_init(&open->pass, on_drained, volume->inodes);
+    // What lanes write now depends on the extents that an earlier descriptor left uncommitted.
+    if (!SABOTAGE(resume_forgets_earlier_changes))
+        open->ticket = open->owed_ticket = journal_block_ticket(&inode->block->journal);
+    atomic_store(&open->pass.is_unsettled, open->ticket != 0);
     written_ranges_init(&open->written);
     block_ranges_init(&open->block_ranges, volume->scheduler);
     inode_table_enter(volume->inodes, open);
@@ -476,6 +481,7 @@ void open_inode_discard(struct open_inode *open, int error)
     written_ranges_deinit(&open->written);
     if (open->receipts != NULL)
         receipts_clear(open->receipts);
+    open->receipt_round++;
     open->has_size = false;
     if (error != 0)
         open->write_error = error;

@@ -57,12 +57,14 @@ struct open_inode {
     bool has_size;
     int write_error;          // what was acknowledged got lost with this error: for the next fsync
     uint64_t ticket;          // newest transaction that changed the inode since it is open
+    uint64_t mark_ticket;     // of the last holder's mark (fs/operations/holder_mark.h)
     bool has_unknown_changes; // from before: this node may have changed it and not synced
 
     // Of a machine's disk (fs/files/receipts.h), else NULL. Lanes are not shown `written` then.
     struct receipts *receipts;
-    bool lacks_receipts;  // for some of `written`
-    uint64_t owed_ticket; // as `ticket`, but of those that receipts cannot repeat
+    bool lacks_receipts;    // for some of `written`
+    uint64_t receipt_round; // how often they were cleared
+    uint64_t owed_ticket;   // as `ticket`, but of those that receipts cannot repeat
 
     struct block_ranges block_ranges; // of writes under way in the core
     unsigned writes_in_flight;        // of these, the ones that hold no lock

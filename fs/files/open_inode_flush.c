@@ -222,6 +222,7 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
     if (flushed == 0 && result == 0) {
         if (open->receipts != NULL && !SABOTAGE(receipt_never_cleared)) // the claim may have ended
             receipts_clear(open->receipts);
+        open->receipt_round++;
         open->lacks_receipts = false;
     }
     for (size_t i = 0; i < hidden.count && result == 0; i++)

@@ -24,7 +24,7 @@ bool receipts_add(struct receipts *receipts, const struct extent *run, const voi
         run->block_count > RUN_BLOCKS_MAX)
         return false;
     receipts->version = RECEIPTS_VERSION;
-    receipts->block_count += run->block_count;
+    receipts->block_count += (uint32_t)run->block_count;
     receipts->all[count] = (struct receipt){
         .file_block = run->file_block,
         .volume_block = run->volume_block,
@@ -37,6 +37,7 @@ bool receipts_add(struct receipts *receipts, const struct extent *run, const voi
 
 void receipts_clear(struct receipts *receipts)
 {
+    atomic_store(&receipts->settled_count, 0);
     atomic_store(&receipts->count, 0);
     receipts->block_count = 0;
 }
@@ -88,7 +89,7 @@ static int redeem(struct open_inode *open, struct inode *inode, const struct rec
     return 0;
 }
 
-int receipts_redeem(struct open_inode *open, struct inode *inode)
+int receipts_restore(struct open_inode *open, struct inode *inode)
 {
     const struct receipts *receipts = open->receipts;
     uint32_t count = atomic_load(&receipts->count);
@@ -101,5 +102,34 @@ int receipts_redeem(struct open_inode *open, struct inode *inode)
         if (result == 1)
             result = redeem(open, inode, receipt);
     }
+    return result;
+}
+
+int receipts_redeem(struct open_inode *open, struct inode *inode)
+{
+    int result = receipts_restore(open, inode);
     return result != 0 ? result : open_inode_flush(open, inode);
+}
+
+static int check_written(struct open_inode *open, struct inode *inode,
+                         const struct receipt *receipt)
+{
+    struct extent run;
+    for (uint64_t done = 0; done < receipt->block_count; done += run.block_count) {
+        int result = file_map_lookup(inode, open, receipt->file_block + done, &run);
+        if (result != 0)
+            return result;
+        if (run.state != EXTENT_WRITTEN_RUN || run.volume_block != receipt->volume_block + done)
+            return -ESTALE;
+    }
+    return 0;
+}
+
+int receipts_check_acknowledged(struct open_inode *open, struct inode *inode)
+{
+    const struct receipts *receipts = open->receipts;
+    int result = 0;
+    for (uint32_t i = 0; i < receipts->settled_count && i < receipts->count && result == 0; i++)
+        result = check_written(open, inode, &receipts->all[i]);
+    return result;
 }

@@ -32,7 +32,9 @@ struct receipt {
 struct receipts {
     uint32_t version;
     _Atomic uint32_t count; // raised when a receipt is whole
-    uint64_t block_count;   // of all
+    uint32_t block_count;   // of all
+    // The first so many may have been acknowledged: the file owns their blocks durably.
+    _Atomic uint32_t settled_count;
     struct receipt all[RECEIPTS_MAX];
 };
 _Static_assert(sizeof(struct receipts) == 16 + 24 * RECEIPTS_MAX, "the next lunfsd reads it");
@@ -45,3 +47,8 @@ void receipts_clear(struct receipts *receipts);
 // EXCLUSIVE, and the claim is that worker's. May be cut off and repeated. 0; -EPROTO: they are of
 // a later lunfsd; an error of the volume, with the receipts kept. Waits.
 int receipts_redeem(struct open_inode *open, struct inode *inode);
+// The same without the flush that ends them.
+int receipts_restore(struct open_inode *open, struct inode *inode);
+// After receipts_restore, for a file that had no claim to keep others away: 0 if the blocks of each
+// receipt that may have been acknowledged are written, at their place; -ESTALE if not. Waits.
+int receipts_check_acknowledged(struct open_inode *open, struct inode *inode);

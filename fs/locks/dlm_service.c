@@ -38,7 +38,10 @@ struct dlm_service {
     struct queue stepping; // is being stepped
     struct range_call *range_calls;
     uint64_t next_range_cookie;
-    int range_error; // of a node that has ended
+    int range_error;      // of a node that has ended
+    struct dlm_view view; // the last one
+    void (*watch_view)(void *context, const struct dlm_view *view);
+    void *watch_context;
     bool is_stepping;
     bool is_paused;   // the core is busy, until the timer fires
     bool is_waiting;  // the timer is armed for what the core may say later
@@ -375,9 +378,22 @@ void dlm_service_frame(struct dlm_service *service, struct dlm_node from, const 
     step(service);
 }
 
+void dlm_service_watch_views(struct dlm_service *service,
+                             void (*watch)(void *context, const struct dlm_view *view),
+                             void *context)
+{
+    service->watch_view = watch;
+    service->watch_context = context;
+    if (watch != NULL && service->view.member_count > 0)
+        watch(context, &service->view);
+}
+
 void dlm_service_view(struct dlm_service *service, const struct dlm_view *view)
 {
     CHECK(!service->is_stepping);
+    service->view = *view;
+    if (service->watch_view != NULL)
+        service->watch_view(service->watch_context, view);
     struct dlm_event *event = queue_add(service);
     event->type = DLM_EVENT_VIEW;
     event->view = queue_keep(service, view, sizeof(*view));

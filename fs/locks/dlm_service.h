@@ -40,6 +40,11 @@ struct lock_service *dlm_service_locks(struct dlm_service *service);
 void dlm_service_frame(struct dlm_service *service, struct dlm_node from, const uint8_t *bytes,
                        size_t length);
 void dlm_service_view(struct dlm_service *service, const struct dlm_view *view);
+// Calls `watch` with the current view, if there is one, and with each later one before it takes
+// effect. NULL: no more.
+void dlm_service_watch_views(struct dlm_service *service,
+                             void (*watch)(void *context, const struct dlm_view *view),
+                             void *context);
 void dlm_service_recovered(struct dlm_service *service, struct dlm_node node);
 
 // Byte ranges: see dlm_range_lock in dlm/dlm.h. `answer` is called once, perhaps before the call

@@ -8,6 +8,7 @@
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/receipts.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -61,8 +62,12 @@ static bool has_receipts_for_all(const struct open_inode *open)
 // Lanes were let into nothing but what transactions have done.
 static int settle_by_receipts(struct volume *volume, struct open_inode *open)
 {
-    uint64_t ticket = open->owed_ticket;
+    uint64_t ticket = open->owed_ticket, round = open->receipt_round;
+    uint32_t count = atomic_load(&open->receipts->count);
     int result = journal_commit_ticket(volume->journal, ticket);
+    if (result == 0 && open->receipts != NULL && open->receipt_round == round &&
+        open->receipts->settled_count < count)
+        atomic_store(&open->receipts->settled_count, count);
     if (result == 0 && open->owed_ticket == ticket && !open->has_size)
         atomic_store(&open->pass.is_unsettled, false);
     return result;

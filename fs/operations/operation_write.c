@@ -507,6 +507,9 @@ static int place(struct writing *w, const struct open_file *file, uint64_t offse
     bool appends = (file->flags & O_APPEND) != 0 && !w->is_page;
     if (appends)
         offset = SABOTAGE(append_at_known_end) ? pass_size(&w->open->pass) : size;
+    struct request_progress *progress = request_progress(w->open->volume->scheduler);
+    if (appends && progress != NULL && progress->append_offset == 0)
+        progress->append_offset = offset + 1;
     w->offset = offset;
     uint64_t room = PIECE_BYTES_MAX - w->offset % BLOCK_BYTES;
     uint64_t to_size = w->offset < size ? size - w->offset : 0;

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/operations/resume.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#include "fs/base/sabotage.h"
+#include "fs/files/open_file.h"
+#include "fs/files/open_inode.h"
+#include "fs/files/receipts.h"
+#include "fs/locks/cluster_lock.h"
+#include "fs/locks/lock_types.h"
+#include "fs/operations/operation_private.h"
+#include "fs/volume/volume.h"
+#include "journal/journal.h"
+
+// --- while the file is open ----------------------------------------------------------------------
+
+bool operation_is_committed(struct volume *volume, struct open_file *file)
+{
+    struct open_inode *open = file->inode;
+    struct journal_status status;
+    if (volume->journal == NULL)
+        return true;
+    journal_status_get(volume->journal, &status);
+    if (!written_ranges_is_empty(&open->written) || open->has_size || open->write_error != 0 ||
+        open->ticket > status.ticket_durable)
+        return false;
+    atomic_store(&open->pass.is_unsettled, false);
+    return true;
+}
+
+bool operation_has_lent_pages(struct volume *volume, struct open_file *file)
+{
+    struct cluster_lock *lock =
+        cluster_lock_get(volume->locks, lock_name_inode(file->inode->number));
+    bool is_lent = (cluster_lock_loans(lock) & LOAN_PAGES) != 0;
+    cluster_lock_put(lock);
+    return is_lent;
+}
+
+static int redeem(struct open_inode *open, struct inode *inode)
+{
+    int result = receipts_restore(open, inode);
+    if (result == 0 && !SABOTAGE(resume_unchecked_receipts))
+        result = receipts_check_acknowledged(open, inode);
+    return result != 0 ? result : open_inode_flush(open, inode);
+}
+
+// Lanes may know first writes that have no record, so they are drained, and the flush commits
+// those.
+static int attach_locked(struct open_inode *open, struct inode *inode, struct receipts *receipts)
+{
+    if (open->receipts != NULL || open->owner_lock != NULL)
+        return -EEXIST;
+    open_inode_drain(open);
+    open->receipts = receipts;
+    open->lacks_receipts = !written_ranges_is_empty(&open->written);
+    int result = redeem(open, inode);
+    if (result == 0)
+        result = open_inode_publish(open, inode, 0, 0);
+    if (result != 0) // no flush may clear records that were not redeemed
+        open->receipts = NULL;
+    return result;
+}
+
+int operation_attach_receipts(struct volume *volume, struct open_file *file,
+                              struct receipts *receipts)
+{
+    struct inode inode;
+    LOCK_SET(set);
+    int result = live_inode_acquire(&inode, &set, volume, file->inode->number, LOCK_EXCLUSIVE);
+    if (result != 0)
+        return result;
+    result = attach_locked(file->inode, &inode, receipts);
+    live_inode_release(&inode, &set);
+    return result;
+}
+
+// Other descriptors of the file may rely on the records, and may add some during the flush.
+void operation_detach_receipts(struct volume *volume, struct open_file *file)
+{
+    struct open_inode *open = file->inode;
+    int result = 0;
+    while (result == 0 && volume_check(volume) == 0 && !written_ranges_is_empty(&open->written))
+        result = open_inode_flush_unlocked(open);
+    open->receipts = NULL;
+    if (volume_check(volume) == 0)
+        journal_commit_ticket(volume->journal, open->ticket);
+}
+
+// --- in the next incarnation ---------------------------------------------------------------------
+
+static bool is_writable(const struct resume_file *file)
+{
+    return (file->record->flags & O_ACCMODE) != O_RDONLY;
+}
+
+// A process may lock through one descriptor and write through another, so they go together.
+static void lose_writers_and_holders(const struct resume_inode *inode, const char *why)
+{
+    for (size_t i = 0; i < inode->count; i++) {
+        struct resume_file *file = &inode->files[i];
+        if (file->why_lost == NULL && (is_writable(file) || file->has_locks))
+            file->why_lost = why;
+    }
+}
+
+static void reopen(struct volume *volume, struct resume_file *file)
+{
+    const struct resume_record *record = file->record;
+    if (atomic_load(&record->has_volatile_changes) != 0 && !SABOTAGE(resume_over_lost_writes))
+        file->why_lost = "writes that were not synced may be lost";
+    if (file->why_lost != NULL)
+        return;
+    if (operation_open(volume, record->inode, O_RDONLY, &file->file) != 0 ||
+        file->file->inode->generation != record->generation)
+        file->why_lost = "the file was deleted, or its creation was not synced";
+    else
+        open_file_set_flags(file->file, record->flags);
+}
+
+static const char *judge(const struct resume_inode *inode, const struct resume_file *file,
+                         const struct holder_mark *now)
+{
+    const struct holder_mark *seen = &file->record->seen;
+    if (file->why_lost != NULL)
+        return file->has_locks || file->receipts != NULL ? file->why_lost : NULL;
+    if (is_writable(file) && now->claim_generation != seen->claim_generation)
+        return "the file has become the disk of another VM";
+    if (!file->has_locks || SABOTAGE(resume_ignores_rivals))
+        return NULL;
+    if (inode->has_old_member || inode->history->has_old_member)
+        return "a node of an earlier release may have locked the file in between";
+    enum holder_kind kind =
+        file->has_exclusive_lock || is_writable(file) ? HOLDER_WRITER : HOLDER_READER;
+    return holder_mark_shows_rival(inode->history, seen, now, kind)
+               ? "another node locked the file or opened it for writing in between"
+               : NULL;
+}
+
+// NULL if the writers and lock holders may continue, else why not.
+static const char *look_for_rivals(struct volume *volume, const struct resume_inode *inode,
+                                   struct holder_mark *now)
+{
+    const char *why = NULL;
+    if (operation_read_holder_mark(volume, inode->files[0].record->inode, now) != 0)
+        return "the file was deleted or cannot be read";
+    for (size_t i = 0; i < inode->count && why == NULL; i++)
+        why = judge(inode, &inode->files[i], now);
+    return why;
+}
+
+// The first look keeps this node's locks out of the way of a VM that runs elsewhere by now. The
+// second one decides: a rival that is not in the mark yet gets its answer after our locks stand.
+static const char *regain(struct volume *volume, const struct resume_inode *inode)
+{
+    struct holder_mark now;
+    const char *why = look_for_rivals(volume, inode, &now);
+    if (why == NULL && !inode->retake_locks(inode->context))
+        why = "another node holds one of its locks";
+    if (why == NULL)
+        why = look_for_rivals(volume, inode, &now);
+    for (size_t i = 0; i < inode->count && why == NULL; i++) {
+        struct resume_file *file = &inode->files[i];
+        if (file->has_locks)
+            file->record->seen = now;
+        if (file->receipts == NULL || (volume->journal == NULL && file->receipts->count == 0))
+            continue;
+        if (operation_attach_receipts(volume, file->file, file->receipts) != 0)
+            why = "acknowledged writes are no longer on the volume";
+    }
+    return why;
+}
+
+void operation_resume(struct volume *volume, const struct resume_inode *inode)
+{
+    for (size_t i = 0; i < inode->count; i++)
+        reopen(volume, &inode->files[i]);
+    const char *why = regain(volume, inode);
+    if (why != NULL)
+        lose_writers_and_holders(inode, why);
+    for (size_t i = 0; i < inode->count; i++) {
+        struct resume_file *file = &inode->files[i];
+        if (file->why_lost == NULL || file->file == NULL)
+            continue;
+        if (file->receipts != NULL && file->file->inode->receipts == file->receipts)
+            operation_detach_receipts(volume, file->file);
+        operation_release(volume, file->file);
+        file->file = NULL;
+    }
+}

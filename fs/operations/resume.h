@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// Open files that continue under the next incarnation of this node (rules 54 and 55).
+//
+// Each open file has a record in memory that outlives the worker. The next worker reopens the file
+// only if
+//   - it is the same file (the inode's generation);
+//   - every change acknowledged through it survived: it was committed, or write-intent records
+//     (fs/files/receipts.h) bring it back;
+//   - all locks on the file were retaken, and no rival held it in between (holder_mark.h).
+// Otherwise the descriptor is lost and returns EIO until it is closed.
+#pragma once
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "fs/operations/holder_mark.h"
+
+struct receipts;
+
+struct resume_record {
+    uint64_t inode, generation;
+    struct holder_mark seen; // at the last lock; before the first one, claim_generation alone
+    int32_t flags;           // of open(2)
+    // A change was acknowledged that exists only in the worker's memory.
+    _Atomic uint32_t has_volatile_changes;
+};
+
+// --- while the file is open ----------------------------------------------------------------------
+
+// Whether everything acknowledged for the file so far is committed. Does not wait.
+bool operation_is_committed(struct volume *volume, struct open_file *file);
+// Whether the kernel's cached pages of the file are covered by a lock of this incarnation.
+bool operation_has_lent_pages(struct volume *volume, struct open_file *file);
+
+// From now on first writes to the file leave write-intent records in `receipts`, which is empty, so
+// that operation_settle_file rarely needs a commit. 0; -EEXIST if the file has such a table
+// already; an error of the volume. Waits.
+int operation_attach_receipts(struct volume *volume, struct open_file *file,
+                              struct receipts *receipts);
+// Commits what the records stand for, unless the volume has failed, and stops using the table.
+// Waits.
+void operation_detach_receipts(struct volume *volume, struct open_file *file);
+
+// --- in the next incarnation ---------------------------------------------------------------------
+
+// One descriptor.
+struct resume_file {
+    struct resume_record *record;
+    struct receipts *receipts; // that were attached through it, or NULL
+    bool has_locks, has_exclusive_lock;
+    // Results. `receipts` is attached if the file continues.
+    struct open_file *file; // NULL: lost
+    const char *why_lost;   // a constant; the caller may set it beforehand
+};
+
+// All descriptors of one inode.
+struct resume_inode {
+    struct resume_file *files;
+    size_t count;
+    const struct view_history *history; // as the previous incarnation left it
+    bool has_old_member;                // the view of now has a node that writes no marks
+    // Takes all recorded locks of the inode again, without waiting for their holders. Waits.
+    bool (*retake_locks)(void *context);
+    void *context;
+};
+
+// Decides about each file. The caller releases the locks of those that are lost. If the volume has
+// failed when this returns, the results mean nothing, and the next incarnation decides again.
+// Waits.
+void operation_resume(struct volume *volume, const struct resume_inode *inode);

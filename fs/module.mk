@@ -19,7 +19,7 @@ frontend_PURE  := fs/fuse/fuse_dialect.c fs/daemon/mount_options.c fs/daemon/gua
                   fs/export/export_format.c fs/export/guest_memory.c fs/export/virtio_block.c \
                   fs/export/virtio_ring.c
 frontend_SHELL := $(filter-out $(frontend_PURE) fs/fuse/mount_lunfs.c fs/daemon/lunfsd.c \
-                    fs/daemon/worker.c fs/lanes/pass.c fs/lanes/pass_map.c, \
+                    fs/daemon/worker.c fs/daemon/worker_mount.c fs/lanes/pass.c fs/lanes/pass_map.c, \
                     $(wildcard fs/fuse/*.c fs/daemon/*.c fs/lanes/*.c fs/export/*.c fs/control/*.c))
 
 PROGRAMS += mount.lunfs
@@ -37,7 +37,8 @@ LIBRARIES += fs_core
 LOCK_TABLE    := $(filter-out fs/locks/lock_types.c fs/locks/dlm_service.c fs/locks/range_locks_dlm.c, \
                    $(wildcard fs/locks/*.c))
 fs_core_SHELL := $(filter-out fs/volume/volume_look.c fs/volume/transaction.c, \
-                   $(wildcard fs/locks/*.c fs/cluster/*.c fs/volume/*.c)) fs/daemon/worker.c
+                   $(wildcard fs/locks/*.c fs/cluster/*.c fs/volume/*.c)) fs/daemon/worker.c \
+                 fs/daemon/worker_mount.c
 
 # The operations, and what open files need between them: passes, first writes, the reaper.
 LIBRARIES += fs_operations

@@ -15,6 +15,8 @@ tests/nodes_SOURCES     := tests/bench/nodes.c
 tests/survivor_SOURCES  := tests/bench/survivor.c
 tests/entries_SOURCES   := tests/bench/entries.c
 tests/hold_open_SOURCES := tests/cluster/hold_open.c
+TEST_PROGRAMS += tests/descriptor
+tests/descriptor_SOURCES := tests/cluster/descriptor.c
 
 tests/pretended_machine_SOURCES   := tests/cluster/pretended_machine.c \
                                      $(addprefix hypervisor/,keeper/console_line.c keeper/control_socket.c keeper/far_group.c keeper/far_lines.c keeper/qmp.c vm/vm.c vm/vm_lock.c)

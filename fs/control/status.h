@@ -18,6 +18,7 @@ struct file_jobs;
 struct dlm_service;
 struct exports;
 struct fuse_server;
+struct fuse_state;
 struct guard_luns;
 struct json_object;
 struct log_daemon;
@@ -32,13 +33,14 @@ struct status_source {
     const struct guard_luns *luns; // behind `device`
     struct mount_options options;  // as of the last remount
     struct log_daemon *log;
-    struct fuse_server *fuse;    // NULL until mounted
-    struct cluster *cluster;     // NULL: a local mount; joining, perhaps
-    struct solo *solo;           // NULL: not a local mount; joining, perhaps
-    struct dlm_service *locks;   // NULL until there is one
-    struct scrubber *scrubber;   // likewise
-    struct exports *exports;     // likewise
-    struct file_jobs *file_jobs; // likewise
+    struct fuse_state *mount_state; // keeps a remount for the next worker; may be NULL
+    struct fuse_server *fuse;       // NULL until mounted
+    struct cluster *cluster;        // NULL: a local mount; joining, perhaps
+    struct solo *solo;              // NULL: not a local mount; joining, perhaps
+    struct dlm_service *locks;      // NULL until there is one
+    struct scrubber *scrubber;      // likewise
+    struct exports *exports;        // likewise
+    struct file_jobs *file_jobs;    // likewise
 };
 
 // The handler of control_server_config; `context` is a struct status_source.

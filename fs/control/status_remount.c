@@ -10,6 +10,7 @@
 #include "fs/control/status_volume.h"
 #include "fs/daemon/mount_options.h"
 #include "fs/export/export.h"
+#include "fs/fuse/fuse_state.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 
@@ -43,6 +44,11 @@ int status_remount(struct status_source *source, struct json_object *arguments,
     if (error != 0 || json_object_get_boolean(json_object_object_get(arguments, "dry_run")))
         return error;
     source->options = wanted;
+    if (source->mount_state != NULL) {
+        source->mount_state->atime = wanted.atime;
+        source->mount_state->mount_flags = wanted.mount_flags;
+        source->mount_state->has_remounted = 1;
+    }
     volume->options.read_only = wanted.is_read_only;
     volume->options.no_atime = wanted.atime == MOUNT_NOATIME;
     volume->options.no_directory_atime = (wanted.mount_flags & MS_NODIRATIME) != 0;

@@ -346,6 +346,8 @@ static void announce(struct guard *guard)
 static void abort_connection(struct guard *guard)
 {
     uint32_t connection = atomic_load(&guard->page->connection);
+    if (guard->config->supervision != NULL) // it answers the requests that the thread waits for
+        return;
     log_error(guard->log, 0, "the killed worker does not exit: aborting FUSE connection %u",
               connection);
     if (connection != 0)

@@ -23,6 +23,7 @@
 #include "fs/volume/gate.h"
 
 struct log_daemon;
+struct supervision;
 
 // Shared by guard and worker, mapped before the fork.
 struct guard_page {
@@ -62,6 +63,7 @@ struct worker_context {
     int lun_socket;    // for guard_lun_find
     // For startup_send: 'live' (MOUNT_EXIT_OK) or why not. Once.
     int report_descriptor;
+    const struct supervision *supervision; // NULL: the mount ends with this worker
 };
 
 struct guard_config {
@@ -73,6 +75,7 @@ struct guard_config {
     int run_lock;          // held while this volume is mounted here; the worker closes it
     const uint8_t
         *volume_id; // its UUID names the guards' group; NULL: no cluster (local, norecovery)
+    const struct supervision *supervision; // NULL: there is no supervisor (supervisor.h)
     // Runs in the worker until the mount is over; its exit code is enum mount_exit.
     int (*worker_run)(const struct worker_context *context);
 };

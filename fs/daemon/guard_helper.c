@@ -325,6 +325,7 @@ void guard_helper_run(const struct guard_helper_config *config)
 {
     struct helper helper = {
         .config = config, .worker = config->worker_socket, .luns = config->lun_socket};
+    helper.has_mounted = config->is_mounted;
     guard_commands_init(&helper.commands, config->log);
     helper.signals = open_signals();
     if (helper.signals < 0)

@@ -26,6 +26,7 @@ struct guard_helper_config {
     struct log *log;
     int guard_socket, worker_socket; // SOCK_SEQPACKET, the messages of dlm/fence.h
     int run_lock;                    // fs/daemon/run_lock.h; -1: none
+    bool is_mounted;                 // by an earlier incarnation
     int lun_socket;                  // where the worker asks for LUNs (fs/daemon/guard_luns.h)
     const struct guard_luns *luns;   // that it has open
     const uint8_t *format_id;        // of the volume

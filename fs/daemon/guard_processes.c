@@ -22,6 +22,7 @@
 #include "fs/daemon/guard_helper.h"
 #include "fs/daemon/log_daemon.h"
 #include "fs/daemon/startup.h"
+#include "fs/daemon/supervisor_link.h"
 
 // The ends that the children get, and what of the guard's they must let go of.
 struct ends {
@@ -93,12 +94,15 @@ static _Noreturn void become_helper(const struct guard_processes *processes,
                                  ends->worker_report};
     close_the_guards(processes, config, ends);
     close_all(of_the_worker, sizeof(of_the_worker) / sizeof(of_the_worker[0]));
+    if (config->supervision != NULL)
+        close(config->supervision->socket);
     guard_helper_run(&(struct guard_helper_config){
         .options = config->options,
         .device = config->device->path,
         .directory = config->directory,
         .log = log_daemon_log(config->log),
         .run_lock = config->run_lock,
+        .is_mounted = config->supervision != NULL && config->supervision->is_mounted,
         .guard_socket = ends->helper_guard,
         .worker_socket = ends->helper_worker,
         .lun_socket = ends->helper_luns,
@@ -143,6 +147,7 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
         .helper_socket = ends->worker_helper,
         .lun_socket = ends->worker_luns,
         .report_descriptor = ends->worker_report,
+        .supervision = config->supervision,
     };
     int exit_code = config->worker_run(&context);
     fflush(NULL);
@@ -253,6 +258,8 @@ int guard_processes_start(struct guard_processes *processes, const struct guard_
                                    ends.worker_report, ends.helper_guard,  ends.helper_worker,
                                    ends.helper_luns};
     close_all(of_the_children, sizeof(of_the_children) / sizeof(of_the_children[0]));
+    if (config->supervision != NULL)
+        close(config->supervision->socket);
     processes->worker_descriptor = pidfd_open(processes->worker, 0);
     return processes->worker_descriptor < 0 ? -errno : 0;
 }

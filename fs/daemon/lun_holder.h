@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The holder: a child of the guard that keeps each block device of a mounted volume open with
-// O_EXCL (rule 60). mkfs, pvcreate, wipefs, partitioners and the kernel's file systems then refuse
-// the device, its partitions and the disk that it is a partition of. The holder outlives workers,
-// which tell it of further LUNs through a socket in /run/lunfs. It also adds the boot signatures
-// (fs/format/boot_signature.h) to LUNs that an older mkfs.lunfs formatted.
+// The holder: a child of lunfsd's first process that keeps each block device of a mounted volume
+// open with O_EXCL (rule 60). mkfs, pvcreate, wipefs, partitioners and the kernel's file systems
+// then refuse the device, its partitions and the disk that it is a partition of. The holder
+// outlives workers, which tell it of further LUNs through a socket in /run/lunfs. It also adds the
+// boot signatures (fs/format/boot_signature.h) to LUNs that an older mkfs.lunfs formatted.
 //
 // Nodes in containers on one kernel may share a device. A holder marks its device node with a byte
 // lock. Another holder that finds the device busy and marked continues, and takes the device over

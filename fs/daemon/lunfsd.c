@@ -4,7 +4,8 @@
 //     lunfsd [-f] [-o OPTIONS] DEVICE|UUID=|LABEL= DIRECTORY
 //
 // Checks what can be checked before anything is forked, takes the volume's run lock, goes to the
-// background (-f: stays), and becomes the guard, which forks the worker. Without -f it returns when
+// background (-f: stays), and becomes the supervisor, which starts a guard and a worker for each
+// incarnation; with `norejoin` it becomes the guard itself. Without -f it returns when
 // the mount is live or has failed, with the exit codes of mount(8).
 #include <errno.h>
 #include <fcntl.h>
@@ -31,6 +32,8 @@
 #include "fs/daemon/lun_holder.h"
 #include "fs/daemon/run_lock.h"
 #include "fs/daemon/startup.h"
+#include "fs/daemon/supervisor.h"
+#include "fs/daemon/supervisor_link.h"
 #include "fs/daemon/volume_probe.h"
 #include "fs/daemon/worker.h"
 #include "fs/fuse/fuse_mount.h"
@@ -46,6 +49,9 @@ struct invocation {
     struct device_timeouts timeouts;
     char layers[300]; // of the device: where its timeouts come from
     bool is_lun;
+    int handover; // of -R, from the supervisor that executed this program; else -1
+    struct supervisor_handover inherited;
+    struct log_daemon *log;
 };
 
 static int fail(int exit_code, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -85,9 +91,11 @@ static int parse(int argc, char **argv, struct invocation *invocation)
     TEXT(why, 512);
     int letter;
     mount_options_init(&invocation->options);
-    while ((letter = getopt(argc, argv, "fo:h")) != -1) {
+    while ((letter = getopt(argc, argv, "fo:hR:")) != -1) {
         if (letter == 'f')
             invocation->foreground = true;
+        else if (letter == 'R')
+            invocation->handover = (int)strtol(optarg, NULL, 10);
         else if (letter != 'o')
             return usage();
         else if (!mount_options_parse(&invocation->options, optarg, &why))
@@ -288,64 +296,159 @@ static int open_log_target(const struct invocation *invocation)
     return -1;
 }
 
-static int run_holding_luns(const struct invocation *invocation, const struct guard_config *config)
+static int guard_incarnation(const struct invocation *invocation,
+                             const struct supervision *supervision, int parent, int lock)
 {
-    struct lun_holder holder;
-    struct log *log = log_daemon_log(config->log);
-    TEXT(why, 512);
-    if (lun_holder_start(&holder, invocation->device, &invocation->geometry, log, &why) != 0) {
-        log_error(log, 0, "not mounted: %s", why.bytes);
-        startup_send(config->parent_descriptor, MOUNT_EXIT_FAILURE, "%s", why.bytes);
-        return MOUNT_EXIT_FAILURE;
-    }
-    int exit_code = guard_run(config);
-    lun_holder_stop(&holder);
-    return exit_code;
-}
-
-static int serve(struct invocation *invocation, int run_lock)
-{
-    int parent = invocation->foreground ? -1 : go_to_background(invocation);
     bool is_alone = invocation->options.is_local || invocation->options.no_recovery;
     struct guard_device device = {
         .path = invocation->device,
         .timeouts = invocation->timeouts,
         .layers = invocation->layers,
         .is_lun = invocation->is_lun,
-        .format_id = invocation->geometry.format_id,
-        .uuid = invocation->geometry.uuid,
+        .format_id = invocation->inherited.format_id,
+        .uuid = invocation->inherited.volume_id,
     };
     struct guard_config config = {
         .options = &invocation->options,
         .device = &device,
         .directory = invocation->directory,
-        .log = log_daemon_new(invocation->directory, open_log_target(invocation),
-                              invocation->options.debug),
+        .log = invocation->log,
         .parent_descriptor = parent,
-        .run_lock = run_lock,
-        .volume_id = is_alone ? NULL : invocation->geometry.uuid,
+        .run_lock = lock,
+        .volume_id = is_alone ? NULL : invocation->inherited.volume_id,
+        .supervision = supervision,
         .worker_run = worker_run,
     };
-    if (config.log == NULL)
+    return guard_run(&config);
+}
+
+// The device's name may stand for another LUN by now, and its timeouts may have changed.
+static const char *check_again(struct invocation *invocation)
+{
+    struct geometry *found = &invocation->geometry;
+    int result = volume_probe(invocation->device, found);
+    if (result != 0)
+        return error_text(result);
+    if (memcmp(found->format_id, invocation->inherited.format_id, sizeof(found->format_id)) != 0 ||
+        memcmp(found->uuid, invocation->inherited.volume_id, sizeof(found->uuid)) != 0)
+        return "it holds another volume now";
+    return measure(invocation) == MOUNT_EXIT_OK ? NULL : "it no longer suits the mount options";
+}
+
+// Until guard_run, SIGTERM ends this process, which may be waiting for the device.
+static int run_guard(void *context, const struct supervision *supervision, int parent, int lock)
+{
+    struct invocation *invocation = context;
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    const char *obstacle = supervision->is_mounted ? check_again(invocation) : NULL;
+    if (obstacle == NULL)
+        return guard_incarnation(invocation, supervision, parent, lock);
+    log_warning(log_daemon_log(invocation->log), "cannot rejoin yet: %s: %s", invocation->device,
+                obstacle);
+    return MOUNT_EXIT_FAILURE;
+}
+
+// The path is read once: after an upgrade /proc/self/exe names the file that was replaced.
+static int supervise(struct invocation *invocation, int parent)
+{
+    char program[PATH_MAX] = "";
+    if (readlink("/proc/self/exe", program, sizeof(program) - 1) < 0)
+        log_warning(log_daemon_log(invocation->log),
+                    "`lunfs restart` will not work: /proc/self/exe: %s", strerror(errno));
+    return supervisor_run(&(struct supervisor_config){
+        .options = &invocation->options,
+        .device = invocation->device,
+        .directory = invocation->directory,
+        .program = program,
+        .is_foreground = invocation->foreground,
+        .log = log_daemon_log(invocation->log),
+        .parent_descriptor = parent,
+        .inherited = invocation->inherited,
+        .run_guard = run_guard,
+        .context = invocation,
+    });
+}
+
+// The holder is a child of this process, so it stays through all incarnations and restarts.
+static int run_holding_luns(struct invocation *invocation, int parent)
+{
+    struct supervisor_handover *own = &invocation->inherited;
+    struct lun_holder holder = {own->holder_pid, own->holder};
+    struct log *log = log_daemon_log(invocation->log);
+    TEXT(why, 512);
+    if (invocation->handover < 0 &&
+        lun_holder_start(&holder, invocation->device, &invocation->geometry, log, &why) != 0) {
+        log_error(log, 0, "not mounted: %s", why.bytes);
+        startup_send(parent, MOUNT_EXIT_FAILURE, "%s", why.bytes);
+        return MOUNT_EXIT_FAILURE;
+    }
+    own->holder_pid = holder.process;
+    own->holder = holder.descriptor;
+    int exit_code = invocation->options.no_rejoin || invocation->options.no_recovery
+                        ? guard_incarnation(invocation, NULL, parent, own->run_lock)
+                        : supervise(invocation, parent);
+    lun_holder_stop(&holder);
+    return exit_code;
+}
+
+static int run_daemon(struct invocation *invocation, int parent)
+{
+    const struct mount_options *options = &invocation->options;
+    invocation->log =
+        log_daemon_new(invocation->directory, open_log_target(invocation), options->debug);
+    if (invocation->log == NULL)
         return MOUNT_EXIT_SYSTEM;
     // No working directory on its own mount, no mode bits lost, no death by a closed socket.
     if (chdir("/") != 0)
         return MOUNT_EXIT_SYSTEM;
     umask(022);
     signal(SIGPIPE, SIG_IGN);
-    prepare_for_reclaim(log_daemon_log(config.log));
-    int exit_code = run_holding_luns(invocation, &config);
-    log_daemon_free(config.log);
+    prepare_for_reclaim(log_daemon_log(invocation->log));
+    int exit_code = run_holding_luns(invocation, parent);
+    log_daemon_free(invocation->log);
     return exit_code;
+}
+
+static int serve(struct invocation *invocation, int run_lock)
+{
+    struct supervisor_handover *own = &invocation->inherited;
+    *own = (struct supervisor_handover){
+        .run_lock = run_lock, .channel = -1, .state = -1, .client = -1, .holder = -1};
+    memcpy(own->volume_id, invocation->geometry.uuid, sizeof(own->volume_id));
+    memcpy(own->format_id, invocation->geometry.format_id, sizeof(own->format_id));
+    return run_daemon(invocation, invocation->foreground ? -1 : go_to_background(invocation));
+}
+
+// After `lunfs restart`. Neither path is looked at: the mount has no worker, and the LUN may be
+// stalled.
+static int take_over(struct invocation *invocation)
+{
+    int result = supervisor_read_handover(invocation->handover, &invocation->inherited);
+    if (result != 0)
+        return fail(MOUNT_EXIT_FAILURE, "%s",
+                    result == -EPROTO ? "it keeps a mount's state in another format; unmount the "
+                                        "volume and mount it again"
+                                      : strerror(-result));
+    if (invocation->inherited.run_lock < 0) // only asked whether it could
+        return MOUNT_EXIT_OK;
+    CLEANUP_FREE char *device = strdup(invocation->what);
+    CLEANUP_FREE char *directory = strdup(invocation->where);
+    invocation->device = device;
+    invocation->directory = directory;
+    return device != NULL && directory != NULL ? run_daemon(invocation, -1) : MOUNT_EXIT_SYSTEM;
 }
 
 int main(int argc, char **argv)
 {
-    struct invocation invocation = {0};
+    struct invocation invocation = {.handover = -1};
+    int exit_code = parse(argc, argv, &invocation);
+    if (exit_code == MOUNT_EXIT_OK && invocation.handover >= 0)
+        return take_over(&invocation);
     // What the caller left open (a pipe that somebody reads to its end, a lock) would stay so for
     // as long as the volume is mounted, and fence commands would have it too.
     close_range(STDERR_FILENO + 1, ~0u, 0);
-    int exit_code = parse(argc, argv, &invocation);
     if (exit_code == MOUNT_EXIT_OK)
         exit_code = resolve(&invocation);
     if (exit_code == MOUNT_EXIT_OK)

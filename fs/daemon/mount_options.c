@@ -162,6 +162,16 @@ static void set_allow_unbounded(struct mount_options *options)
     options->allow_unbounded = true;
 }
 
+static void set_no_rejoin(struct mount_options *options)
+{
+    options->no_rejoin = true;
+}
+
+static void set_rejoin(struct mount_options *options)
+{
+    options->no_rejoin = false;
+}
+
 static void set_debug(struct mount_options *options)
 {
     options->debug = true;
@@ -201,6 +211,8 @@ static const struct {
     {"local", set_local},
     {"norecovery", set_no_recovery},
     {"lease-unsafe", set_allow_unbounded},
+    {"norejoin", set_no_rejoin},
+    {"rejoin", set_rejoin},
     {"debug", set_debug},
     {"direct", set_direct},
     {"keep-names", set_keep_names},
@@ -448,6 +460,8 @@ void mount_options_to_text(const struct mount_options *options, struct text *tex
         add_option(text, "norecovery");
     if (options->allow_unbounded)
         add_option(text, "lease-unsafe");
+    if (options->no_rejoin)
+        add_option(text, "norejoin");
     if (options->debug)
         add_option(text, "debug");
     if (options->is_direct)

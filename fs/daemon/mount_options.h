@@ -22,6 +22,7 @@ struct mount_options {
     bool is_read_only;    // ro
     bool no_recovery;     // norecovery: only with ro; no journal replay, no cluster
     bool allow_unbounded; // lease-unsafe: mount though the LUN's timeouts outlast the lease
+    bool no_rejoin;       // norejoin: the mount ends with its first incarnation
     bool debug;
     bool is_direct;  // direct: the kernel keeps no data
     bool keep_names; // keep-names: the kernel may keep names and attributes while we hold their

@@ -25,12 +25,12 @@
 #include "fs/control/control_server.h"
 #include "fs/control/status.h"
 #include "fs/daemon/guard.h"
-#include "fs/daemon/guard_helper.h"
 #include "fs/daemon/log_daemon.h"
 #include "fs/daemon/run_lock.h"
 #include "fs/daemon/startup.h"
 #include "fs/daemon/startup_progress.h"
 #include "fs/daemon/worker_luns.h"
+#include "fs/daemon/worker_mount.h"
 #include "fs/daemon/write_barrier.h"
 #include "fs/export/export.h"
 #include "fs/files/inode_table.h"
@@ -81,7 +81,8 @@ struct worker {
     struct scrubber *scrubber;
     struct file_jobs *file_jobs;
     struct exports *exports;
-    struct fuse_server *fuse;
+    struct fuse_server *fuse; // once it serves
+    struct worker_mount mount;
     struct control_server *control;
     struct status_source status;
     struct environment_post drained_post;
@@ -233,6 +234,7 @@ static void drain(void *argument)
     atomic_store(&worker->context->page->is_drained, true);
     if (worker->cluster != NULL)
         cluster_volume_drained(worker->cluster);
+    worker_mount_drained(&worker->mount);
     worker->is_draining = false;
     worker_moved(worker);
 }
@@ -249,8 +251,7 @@ static void volume_failed(void *context, int error)
     worker->is_draining = true;
     gated_device_gate_moved(worker->gated);
     gated_device_gate_moved(worker->recovery);
-    if (worker->fuse != NULL)
-        fuse_server_drop_pages(worker->fuse);
+    worker_mount_fail(&worker->mount);
     if (worker->exports != NULL)
         exports_fail(worker->exports);
     coroutine_start(worker->scheduler, "drain", drain, worker);
@@ -503,6 +504,7 @@ static void fuse_is_live(void *context)
 {
     struct worker *worker = context;
     worker->is_live = true;
+    worker_mount_tell(&worker->mount, SUPERVISOR_LIVE);
     startup_send(worker->context->report_descriptor, MOUNT_EXIT_OK, "mounted");
     log_notice(&worker->log.log, "mounted %s in slot %u", worker->context->device->path,
                worker->volume->slot);
@@ -515,6 +517,12 @@ static void fuse_has_ended(void *context)
     worker_moved(worker);
 }
 
+static void fuse_is_released(void *context)
+{
+    struct worker *worker = context;
+    worker_mount_tell(&worker->mount, SUPERVISOR_RELEASED);
+}
+
 static int start_fuse(struct worker *worker)
 {
     struct fuse_server_config config = {
@@ -525,15 +533,11 @@ static int start_fuse(struct worker *worker)
         .lane_count = lane_count(worker->context->options),
         .live = fuse_is_live,
         .ended = fuse_has_ended,
+        .released = fuse_is_released,
         .context = worker,
     };
-    int socket = worker->context->helper_socket;
-    int result = guard_helper_mount(socket, &config.descriptor, &config.connection);
-    if (result == 0) {
-        result = fuse_server_start(&config, &worker->fuse);
-        if (result != 0)
-            guard_helper_unmount(socket);
-    }
+    int result = worker_mount_start(&worker->mount, &config, worker->cluster, locks_of(worker));
+    worker->fuse = worker->mount.server;
     if (result != 0) {
         log_error(&worker->log.log, 0, "mounting at %s: %s", worker->context->directory,
                   error_text(result));
@@ -556,6 +560,9 @@ static void start_control(struct worker *worker)
         .directory = worker->context->directory,
         .options = *worker->context->options,
         .log = worker->context->log,
+        .mount_state = worker->context->supervision != NULL
+                           ? worker->context->supervision->state->state
+                           : NULL,
     };
     int result = control_server_start(
         &(struct control_server_config){
@@ -620,7 +627,7 @@ static void wait_for_fuse(struct worker *worker)
     while (!worker->fuse_ended)
         wait_queue_wait(worker->scheduler, &worker->moved);
     worker->status.fuse = NULL;
-    fuse_server_free(worker->fuse);
+    worker_mount_stop(&worker->mount);
     worker->fuse = NULL;
 }
 
@@ -636,6 +643,8 @@ static void end_exports(struct worker *worker)
     worker->status.exports = NULL;
     if (worker->exports == NULL)
         return;
+    if (worker->mount.is_restarting)
+        exports_keep_all(worker->exports);
     exports_stop(worker->exports);
     exports_free(worker->exports);
     worker->exports = NULL;
@@ -740,9 +749,11 @@ int worker_run(const struct worker_context *context)
     scheduler_keep(worker->scheduler, STACKS_KEPT);
     worker->environment = environment_event_new(worker->scheduler);
     wait_queue_init(&worker->moved);
+    worker_mount_init(&worker->mount, context, worker->environment);
     gate_init(&context->page->gate);
     coroutine_start(worker->scheduler, "mount", live, worker);
     environment_event_run(worker->environment);
+    worker_mount_deinit(&worker->mount);
     environment_event_free(worker->environment);
     scheduler_free(worker->scheduler);
     int exit_code = worker->exit_code;

@@ -443,6 +443,11 @@ void exports_fail(struct exports *exports)
     }
 }
 
+void exports_keep_all(struct exports *exports)
+{
+    exports->keeps_all = true;
+}
+
 void exports_stop(struct exports *exports)
 {
     struct export *export;
@@ -451,8 +456,8 @@ void exports_stop(struct exports *exports)
             wait_queue_wait(exports->volume->scheduler, &exports->ended);
             continue;
         }
-        export->keeps =
-            vhost_server_is_connected(export->server) || volume_check(exports->volume) != 0;
+        export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||
+                        volume_check(exports->volume) != 0;
         end(export);
     }
 }

@@ -101,6 +101,8 @@ void exports_fail(struct exports *exports);
 // Ends all of them, before the volume stops; those that a guest uses are restored by the next
 // mount. Waits.
 void exports_stop(struct exports *exports);
+// Before exports_stop, for a restart: the next worker also serves those that nobody is using.
+void exports_keep_all(struct exports *exports);
 
 // Whether a disk on the volume is exported for writing, or about to be.
 bool exports_may_write(const struct exports *exports);

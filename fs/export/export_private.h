@@ -30,6 +30,7 @@ struct export
 };
 
 struct exports {
+    bool keeps_all;
     struct exports_config config;
     struct volume *volume;
     uint8_t run_id[16]; // in names below RUN_DIRECTORY: the UUID, as it was at the start

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/fuse/fuse_caller.h"
 
+#include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,4 +70,22 @@ bool fuse_caller_has_group(pid_t thread, gid_t group)
             return true;
     }
     return false;
+}
+
+bool fuse_caller_is_dying(pid_t thread)
+{
+    char path[32], line[128];
+    unsigned long long pending = 0;
+    if (thread == 0)
+        return false;
+    snprintf(path, sizeof(path), "/proc/%d/status", (int)thread);
+    FILE *status = fopen(path, "re");
+    if (status == NULL)
+        return errno == ENOENT;
+    while (fgets(line, sizeof(line), status) != NULL) {
+        if (sscanf(line, "SigPnd: %llx", &pending) == 1)
+            break;
+    }
+    fclose(status);
+    return (pending >> (SIGKILL - 1) & 1) != 0;
 }

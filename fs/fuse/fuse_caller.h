@@ -11,3 +11,6 @@
 bool fuse_caller_is_capable(pid_t thread, uid_t uid, unsigned capability);
 // Whether `group` is among its supplementary ones; false if it is not seen here.
 bool fuse_caller_has_group(pid_t thread, gid_t group);
+// A fatal signal makes the kernel queue a SIGKILL for each thread. The thread is as /proc of this
+// process namespace knows it; one of another namespace cannot be judged, and waits.
+bool fuse_caller_is_dying(pid_t thread);

@@ -22,7 +22,7 @@
 struct attributes;
 
 #define FUSE_DIALECT_NO_NAME  "/"
-#define FUSE_DIALECT_STATX    ((uint64_t)1) // handles are addresses
+#define FUSE_DIALECT_STATX    ((uint64_t)1) // no open file has it
 #define FUSE_DIALECT_NO_ATIME ((uint64_t)2)
 
 enum { FUSE_DIALECT_KILL_SGID = 1 << 16 }; // beside XATTR_CREATE and XATTR_REPLACE

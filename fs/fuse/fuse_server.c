@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The life of the FUSE front end: threads, end.
 //
-//   start: session thread ─► libfuse's loop: lane threads, one clone of /dev/fuse each
+//   start: session thread ─► lane threads (fuse_server_threads.c)
 //   live:  the kernel's INIT was taken (a lane) ──post──► core: config.live
 //   end:   umount or abort ─► the loop returns ──post──► core: nothing new can come; waiters give
 //          up, the last request is answered, handles the kernel did not release are, config.ended
@@ -18,6 +18,7 @@
 #include "fs/base/check.h"
 #include "fs/base/error.h"
 #include "fs/base/text.h"
+#include "fs/fuse/fuse_held_locks.h"
 #include "fs/fuse/fuse_server_request.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/volume/gate.h"
@@ -41,7 +42,7 @@ static const unsigned features_wanted =
 
 // --- threads ---------------------------------------------------------------------------------
 
-// libfuse starts its threads as requests come; each becomes a lane at its first READ or WRITE.
+// Threads start as requests come; each becomes a lane at its first READ or WRITE.
 struct lane *fuse_server_lane(struct fuse_server *server)
 {
     struct lane *lane = pthread_getspecific(server->lane_key);
@@ -61,26 +62,11 @@ struct lane *fuse_server_lane(struct fuse_server *server)
     return lane;
 }
 
-static void run_loop(struct fuse_server *server)
-{
-    struct fuse_loop_config *config = fuse_loop_cfg_create();
-    if (config == NULL)
-        return;
-    fuse_loop_cfg_set_clone_fd(config, 1);
-    fuse_loop_cfg_set_max_threads(config, server->config.lane_count);
-    fuse_loop_cfg_set_idle_threads(config, server->config.lane_count);
-    int result = fuse_session_loop_mt(server->session, config);
-    fuse_loop_cfg_destroy(config);
-    if (result != 0)
-        log_error(server->volume->log, 0, "the FUSE session of %s ended: %s", server->directory,
-                  strerror(result < 0 ? -result : result));
-}
-
 static void *session_body(void *argument)
 {
     struct fuse_server *server = argument;
     pthread_setname_np(pthread_self(), "lunfs-fuse");
-    run_loop(server);
+    fuse_server_run_readers(server);
     // Behind all that lanes forwarded: they are gone.
     environment_event_post(server->volume->environment, &server->ended_post);
     return NULL;
@@ -88,13 +74,11 @@ static void *session_body(void *argument)
 
 // --- called by libfuse on a lane's thread ----------------------------------------------------
 
+// libfuse wants one; the requests come from fuse_server_threads.c.
 static ssize_t read_request(int descriptor, void *buffer, size_t bytes, void *userdata)
 {
-    struct fuse_server *server = userdata;
-    ssize_t count = read(descriptor, buffer, bytes);
-    if (count <= 0)
-        return count;
-    return (ssize_t)fuse_dialect_translate(&server->dialect, buffer, (size_t)count);
+    (void)userdata;
+    return read(descriptor, buffer, bytes);
 }
 
 static ssize_t write_answer(int descriptor, struct iovec *parts, int count, void *userdata)
@@ -153,7 +137,10 @@ static void on_live(struct environment_post *post)
 {
     struct fuse_server *server =
         (struct fuse_server *)((char *)post - offsetof(struct fuse_server, live_post));
-    fuse_server_begin_lending(server);
+    if (!server->keeps_mount)
+        fuse_server_begin_lending(server);
+    if (server->is_successor && !server->keeps_mount)
+        fuse_server_drop_all(server);
     server->config.live(server->config.context);
 }
 
@@ -175,9 +162,17 @@ static void wind_down(void *argument)
     while (atomic_load(&server->alive_count) > 0 || !fuse_server_locks_are_idle(server) ||
            server->recalls_waiting > 0)
         wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
-    // After an abort; the kernel releases every handle before it unmounts.
-    while ((handle = LIST_FIRST(&server->handles)) != NULL)
-        fuse_handle_release(server, handle);
+    if (server->keeps_mount) {
+        server->config.released(server->config.context);
+        operation_sync_volume(server->volume);
+    }
+    // After an abort, or for the next worker; the kernel releases every handle before it unmounts.
+    while ((handle = LIST_FIRST(&server->handles)) != NULL) {
+        if (server->keeps_mount)
+            fuse_handle_leave_open(server, handle);
+        else
+            fuse_handle_release(server, handle);
+    }
     environment_timer_disarm(server->volume->environment, &server->gate_timer);
     environment_timer_disarm(server->volume->environment, &server->patrol_timer);
     server->config.ended(server->config.context);
@@ -211,7 +206,13 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
 {
     struct volume *volume = config->volume;
     server->config = *config;
+    server->config.descriptor = -1;
     server->volume = volume;
+    server->state = config->state->state;
+    server->held_locks = fuse_held_locks_new(server->state);
+    server->sweep_timer.fire = fuse_handles_sweep_timer;
+    pthread_mutex_init(&server->readers_mutex, NULL);
+    sem_init(&server->readers_stopped, 0, 0);
     server->lane_volume = (struct lane_volume){
         .gate = volume->gate,
         .luns = config->luns,
@@ -242,7 +243,7 @@ static void server_deinit(struct fuse_server *server)
     fuse_server_recall_deinit(server);
     if (server->session != NULL)
         fuse_session_destroy(server->session); // closes the connection
-    else
+    else if (server->config.descriptor >= 0)
         close(server->config.descriptor);
     for (uint32_t i = 0; i < atomic_load(&server->lane_count); i++) {
         if (server->lanes[i].bounce != NULL)
@@ -251,6 +252,11 @@ static void server_deinit(struct fuse_server *server)
     if (server->buffers != NULL)
         io_buffers_free(server->buffers);
     pthread_key_delete(server->lane_key);
+    pthread_key_delete(server->reader_key);
+    pthread_mutex_destroy(&server->readers_mutex);
+    sem_destroy(&server->readers_stopped);
+    fuse_held_locks_free(server->held_locks);
+    free(server->handle_table);
     fuse_server_locks_deinit(server);
     fuse_remains_deinit(&server->remains);
     free(server->directory);
@@ -263,26 +269,24 @@ static int server_open(struct fuse_server *server)
     if (server->directory == NULL)
         return -ENOMEM;
     server->buffers = io_buffers_new();
-    if (server->buffers == NULL || fuse_server_locks_init(server) != 0)
+    server->handle_table = calloc(FUSE_STATE_FILES, sizeof(struct fuse_handle *));
+    if (server->buffers == NULL || server->handle_table == NULL ||
+        fuse_server_locks_init(server) != 0)
         return -ENOMEM;
-    int result = fuse_server_recall_start(server);
-    return result != 0 ? result : session_open(server);
+    return fuse_server_recall_start(server);
 }
 
-int fuse_server_start(const struct fuse_server_config *config, struct fuse_server **out)
+int fuse_server_new(const struct fuse_server_config *config, struct fuse_server **out)
 {
     CHECK(config->lane_count > 0 && config->lane_count <= FUSE_SERVER_LANES_MAX);
-    struct fuse_server *server = calloc(1, sizeof(*server));
-    int result = server == NULL ? -ENOMEM : -pthread_key_create(&server->lane_key, NULL);
-    if (result != 0) {
-        close(config->descriptor);
-        free(server);
-        return result;
-    }
+    struct fuse_server *server = aligned_alloc(_Alignof(struct fuse_server), sizeof(*server));
+    if (server == NULL)
+        return -ENOMEM;
+    memset(server, 0, sizeof(*server));
+    CHECK(pthread_key_create(&server->lane_key, NULL) == 0 &&
+          pthread_key_create(&server->reader_key, NULL) == 0);
     server_init(server, config);
-    result = server_open(server);
-    if (result == 0)
-        result = -pthread_create(&server->session_thread, NULL, session_body, server);
+    int result = server_open(server);
     if (result == 0)
         *out = server;
     else
@@ -290,10 +294,55 @@ int fuse_server_start(const struct fuse_server_config *config, struct fuse_serve
     return result;
 }
 
+int fuse_server_start(struct fuse_server *server, int descriptor, uint32_t connection)
+{
+    server->config.descriptor = descriptor;
+    server->config.connection = connection;
+    int result = session_open(server);
+    if (result != 0)
+        return result;
+    server->volume->borrower = server->recall_thread_count > 0 ? &server->borrower : NULL;
+    result = -pthread_create(&server->session_thread, NULL, session_body, server);
+    server->has_started = result == 0;
+    return result;
+}
+
+// Pages are called in while the lanes can still serve what the kernel needs for that. Afterwards
+// nothing is: the next worker invalidates all that is cached.
+static void hand_over(void *argument)
+{
+    struct fuse_server *server = argument;
+    fuse_server_drop_all(server);
+    fuse_server_end_lending(server);
+    while (server->recalls_waiting > 0)
+        wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
+    fuse_server_stop_readers(server);
+}
+
+void fuse_server_hand_over(struct fuse_server *server)
+{
+    bool was_asked = server->keeps_mount || server->is_stopping;
+    server->keeps_mount = true;
+    if (volume_check(server->volume) != 0)
+        fuse_server_stop_readers(server);
+    else if (!was_asked)
+        coroutine_start(server->volume->scheduler, "fuse hand-over", hand_over, server);
+}
+
 void fuse_server_free(struct fuse_server *server)
 {
-    pthread_join(server->session_thread, NULL);
+    struct fuse_handle *handle;
+    if (server->has_started)
+        pthread_join(server->session_thread, NULL);
+    while ((handle = LIST_FIRST(&server->handles)) != NULL) // resumed, and never served
+        fuse_handle_leave_open(server, handle);
+    environment_timer_disarm(server->volume->environment, &server->sweep_timer);
     server_deinit(server);
+}
+
+bool fuse_server_holds_locks(const struct fuse_server *server)
+{
+    return !fuse_held_locks_is_empty(server->held_locks);
 }
 
 // --- looking in ------------------------------------------------------------------------------
@@ -336,6 +385,8 @@ void fuse_server_visit_files(const struct fuse_server *server,
                              void (*visit)(void *context, uint64_t inode, int flags), void *context)
 {
     const struct fuse_handle *handle;
-    LIST_FOREACH (handle, &server->handles, link)
-        visit(context, handle->inode, handle->flags);
+    LIST_FOREACH (handle, &server->handles, link) {
+        if (handle->file != NULL)
+            visit(context, handle->inode, handle->flags);
+    }
 }

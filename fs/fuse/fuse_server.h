@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // The FUSE front end: the mount as the kernel sees it.
 //
-//     kernel ── clone of /dev/fuse ──► lane thread ── pass valid ──► pread / pwrite ──► answer
-//                  (one a lane)            │ everything else
+//     kernel ────── /dev/fuse ───────► lane thread ── pass valid ──► pread / pwrite ──► answer
+//                                          │ everything else
 //                                          ▼ lock-free list, one wake-up a batch
 //                                     core thread: a coroutine a request ──► operation_* ──► answer
 //
 // A lane never waits for the core, so requests that need nobody go on while the core waits for
 // other nodes, and an interrupt is always read. Answers of the core are written by the core's
-// thread to the descriptor that the request came from (rule P1).
+// thread (rule P1).
 //
 // While the gate is shut nothing is begun and nothing is answered (rule 18); once the mount has
-// ended everything is answered EIO. docs/daemon.md says which FUSE features are used and why.
+// ended everything is left to the next worker, or answered EIO if there will be none.
+// docs/daemon.md says which FUSE features are used and why.
 #pragma once
 
 #include <stdbool.h>
@@ -19,6 +20,7 @@
 #include <stdint.h>
 
 struct fuse_server;
+struct fuse_state_map;
 struct range_locks;
 struct volume;
 
@@ -26,27 +28,40 @@ enum { FUSE_SERVER_LANES_MAX = 64 };
 
 struct fuse_server_config {
     struct volume *volume;
-    struct range_locks *range_locks; // fcntl, OFD and flock locks; outlives the server
-    const struct lun_map *luns;      // the worker's description of each LUN, O_DIRECT; not owned
-    // The connection as fuse_mount_attach or guard_helper_mount made it: its descriptor, which is
-    // the server's from now on, and its number.
-    int descriptor;
+    struct range_locks *range_locks;    // fcntl, OFD and flock locks; outlives the server
+    const struct lun_map *luns;         // the worker's description of each LUN, O_DIRECT; not owned
+    const struct fuse_state_map *state; // outlives the server
+    bool outlives_worker;               // another worker will serve the mount after this one
+    int descriptor;                     // these two are set by fuse_server_start
     uint32_t connection;
     const char *directory; // the mount point, for the log
     uint32_t lane_count;   // 1 to FUSE_SERVER_LANES_MAX
     // Both are called once, on the core's thread. `ended` comes after `live`, or without it when
     // the mount never came to life.
-    void (*live)(void *context);  // requests are served
-    void (*ended)(void *context); // unmounted or aborted: no request alive, all handles released
+    void (*live)(void *context);     // requests are served
+    void (*ended)(void *context);    // unmounted or aborted: no request alive, all handles released
+    void (*released)(void *context); // after fuse_server_hand_over: nothing is read or answered
     void *context;
 };
 
-// Starts to serve. 0, or -errno with the descriptor closed; the mount is the caller's to take away.
-// Core thread, before or inside its loop; starts the only threads that this front end has.
-int fuse_server_start(const struct fuse_server_config *config, struct fuse_server **out);
-
-// After `ended`: joins the threads, closes the connection, frees.
+// All on the core's thread, before or inside its loop. 0 or -errno.
+int fuse_server_new(const struct fuse_server_config *config, struct fuse_server **out);
+// For a mount that an earlier worker served, before fuse_server_start: reopens its files and takes
+// their locks again. `has_old_member`: a node of an earlier release is in the view. 0, or the error
+// that has ended this incarnation. In a coroutine; waits.
+int fuse_server_resume(struct fuse_server *server, bool has_old_member);
+// Starts to serve the connection that fuse_mount_attach made. Its descriptor is the server's from
+// now on. 0 or -errno; the mount is the caller's to take away.
+int fuse_server_start(struct fuse_server *server, int descriptor, uint32_t connection);
+// Stops serving, and leaves the mount, its open files and the unanswered requests to the next
+// worker. Everything is committed unless the volume has failed. `released` and `ended` follow.
+void fuse_server_hand_over(struct fuse_server *server);
+// After `ended`, or if it never started: joins the threads, closes the connection, frees. With
+// resumed files that were never served it waits, in a coroutine.
 void fuse_server_free(struct fuse_server *server);
+
+// Whether a process holds a lock that the next worker would have to take again.
+bool fuse_server_holds_locks(const struct fuse_server *server);
 
 // Number of the connection below /sys/fs/fuse/connections.
 uint32_t fuse_server_connection(const struct fuse_server *server);

@@ -11,6 +11,37 @@
 
 // --- run: in a coroutine of the core ---------------------------------------------------------
 
+// For the time without a worker (fuse_standby.h).
+static void remember_root(struct fuse_state *state, const struct stat *stat)
+{
+    state->root = (struct fuse_attr){
+        .ino = stat->st_ino,
+        .size = (uint64_t)stat->st_size,
+        .blocks = (uint64_t)stat->st_blocks,
+        .atime = (uint64_t)stat->st_atim.tv_sec,
+        .mtime = (uint64_t)stat->st_mtim.tv_sec,
+        .ctime = (uint64_t)stat->st_ctim.tv_sec,
+        .mode = stat->st_mode,
+        .nlink = (uint32_t)stat->st_nlink,
+        .uid = stat->st_uid,
+        .gid = stat->st_gid,
+    };
+}
+
+static void remember_space(struct fuse_state *state, const struct statvfs *space)
+{
+    state->space = (struct fuse_kstatfs){
+        .blocks = space->f_blocks,
+        .bfree = space->f_bfree,
+        .bavail = space->f_bavail,
+        .files = space->f_files,
+        .ffree = space->f_ffree,
+        .bsize = (uint32_t)space->f_bsize,
+        .namelen = (uint32_t)space->f_namemax,
+        .frsize = (uint32_t)space->f_frsize,
+    };
+}
+
 // The kernel asks for attributes before it checks a permission, unless it was lent them; so a node
 // id whose number another file has now is found out here, before anything is done to that file.
 static int run_get_attributes(struct fuse_request *request)
@@ -24,6 +55,8 @@ static int run_get_attributes(struct fuse_request *request)
     if (result != 0)
         return result;
     fuse_remains_note(&request->server->remains, request->node, 0, out);
+    if (request->node == FUSE_ROOT_ID)
+        remember_root(request->server->state, &out->stat);
     request->loan_s = fuse_loan_s(request->server, request->node, LOAN_ATTRIBUTES);
     return 0;
 }
@@ -60,6 +93,8 @@ static int run_statfs(struct fuse_request *request)
 
 static int reply_statfs(struct fuse_request *request)
 {
+    if (request->node == FUSE_ROOT_ID)
+        remember_space(request->server->state, &request->out.space);
     return fuse_reply_statfs(request->fuse, &request->out.space);
 }
 
@@ -185,10 +220,11 @@ static unsigned fields_of(int to_set)
 static void handle_setattr(fuse_req_t fuse, fuse_ino_t node, struct stat *wanted, int to_set,
                            struct fuse_file_info *info)
 {
-    (void)info;
     struct fuse_request *request = fuse_request_new(fuse, &set_attributes_type, node, NULL, NULL);
     if (request == NULL)
         return;
+    request->handle = info != NULL ? fuse_handle_of(fuse, info) : NULL; // ftruncate(2)
+    request->changes_file = request->handle != NULL;
     request->in.set.wanted.stat = *wanted;
     request->in.set.fields = fields_of(to_set);
     fuse_request_forward(request);

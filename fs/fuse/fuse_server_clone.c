@@ -55,6 +55,7 @@ static int run_clone(struct fuse_request *request)
     if (result != 0)
         return result;
     uint64_t from = find_source(request->server, request->in.clone.source)->inode;
+    request->changes_file = true;
     result = operation_clone(volume, from, request->handle->file);
     if (result == 0)
         operation_recall(volume, request->handle->inode);
@@ -161,7 +162,7 @@ static void forward(fuse_req_t fuse, fuse_ino_t node, const struct fuse_request_
         return;
     if (in_bytes > 0)
         memcpy(&part, in, in_bytes);
-    request->handle = fuse_handle_of(info);
+    request->handle = fuse_handle_of(fuse, info);
     request->in.clone.source = part.source;
     request->in.clone.group = in_bytes == sizeof(part) ? part.group : part.source;
     fuse_request_forward(request);

@@ -9,20 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "fs/base/block_device.h"
 #include "fs/base/error.h"
 #include "fs/files/open_file.h"
 #include "fs/volume/volume.h"
 
 // --- what the kernel keeps -------------------------------------------------------------------
-
-// Who may write does so past the kernel's cache, as docs/caching.md says, and side by side with
-// others. Times of access are exact only if each read is asked for.
-static bool is_cached(const struct fuse_server *server, int flags)
-{
-    return server->keeps_pages && (flags & O_ACCMODE) == O_RDONLY && (flags & O_DIRECT) == 0 &&
-           !server->volume->options.strict_atime;
-}
 
 // Pages that are not lent are not there: what is, is good for the next opener, too. But a read of
 // them moves no time of access.
@@ -31,46 +23,6 @@ static uint32_t open_flags_of(const struct fuse_handle *handle)
     if (!handle->is_cached)
         return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
     return handle->reads_anew ? 0 : FOPEN_KEEP_CACHE;
-}
-
-// --- handles ---------------------------------------------------------------------------------
-
-// `opened`: the file's attributes at the open.
-static struct fuse_handle *handle_new(struct fuse_server *server, const struct attributes *opened,
-                                      struct open_file *file, int flags)
-{
-    struct fuse_handle *handle = calloc(1, sizeof(*handle));
-    CHECK(handle != NULL);
-    *handle = (struct fuse_handle){
-        .id = ++server->handle_id_last,
-        .inode = opened->inode,
-        .node = fuse_node_make(server, opened),
-        .file = file,
-        .pass = open_file_pass(file),
-        .flags = flags,
-        .is_cached = is_cached(server, flags),
-        .reads_anew = (flags & O_NOATIME) == 0 && operation_is_access_due(server->volume, opened),
-    };
-    operation_note_opened(server->volume, file, handle->is_cached);
-    LIST_INSERT_HEAD(&server->handles, handle, link);
-    atomic_fetch_add_explicit(&server->handle_count, 1, memory_order_relaxed);
-    fuse_handle_note_opened(server, handle, opened);
-    return handle;
-}
-
-int fuse_handle_release(struct fuse_server *server, struct fuse_handle *handle)
-{
-    if (handle->took_locks) {
-        struct range_locks *locks = server->config.range_locks;
-        locks->operations->release_handle(locks, handle->inode, handle->id);
-        fuse_server_note_locks(server, handle, false);
-    }
-    LIST_REMOVE(handle, link);
-    atomic_fetch_sub_explicit(&server->handle_count, 1, memory_order_relaxed);
-    operation_note_closed(server->volume, handle->file, handle->is_cached);
-    int result = operation_release(server->volume, handle->file);
-    free(handle);
-    return result;
 }
 
 // --- open, create, release -------------------------------------------------------------------
@@ -83,6 +35,10 @@ static int check_opened(struct fuse_request *request, struct open_file *file)
     int result =
         operation_get_attributes(request->server->volume, fuse_request_inode(request), now);
     result = fuse_node_check(request->server, request->node, result, now);
+    struct holder_mark mark;
+    if (result == 0 && (request->in.make.flags & O_ACCMODE) != O_RDONLY)
+        result = operation_mark_holder(request->server->volume, file,
+                                       &request->server->state->views, HOLDER_OPENER, &mark);
     // Before the data is touched: a crash must not leave it changed and as powerful as before.
     if (result == 0 && (request->in.make.flags & O_TRUNC) != 0)
         result = fuse_request_drop_privileges(request);
@@ -100,13 +56,17 @@ static int run_open(struct fuse_request *request)
 {
     struct open_file *file;
     int flags = request->in.make.flags;
+    if (fuse_handles_are_exhausted(request->server))
+        return -ENFILE;
     int result = operation_open(request->server->volume, fuse_request_inode(request),
                                 flags & ~O_TRUNC, &file);
     if (result == 0)
         result = check_opened(request, file);
     if (result != 0)
         return result;
-    request->handle = handle_new(request->server, &request->out.attributes, file, flags);
+    request->handle = fuse_handle_new(request, file, flags);
+    if ((flags & O_TRUNC) != 0)
+        fuse_handle_acknowledge_change(request->server, request->handle);
     return 0;
 }
 
@@ -126,10 +86,11 @@ static int run_create(struct fuse_request *request)
 {
     struct open_file *file = NULL;
     int flags = request->in.make.flags;
-    int result = create_file(request, &file);
+    int result =
+        fuse_handles_are_exhausted(request->server) ? -ENFILE : create_file(request, &file);
     if (result != 0)
         return result;
-    request->handle = handle_new(request->server, &request->out.attributes, file, flags);
+    request->handle = fuse_handle_new(request, file, flags);
     return 0;
 }
 
@@ -152,7 +113,7 @@ static int release_unwanted(struct fuse_request *request, int reply_result)
 static int reply_open(struct fuse_request *request)
 {
     struct fuse_open_out reply = {
-        .fh = (uintptr_t)request->handle,
+        .fh = request->handle->id,
         .open_flags = open_flags_of(request->handle),
     };
     int result = fuse_reply_buf(request->fuse, (const char *)&reply, sizeof(reply));
@@ -192,8 +153,7 @@ static int reply_create(struct fuse_request *request)
     struct {
         struct fuse_entry_out entry;
         struct fuse_open_out open;
-    } reply = {
-        .open = {.fh = (uintptr_t)request->handle, .open_flags = open_flags_of(request->handle)}};
+    } reply = {.open = {.fh = request->handle->id, .open_flags = open_flags_of(request->handle)}};
     entry_out_from(request->server, &request->out.attributes, &reply.entry);
     int result = fuse_reply_buf(request->fuse, (const char *)&reply, sizeof(reply));
     return release_unwanted(request, result);
@@ -236,9 +196,42 @@ static int run_write_pages(struct fuse_request *request)
 {
     struct fuse_server *server = request->server;
     atomic_fetch_add_explicit(&server->core_writes, 1, memory_order_relaxed);
+    int result = fuse_handle_check_pages(server, request->handle);
+    if (result != 0)
+        return result;
+    request->changes_file = true;
     return take_written(request, operation_write_pages(server->volume, request->handle->file,
                                                        request->in.data.offset, request->buffer,
                                                        request->in.data.length));
+}
+
+// An earlier worker had placed this append and may have committed it. 1: the data is there; 0: the
+// file ends before it, so it is to be written; -EIO: it is there in part, or others have appended.
+static int find_earlier_append(struct fuse_request *request, uint64_t offset)
+{
+    size_t length = request->in.data.length;
+    void *found = block_buffer_new((length / BLOCK_BYTES + 2) * BLOCK_BYTES);
+    ssize_t got =
+        operation_read(request->server->volume, request->handle->file, offset, found, length);
+    bool is_there = got == (ssize_t)length && memcmp(found, request->buffer, length) == 0;
+    free(found);
+    return got <= 0 ? (int)got : is_there ? 1 : -EIO;
+}
+
+static ssize_t write_once(struct fuse_request *request)
+{
+    struct request_progress *progress = request->meant.progress;
+    if (progress != NULL && progress->append_offset != 0 && !request->changes_file) {
+        int found = find_earlier_append(request, progress->append_offset - 1);
+        if (found != 0)
+            return found < 0 ? found : (ssize_t)request->in.data.length;
+    }
+    if (progress != NULL)
+        progress->append_offset = 0;
+    request->changes_file = true;
+    fuse_handle_prepare_write(request->server, request->handle);
+    return operation_write(request->server->volume, request->handle->file, request->in.data.offset,
+                           request->buffer, request->in.data.length);
 }
 
 static int run_write(struct fuse_request *request)
@@ -252,8 +245,7 @@ static int run_write(struct fuse_request *request)
     int result = fuse_request_drop_privileges(request);
     if (result != 0)
         return result;
-    result = take_written(request, operation_write(server->volume, file, request->in.data.offset,
-                                                   request->buffer, request->in.data.length));
+    result = take_written(request, write_once(request));
     if (result != 0 || (request->in.data.flags & O_DSYNC) == 0)
         return result;
     return operation_sync_file(server->volume, file, (request->in.data.flags & O_SYNC) != O_SYNC);
@@ -261,14 +253,20 @@ static int run_write(struct fuse_request *request)
 
 static int run_sync(struct fuse_request *request)
 {
-    return operation_sync_file(request->server->volume, request->handle->file,
-                               request->in.data_only);
+    int result =
+        operation_sync_file(request->server->volume, request->handle->file, request->in.data_only);
+    if (result == 0)
+        fuse_handle_note_commit(request->server, request->handle);
+    return result;
 }
 
 static int run_copy(struct fuse_request *request)
 {
     struct volume *volume = request->server->volume;
     struct fuse_handle *to = request->handle;
+    if (request->in.copy.from->is_lost)
+        return -ERROR_DESCRIPTOR_LOST;
+    request->changes_file = true;
     int result = fuse_request_drop_privileges(request);
     if (result != 0)
         return result;
@@ -288,6 +286,7 @@ static int run_allocate(struct fuse_request *request)
     int result = fuse_request_drop_privileges(request);
     if (result != 0)
         return result;
+    request->changes_file = true;
     return operation_allocate(request->server->volume, request->handle->file,
                               request->in.range.mode, request->in.range.offset,
                               request->in.range.length);
@@ -349,12 +348,16 @@ static struct fuse_request *new_on_handle(fuse_req_t fuse, const struct fuse_req
 {
     struct fuse_request *request = fuse_request_new(fuse, type, node, NULL, NULL);
     if (request != NULL)
-        request->handle = fuse_handle_of(info);
+        request->handle = fuse_handle_of(fuse, info);
     return request;
 }
 
 static void handle_release(fuse_req_t fuse, fuse_ino_t node, struct fuse_file_info *info)
 {
+    if (fuse_state_file(fuse_server_of(fuse)->state, info->fh) == NULL) {
+        fuse_reply_err(fuse, 0); // an earlier worker released it, and ended before its answer
+        return;
+    }
     struct fuse_request *request = new_on_handle(fuse, &release_type, node, info);
     if (request != NULL)
         fuse_request_forward(request);
@@ -396,7 +399,7 @@ static void handle_copy(fuse_req_t fuse, fuse_ino_t from, off_t from_offset,
     struct fuse_request *request = new_on_handle(fuse, &copy_type, node, info);
     if (request == NULL)
         return;
-    request->in.copy.from = fuse_handle_of(from_info);
+    request->in.copy.from = fuse_handle_of(fuse, from_info);
     request->in.copy.from_offset = (uint64_t)from_offset;
     request->in.copy.offset = (uint64_t)offset;
     request->in.copy.length = length;
@@ -415,7 +418,7 @@ void fuse_files_forward_read(fuse_req_t fuse, fuse_ino_t node, uint64_t offset, 
     struct fuse_request *request = fuse_request_new_buffered(fuse, &read_type, node, NULL, length);
     if (request == NULL)
         return;
-    request->handle = fuse_handle_of(info);
+    request->handle = fuse_handle_of(fuse, info);
     request->in.data.offset = offset;
     request->in.data.length = length;
     request->in.data.is_page = is_page;
@@ -430,7 +433,7 @@ void fuse_files_forward_write(fuse_req_t fuse, fuse_ino_t node, uint64_t offset,
     if (request == NULL)
         return;
     memcpy(request->buffer, data, length);
-    request->handle = fuse_handle_of(info);
+    request->handle = fuse_handle_of(fuse, info);
     request->in.data.offset = offset;
     request->in.data.length = length;
     request->in.data.flags = info->flags;

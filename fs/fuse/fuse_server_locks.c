@@ -18,6 +18,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/memory.h"
+#include "fs/fuse/fuse_held_locks.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t cancel_patience_ns = 1000000000;
@@ -219,6 +220,8 @@ bool fuse_server_locks_are_idle(const struct fuse_server *server)
 static int ask_for_lock(struct fuse_request *request)
 {
     struct range_locks *locks = request->server->config.range_locks;
+    if (request->server->is_stopping && request->in.lock.waits)
+        return -EINTR; // too late to be cancelled with the others
     struct lock_waiter *waiter = waiter_new(request);
     locks->operations->lock(locks, &waiter->request);
     int result = wait_for_answer(waiter);
@@ -246,6 +249,7 @@ static int run_set_lock(struct fuse_request *request)
 {
     struct range_locks *locks = request->server->config.range_locks;
     if (request->in.lock.unlocks) {
+        fuse_held_locks_remove(request->server->held_locks, &request->in.lock.lock);
         locks->operations->unlock(locks, &request->in.lock.lock);
         wait_until_dropped(request);
         return 0;
@@ -257,7 +261,13 @@ static int run_set_lock(struct fuse_request *request)
         environment_sleep(request->server->volume->environment, release_patience_ns);
         result = ask_for_lock(request);
     }
-    return result;
+    if (result != 0)
+        return result;
+    if (request->slot != NULL) {
+        request->slot->progress.has_changed = 1;
+        fuse_held_locks_add(request->server->held_locks, &request->in.lock.lock);
+    }
+    return fuse_handle_note_lock(request->server, request->handle, &request->in.lock.lock);
 }
 
 static int run_test_lock(struct fuse_request *request)
@@ -291,12 +301,14 @@ static int reply_test_lock(struct fuse_request *request)
 static int run_flush(struct fuse_request *request)
 {
     struct range_locks *locks = request->server->config.range_locks;
-    locks->operations->release_owner(locks, request->in.lock.lock.inode,
-                                     request->in.lock.lock.owner, RANGE_LOCK_POSIX);
+    bool is_lost = request->handle->is_lost;
     request->in.lock.lock.space = RANGE_LOCK_POSIX;
     request->in.lock.lock.end = UINT64_MAX;
+    fuse_held_locks_remove(request->server->held_locks, &request->in.lock.lock);
+    locks->operations->release_owner(locks, request->in.lock.lock.inode,
+                                     request->in.lock.lock.owner, RANGE_LOCK_POSIX);
     wait_until_dropped(request);
-    return 0;
+    return is_lost ? -ERROR_DESCRIPTOR_LOST : 0;
 }
 
 static const struct fuse_request_type set_lock_type = {"setlk", run_set_lock, NULL, false, NULL};
@@ -312,7 +324,7 @@ static struct fuse_request *new_lock_request(fuse_req_t fuse, const struct fuse_
     struct fuse_request *request = fuse_request_new(fuse, type, node, NULL, NULL);
     if (request == NULL)
         return NULL;
-    request->handle = fuse_handle_of(info);
+    request->handle = fuse_handle_of(fuse, info);
     request->in.lock.lock = (struct range_lock){
         .inode = fuse_request_inode(request),
         .owner = info->lock_owner,
@@ -372,8 +384,12 @@ static void handle_flock(fuse_req_t fuse, fuse_ino_t node, struct fuse_file_info
 static void handle_flush(fuse_req_t fuse, fuse_ino_t node, struct fuse_file_info *info)
 {
     struct fuse_server *server = fuse_server_of(fuse);
+    if (fuse_state_file(server->state, info->fh) == NULL) {
+        fuse_reply_err(fuse, 0); // a repeated one, whose RELEASE an earlier worker has served
+        return;
+    }
     if (!fuse_server_may_hold_locks(server, fuse_node_inode(server, node))) {
-        fuse_reply_err(fuse, 0);
+        fuse_reply_err(fuse, fuse_handle_of(fuse, info)->is_lost ? EIO : 0);
         return;
     }
     struct fuse_request *request = new_lock_request(fuse, &flush_type, node, info);

@@ -182,6 +182,7 @@ static void on_recalled(struct environment_post *post)
         each->is_done = true;
         if (each->is_nobodys) {
             free(each);
+            server->old_pages_are_gone |= --server->drops_waiting == 0;
             strike_off(server);
         }
         each = next;
@@ -189,20 +190,32 @@ static void on_recalled(struct environment_post *post)
     wait_queue_wake_all(server->volume->scheduler, &server->recall_waiters);
 }
 
-// What is dirty comes back and is refused: the gate has ended.
+static void drop(struct fuse_server *server, fuse_ino_t node, unsigned loans)
+{
+    struct fuse_recall *recall = calloc(1, sizeof(*recall));
+    if (recall == NULL)
+        return;
+    recall->is_nobodys = true;
+    server->drops_waiting++;
+    recall->what = (struct loan_recall){.node = node, .loans = loans};
+    enlist(server, recall);
+}
+
+// What is dirty comes back, and is refused if the gate has ended.
 void fuse_server_drop_pages(struct fuse_server *server)
 {
     const struct fuse_handle *handle;
     if (!server->keeps_pages)
         return;
-    LIST_FOREACH (handle, &server->handles, link) {
-        struct fuse_recall *recall = calloc(1, sizeof(*recall));
-        if (recall == NULL)
-            return;
-        recall->is_nobodys = true;
-        recall->what = (struct loan_recall){.node = handle->node, .loans = LOAN_PAGES};
-        enlist(server, recall);
-    }
+    LIST_FOREACH (handle, &server->handles, link)
+        drop(server, handle->node, LOAN_PAGES);
+}
+
+void fuse_server_drop_all(struct fuse_server *server)
+{
+    if (server->is_lending)
+        drop(server, FUSE_ROOT_ID, LOAN_NAMES | LOAN_ATTRIBUTES);
+    fuse_server_drop_pages(server);
 }
 
 // --- life ------------------------------------------------------------------------------------
@@ -229,7 +242,6 @@ int fuse_server_recall_start(struct fuse_server *server)
         server->recall_thread_count++;
     }
     server->keeps_pages = volume->options.keep_pages;
-    volume->borrower = &server->borrower;
     return 0;
 }
 

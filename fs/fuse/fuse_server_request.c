@@ -3,13 +3,12 @@
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
-#include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "fs/base/check.h"
 #include "fs/base/error.h"
+#include "fs/fuse/fuse_caller.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/volume/volume.h"
 
@@ -119,6 +118,9 @@ struct fuse_request *fuse_request_new_buffered(fuse_req_t fuse,
 void fuse_request_forward(struct fuse_request *request)
 {
     struct fuse_server *server = request->server;
+    request->slot = fuse_server_keep_request(server);
+    if (request->slot != NULL)
+        request->meant.progress = &request->slot->progress;
     struct fuse_request *first = atomic_load_explicit(&server->forwarded, memory_order_relaxed);
     do {
         request->next = first;
@@ -200,11 +202,35 @@ static void request_free(struct fuse_request *request)
 
 static int run_request(struct fuse_request *request)
 {
+    if (!request->type->is_cleanup && request->handle != NULL && request->handle->is_lost)
+        return -ERROR_DESCRIPTOR_LOST;
     int result = request->type->run(request);
     bool is_full = result == -ENOSPC || result == -EDQUOT;
     if (is_full && operation_reclaim(request->server->volume))
         result = request->type->run(request);
+    if (result == 0 && request->changes_file)
+        result = fuse_handle_acknowledge_change(request->server, request->handle);
     return result;
+}
+
+// Whether the request stays unanswered, for the next worker: this incarnation has ended, or a
+// restart has cut the request short.
+static bool is_left_to_successor(const struct fuse_request *request, int result)
+{
+    const struct fuse_server *server = request->server;
+    if (request->slot == NULL)
+        return false;
+    int gate = volume_check_gate(server->volume);
+    if (gate != 0 && gate != -EAGAIN)
+        return true;
+    return server->keeps_mount && !request->is_killed && (result == -EINTR || result == -ENOTCONN);
+}
+
+static void leave_to_successor(struct fuse_request *request)
+{
+    if (volume_check(request->server->volume) == 0)
+        request->slot->attempts = 0;
+    fuse_reply_none(request->fuse);
 }
 
 // What an operation found out may be stale when the gate shut meanwhile: others may have taken over
@@ -213,18 +239,24 @@ static void request_body(void *argument)
 {
     struct fuse_request *request = argument;
     const struct fuse_request_type *type = request->type;
-    bool is_undone = false;
+    bool has_run = false;
     live_inode_mean(request->server->volume->scheduler, &request->meant);
     int result = type->is_cleanup ? 0 : pass_gate(request);
     if (result == 0) {
         result = run_request(request);
         int gate = type->is_cleanup ? 0 : pass_gate(request);
-        is_undone = result == 0 && gate != 0 && type->undo != NULL;
+        has_run = result == 0;
         if (gate != 0)
             result = gate;
     }
-    answer(request, result);
-    if (is_undone)
+    bool is_left = is_left_to_successor(request, result);
+    if (is_left)
+        leave_to_successor(request);
+    else
+        answer(request, result);
+    if (!is_left && request->slot != NULL)
+        fuse_slot_free(request->server->config.state, request->slot);
+    if (has_run && (is_left || result != 0) && type->undo != NULL)
         type->undo(request);
     request_free(request);
 }
@@ -243,26 +275,6 @@ static void request_body(void *argument)
 // An operation that has begun to change something is waited out: whoever sees the process dead must
 // not see its work done later.
 
-// A fatal signal makes the kernel queue a SIGKILL for each thread. The thread is as /proc of this
-// process namespace knows it; one of another namespace cannot be judged, and waits.
-static bool is_dying(pid_t thread)
-{
-    char path[32], line[128];
-    unsigned long long pending = 0;
-    if (thread == 0)
-        return false;
-    snprintf(path, sizeof(path), "/proc/%d/status", (int)thread);
-    FILE *status = fopen(path, "re");
-    if (status == NULL)
-        return errno == ENOENT;
-    while (fgets(line, sizeof(line), status) != NULL) {
-        if (sscanf(line, "SigPnd: %llx", &pending) == 1)
-            break;
-    }
-    fclose(status);
-    return (pending >> (SIGKILL - 1) & 1) != 0;
-}
-
 static void end_wait(struct fuse_request *request)
 {
     struct volume *volume = request->server->volume;
@@ -278,10 +290,12 @@ static void look_after(struct fuse_request *request)
         request->was_patrolled = true;
         return;
     }
-    if (request->type->is_cleanup || !fuse_req_interrupted(request->fuse))
+    if (request->type->is_cleanup)
         return;
-    request->is_killed = request->is_killed || is_dying(fuse_req_ctx(request->fuse)->pid);
-    if (request->is_killed)
+    if (!request->is_killed && fuse_req_interrupted(request->fuse))
+        request->is_killed = fuse_caller_is_dying(fuse_req_ctx(request->fuse)->pid);
+    // A restart does not wait for other nodes either: the next worker repeats the request.
+    if (request->is_killed || (request->server->keeps_mount && request->server->is_stopping))
         end_wait(request);
 }
 

@@ -23,11 +23,13 @@
 #include "fs/fuse/fuse_dialect.h"
 #include "fs/fuse/fuse_remains.h"
 #include "fs/fuse/fuse_server.h"
+#include "fs/fuse/fuse_state.h"
 #include "fs/lanes/lane.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/range_locks.h"
 #include "fs/operations/operation.h"
 
+struct fuse_held_locks;
 struct fuse_recall;
 struct fuse_request;
 struct io_buffers;
@@ -36,18 +38,23 @@ struct io_buffers;
 // a handle's RELEASE after all its other requests were answered.
 struct fuse_handle {
     LIST_ENTRY(fuse_handle) link;
-    uint64_t id; // names the handle to the range locks; never reused
+    uint64_t id; // names the handle to the kernel and the range locks; never reused
+    struct fuse_file_record *record;
     uint64_t inode;
-    fuse_ino_t node; // what the kernel calls it
-    struct open_file *file;
-    struct pass *pass; // NULL: all data goes through the core
-    int flags;         // open(2)'s
+    fuse_ino_t node;        // what the kernel calls it
+    struct open_file *file; // NULL: it was lost with an earlier incarnation, and answers EIO
+    struct pass *pass;      // NULL: all data goes through the core
+    int flags;              // open(2)'s
     // The core's: names it to who makes a clone of it, or 0; and whose clone it is to become, with
     // which others.
     uint64_t clone_token, clone_source, clone_group;
-    bool is_cached;  // the kernel keeps what it reads through it
-    bool reads_anew; // ... but not what it has from before
-    bool took_locks; // core: locks may have to be dropped at its release
+    bool is_cached;          // the kernel keeps what it reads through it
+    bool reads_anew;         // ... but not what it has from before
+    bool took_locks;         // core: locks may have to be dropped at its release
+    _Atomic bool is_lost;    // it answers EIO; always so without a file
+    bool may_have_old_pages; // the kernel may write back pages that others have changed since
+    bool has_receipts, has_tried_receipts; // core: the record's table is attached to the file
+    _Atomic bool settles_changes;          // each change outlives the worker before it is answered
     // The file is set-user-id or set-group-id: a write by others than root must drop that, which
     // is the core's. As of the open, and of what this mount changed since.
     _Atomic bool has_set_id;
@@ -73,6 +80,8 @@ struct fuse_request {
     struct fuse_server *server;
     fuse_req_t fuse;
     struct coroutine *coroutine; // that serves it
+    struct fuse_slot *slot;      // its copy for the next worker; NULL: there will be none
+    bool changes_file;           // through `handle`
     bool is_at_gate;
     bool was_patrolled; // it has been here for a while
     bool is_killed;     // nobody waits for the answer any more
@@ -155,6 +164,15 @@ struct fuse_request {
 // The kernel may take its time over one inode.
 enum { FUSE_RECALL_THREADS = 4 };
 
+// A thread that reads the kernel's requests.
+struct fuse_reader {
+    _Alignas(64) struct fuse_server *server;
+    pthread_t thread;
+    const struct fuse_in_header *request; // that it dispatches
+    struct fuse_slot *repeated;           // where that is, if an earlier worker left it
+    _Atomic bool is_reading, has_ended;
+};
+
 struct fuse_server {
     struct fuse_server_config config;
     struct volume *volume;
@@ -165,7 +183,17 @@ struct fuse_server {
     struct fuse_remains remains;
     char *directory; // of the mount, absolute
 
+    struct fuse_state *state;
+    struct fuse_handle **handle_table; // by the index of their records
+
     pthread_t session_thread;
+    bool has_started;
+    pthread_key_t reader_key; // the calling thread's reader
+    pthread_mutex_t readers_mutex;
+    _Atomic uint32_t reader_count, idle_reader_count;
+    _Atomic bool readers_stop;
+    sem_t readers_stopped;
+    struct fuse_reader readers[FUSE_SERVER_LANES_MAX];
     pthread_key_t lane_key; // the calling thread's lane
     _Atomic uint32_t lane_count;
     struct lane lanes[FUSE_SERVER_LANES_MAX]; // each begun by its thread, freed with the server
@@ -180,7 +208,13 @@ struct fuse_server {
     // The core's alone:
     LIST_HEAD(, fuse_request) alive;
     LIST_HEAD(, fuse_handle) handles;
-    uint64_t handle_id_last;
+    uint32_t first_free_file; // no record before this one is free
+    bool uses_receipt_table[FUSE_STATE_RECEIPT_TABLES];
+    struct fuse_held_locks *held_locks;
+    struct environment_timer sweep_timer; // looks for changes that have been committed
+    bool sweep_is_armed;
+    bool is_successor; // an earlier worker served this mount
+    bool keeps_mount;  // this one stops, and leaves the mount to the next
     struct wait_queue gate_waiters;
     struct environment_timer gate_timer;
     bool gate_timer_is_armed;
@@ -204,6 +238,8 @@ struct fuse_server {
     struct environment_post recalled_post;
     struct wait_queue recall_waiters; // the core's, as what follows
     unsigned recalls_waiting;
+    unsigned drops_waiting;  // of these, the ones that no coroutine waits for
+    bool old_pages_are_gone; // the first drops of this worker are done
 
     // How many open files of inodes with this hash took a lock: while none did, a lane answers
     // FLUSH.
@@ -251,10 +287,16 @@ static inline struct fuse_server *fuse_server_of(fuse_req_t fuse)
 {
     return fuse_req_userdata(fuse);
 }
-// Of an open file; requests that may come without one do not ask.
-static inline struct fuse_handle *fuse_handle_of(const struct fuse_file_info *info)
+// Of an open file; NULL for a directory.
+static inline struct fuse_handle *fuse_handle_of(fuse_req_t fuse, const struct fuse_file_info *info)
 {
-    return (struct fuse_handle *)(uintptr_t)info->fh;
+    return info->fh < FUSE_STATE_FILES
+               ? NULL
+               : fuse_server_of(fuse)->handle_table[info->fh % FUSE_STATE_FILES];
+}
+static inline uint64_t fuse_ctime_ns(const struct attributes *of)
+{
+    return (uint64_t)of->stat.st_ctim.tv_sec * 1000000000 + (uint64_t)of->stat.st_ctim.tv_nsec;
 }
 static inline uint64_t fuse_request_inode(const struct fuse_request *request)
 {
@@ -274,6 +316,37 @@ int fuse_reply_request_count(struct fuse_request *request);
 
 // Lane thread: the calling thread's lane; NULL when memory is out.
 struct lane *fuse_server_lane(struct fuse_server *server);
+// The session's thread: serves requests until the mount is gone or fuse_server_stop_readers (any
+// thread) is called, and returns when no lane runs any more.
+void fuse_server_run_readers(struct fuse_server *server);
+void fuse_server_stop_readers(struct fuse_server *server);
+// Lane thread: the slot that keeps the request being dispatched, the caller's to free after the
+// answer. NULL if the mount ends with this worker.
+struct fuse_slot *fuse_server_keep_request(struct fuse_server *server);
+
+// Core, in a coroutine, as all up to fuse_handle_release: a handle for the file that `request` has
+// opened, whose attributes are in its results.
+struct fuse_handle *fuse_handle_new(struct fuse_request *request, struct open_file *file,
+                                    int flags);
+struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
+                                            struct fuse_file_record *record,
+                                            struct open_file *file);
+// Whether an open must be refused.
+bool fuse_handles_are_exhausted(const struct fuse_server *server);
+// Before the core writes through the handle.
+void fuse_handle_prepare_write(struct fuse_server *server, struct fuse_handle *handle);
+// Before a change through it is answered, and before a lock that it was granted is: 0, or the
+// error to answer.
+int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handle *handle);
+int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle,
+                          const struct range_lock *lock);
+// Before pages are written back through it: 0, or the error to answer.
+int fuse_handle_check_pages(struct fuse_server *server, struct fuse_handle *handle);
+// Records that its changes are committed, if they are. Does not wait.
+void fuse_handle_note_commit(struct fuse_server *server, struct fuse_handle *handle);
+void fuse_handles_sweep_timer(struct environment_timer *timer);
+// Frees the handle, and leaves its record and its locks to the next worker.
+void fuse_handle_leave_open(struct fuse_server *server, struct fuse_handle *handle);
 // Core, in a coroutine: ends a handle, whether the kernel asked or the mount is gone.
 int fuse_handle_release(struct fuse_server *server, struct fuse_handle *handle);
 // Core: a file's mode is `mode` now; its handles here take note of set-id bits.
@@ -310,6 +383,8 @@ void fuse_server_note_kernel(struct fuse_server *server, unsigned protocol_minor
 // Core: between the two answers may be lent.
 void fuse_server_begin_lending(struct fuse_server *server);
 void fuse_server_end_lending(struct fuse_server *server);
+// Core: the kernel drops all names, and the pages and attributes of open files. Does not wait.
+void fuse_server_drop_all(struct fuse_server *server);
 // No recall is waited for.
 void fuse_server_recall_deinit(struct fuse_server *server);
 

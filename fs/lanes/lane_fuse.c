@@ -7,6 +7,34 @@
 #include <fcntl.h>
 
 #include "fs/lanes/pass.h"
+#include "fs/volume/gate.h"
+
+static bool has_pass(const struct fuse_handle *handle)
+{
+    return handle->pass != NULL && !atomic_load_explicit(&handle->is_lost, memory_order_relaxed);
+}
+
+// An I/O that failed because this incarnation was fenced is repeated by the next one: the core
+// keeps it for that.
+static bool is_for_successor(const struct fuse_server *server, ssize_t result)
+{
+    return result < 0 && server->config.outlives_worker &&
+           (result == -EBADE || gate_has_ended(server->lane_volume.gate));
+}
+
+// The write may have gone to extents that are not committed yet (rule 55). False: the core must
+// commit them before the answer.
+static bool may_acknowledge(struct fuse_handle *handle)
+{
+    _Atomic uint32_t *flag = &handle->record->resume.has_volatile_changes;
+    if (!atomic_load(&handle->pass->is_unsettled))
+        return true;
+    if (atomic_load(&handle->settles_changes))
+        return false;
+    if (atomic_load(flag) == 0)
+        atomic_store(flag, 1);
+    return true;
+}
 
 static void answer_data(fuse_req_t fuse, const uint8_t *data, ssize_t result)
 {
@@ -26,15 +54,16 @@ static bool fills_pages(const struct fuse_file_info *info)
 static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t offset,
                         struct fuse_file_info *info)
 {
-    struct fuse_handle *handle = fuse_handle_of(info);
+    struct fuse_handle *handle = fuse_handle_of(fuse, info);
     struct lane *lane = fuse_server_lane(fuse_server_of(fuse));
     const uint8_t *data;
     ssize_t result;
     bool is_page = fills_pages(info);
     unsigned kind = is_page && fuse_server_of(fuse)->keeps_pages ? PASS_FILL : PASS_READ;
-    if (handle->pass != NULL && lane != NULL &&
+    if (has_pass(handle) && lane != NULL &&
         lane_read(lane, handle->pass, kind, (info->flags & O_NOATIME) == 0, (uint64_t)offset,
-                  length, &data, &result))
+                  length, &data, &result) &&
+        !is_for_successor(fuse_server_of(fuse), result))
         answer_data(fuse, data, result);
     else
         fuse_files_forward_read(fuse, node, (uint64_t)offset, length, info, is_page);
@@ -45,8 +74,9 @@ static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t o
 // left them.
 static bool is_plain(fuse_req_t fuse, const struct fuse_file_info *info)
 {
-    const struct fuse_handle *handle = fuse_handle_of(info);
-    if ((info->flags & (O_APPEND | O_DSYNC)) != 0)
+    const struct fuse_handle *handle = fuse_handle_of(fuse, info);
+    if ((info->flags & (O_APPEND | O_DSYNC)) != 0 ||
+        (info->writepage && handle->may_have_old_pages))
         return false;
     if (atomic_load_explicit(&handle->has_capability, memory_order_relaxed))
         return false;
@@ -57,11 +87,12 @@ static bool is_plain(fuse_req_t fuse, const struct fuse_file_info *info)
 static void handle_write(fuse_req_t fuse, fuse_ino_t node, const char *data, size_t length,
                          off_t offset, struct fuse_file_info *info)
 {
-    struct fuse_handle *handle = fuse_handle_of(info);
+    struct fuse_handle *handle = fuse_handle_of(fuse, info);
     struct lane *lane = fuse_server_lane(fuse_server_of(fuse));
     ssize_t result;
-    if (handle->pass == NULL || lane == NULL || !is_plain(fuse, info) ||
-        !lane_write(lane, handle->pass, (uint64_t)offset, data, length, &result))
+    if (!has_pass(handle) || lane == NULL || !is_plain(fuse, info) ||
+        !lane_write(lane, handle->pass, (uint64_t)offset, data, length, &result) ||
+        is_for_successor(fuse_server_of(fuse), result) || !may_acknowledge(handle))
         fuse_files_forward_write(fuse, node, (uint64_t)offset, data, length, info);
     else if (result < 0)
         fuse_reply_err(fuse, (int)-result);

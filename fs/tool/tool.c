@@ -52,6 +52,10 @@ static const struct tool_verb verbs[] = {
      "  lunfs fence test n2          fence n2 and check that its writes stop\n"
      "  lunfs fence confirm n2       after its power was cut by hand\n",
      tool_fence},
+    {"restart", "MOUNT [--force]", "replaces the daemon with the installed one while VMs run",
+     "  lunfs restart /vm            after an upgrade, on one node after the other\n"
+     "  lunfs restart /vm --force    even if open files would return EIO afterwards\n",
+     tool_restart},
     {"freeze", "MOUNT [--timeout SECONDS]",
      "holds the volume still on all nodes, for a copy of the LUN",
      "  lunfs freeze /vm && make-the-copy && lunfs thaw /vm\n"

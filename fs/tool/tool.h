@@ -49,6 +49,7 @@ int tool_defrag(const struct tool_verb *verb, int argc, char **argv);
 int tool_uuid(const struct tool_verb *verb, int argc, char **argv);
 int tool_unreserve(const struct tool_verb *verb, int argc, char **argv);
 int tool_snapshot(const struct tool_verb *verb, int argc, char **argv);
+int tool_restart(const struct tool_verb *verb, int argc, char **argv);
 int tool_probe(const struct tool_verb *verb, int argc, char **argv);
 int tool_protect(const struct tool_verb *verb, int argc, char **argv);
 

@@ -23,11 +23,12 @@ static void warn(bool is_confirm, const char *node)
             "access to the LUN is cut.\n",
             node);
     else
-        fprintf(
-            stderr,
-            "Node %s will be put out of the cluster: its mount ends with errors, and what runs\n"
-            "on it loses its disks.\n",
-            node);
+        fprintf(stderr,
+                "Node %s will be put out of the cluster, and its I/O stops. It rejoins by itself "
+                "unless\n"
+                "it was mounted with norejoin; files that others have locked meanwhile return EIO "
+                "there.\n",
+                node);
 }
 
 // The name typed again, not just a key: it is too easily the wrong node.

@@ -57,7 +57,7 @@ _host_join() {
 }
 
 host_mount() {
-    on "$1" sh -c 'mount -t lunfs -o log=stderr,lease=15s /dev/sda "$1" > /dev/console 2>&1' sh "$VOLUME"
+    on "$1" sh -c 'mount -t lunfs -o log=stderr,lease=15s,norejoin /dev/sda "$1" > /dev/console 2>&1' sh "$VOLUME"
 }
 
 hosts_start() {

@@ -8,6 +8,7 @@
 # shellcheck disable=SC2016
 
 LUN=${LUN:-$RUN_DIR/lun}
+export MOUNT_OPTIONS=${MOUNT_OPTIONS:-}
 MOUNT=$RUN_DIR/mount
 PATH=$BUILD:$PATH
 export PATH
@@ -40,7 +41,7 @@ lunfs_format() {
 }
 
 # lunfs_mount NODE [OPTIONS]: returns when the mount is live there; its log is NODE/log/lunfs.
-# MOUNT_OPTIONS, if set, applies to every mount.
+# MOUNT_OPTIONS, if set, applies to every mount. A test about nodes that stay dead sets norejoin.
 lunfs_mount() {
     local node=$1
     shift
@@ -89,11 +90,15 @@ lunfs_is_gone() {
     [ -z "$(_lunfs_processes "$1")" ]
 }
 
-# lunfs_guard NODE, lunfs_worker NODE, lunfs_helper NODE: the pid inside the node. The guard is the
-# parent of all the others; they are its children of that name.
-lunfs_guard() {
+# lunfs_main NODE, lunfs_guard NODE, lunfs_worker NODE, lunfs_helper NODE: the pid inside the node.
+# The main process is the ancestor of all the others: the supervisor, or with norejoin the guard.
+lunfs_main() {
     _lunfs_processes "$1" |
         awk '{ parent[$1] = $2 } END { for (p in parent) if (!(parent[p] in parent)) print p }'
+}
+lunfs_guard() {
+    _lunfs_processes "$1" | awk '$3 == "lunfsd-guard" { print $1; found = 1 } END { exit !found }' ||
+        lunfs_main "$1"
 }
 lunfs_worker() {
     _lunfs_processes "$1" | awk '$3 == "lunfsd-worker" { print $1 }'
@@ -109,7 +114,7 @@ lunfs_kill_worker() {
 }
 lunfs_kill_daemon() {
     local pids
-    mapfile -t pids < <(lunfs_guard "$1"; _lunfs_processes "$1" | cut -d ' ' -f 1)
+    mapfile -t pids < <(lunfs_main "$1"; lunfs_guard "$1"; _lunfs_processes "$1" | cut -d ' ' -f 1)
     node_exec "$1" sh -c 'kill -KILL "$@" 2> /dev/null || true' sh "${pids[@]}"
 }
 

@@ -15,6 +15,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/operations/clone_group.h"
 #include "fs/operations/operation.h"
+#include "fs/operations/resume.h"
 
 enum { FAKE_FILE_BYTES_MAX = 1 << 20 };
 
@@ -509,6 +510,40 @@ int operation_settle_file(struct volume *volume, struct open_file *file)
 {
     (void)volume, (void)file;
     return 0;
+}
+
+// The fake volume has no journal and one incarnation: all is committed, and nothing is resumed.
+int operation_mark_holder(struct volume *volume, struct open_file *file,
+                          const struct view_history *history, enum holder_kind kind,
+                          struct holder_mark *mark)
+{
+    (void)volume, (void)file, (void)history, (void)kind;
+    *mark = (struct holder_mark){0};
+    return 0;
+}
+
+bool operation_is_committed(struct volume *volume, struct open_file *file)
+{
+    (void)volume, (void)file;
+    return true;
+}
+
+bool operation_has_lent_pages(struct volume *volume, struct open_file *file)
+{
+    (void)volume, (void)file;
+    return false;
+}
+
+int operation_attach_receipts(struct volume *volume, struct open_file *file,
+                              struct receipts *receipts)
+{
+    (void)volume, (void)file, (void)receipts;
+    return -EEXIST;
+}
+
+void operation_detach_receipts(struct volume *volume, struct open_file *file)
+{
+    (void)volume, (void)file;
 }
 
 int operation_sync_volume(struct volume *volume)

@@ -11,6 +11,7 @@
 
 #include "fs/base/check.h"
 #include "fs/fuse/fuse_mount.h"
+#include "fs/fuse/fuse_state.h"
 
 enum { LANES = 3 };
 
@@ -81,6 +82,8 @@ int fuse_world_teardown(void **state)
 
 // --- the client's run ----------------------------------------------------------------------------
 
+static struct fuse_state_map mount_state;
+
 static pid_t start_client(void (*client)(void))
 {
     int go[2];
@@ -101,16 +104,20 @@ static pid_t start_client(void (*client)(void))
         .volume = &world.fake.volume,
         .range_locks = &world.locks.locks,
         .luns = &world.luns,
+        .state = &mount_state,
         .directory = world.mount,
         .lane_count = LANES,
         .live = on_live,
         .ended = on_ended,
         .context = &world,
     };
-    assert_int_equal(fuse_mount_attach(world.lun, world.mount, MS_NOSUID, &config.descriptor,
-                                       &config.connection),
+    int descriptor;
+    uint32_t connection;
+    assert_int_equal(fuse_state_create(&mount_state), 0);
+    assert_int_equal(fuse_server_new(&config, &world.server), 0);
+    assert_int_equal(fuse_mount_attach(world.lun, world.mount, MS_NOSUID, &descriptor, &connection),
                      0);
-    assert_int_equal(fuse_server_start(&config, &world.server), 0);
+    assert_int_equal(fuse_server_start(world.server, descriptor, connection), 0);
     close(go[1]);
     return child;
 }
@@ -146,6 +153,7 @@ void fuse_world_run(void (*client)(void), void (*beside)(struct fuse_world *worl
     while (world.client != 0) // an abort ends the session before the client
         unmount_after_client();
     fuse_server_free(world.server);
+    fuse_state_close(&mount_state);
     assert_true(world.is_live);
     assert_true(WIFEXITED(world.client_status));
     assert_int_equal(WEXITSTATUS(world.client_status), 0);

@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+// Open files of the mount, and their records in the state that outlives the worker.
+//
+// A change that is acknowledged through a descriptor must survive the worker, or the descriptor
+// must not (rule 55):
+//
+//   it has held a lock (a VM's disk)   each change is committed, or has a write-intent record,
+//                                      before it is answered
+//   any other descriptor               the record says has_volatile_changes until the next commit
+#include "fs/fuse/fuse_server_request.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+
+#include "fs/base/check.h"
+#include "fs/base/memory.h"
+#include "fs/files/open_file.h"
+#include "fs/fuse/fuse_held_locks.h"
+#include "fs/volume/volume.h"
+
+static const uint64_t sweep_period_ns = 500000000;
+
+// Requests that are under way may each open a file after the check.
+enum { FILES_RESERVE = 65536 };
+
+static bool is_writable(const struct fuse_handle *handle)
+{
+    return (handle->flags & O_ACCMODE) != O_RDONLY;
+}
+
+// --- what is committed ---------------------------------------------------------------------------
+
+// A lane that sets the flag after this has only made it pessimistic until the next sweep.
+void fuse_handle_note_commit(struct fuse_server *server, struct fuse_handle *handle)
+{
+    _Atomic uint32_t *flag = &handle->record->resume.has_volatile_changes;
+    if (handle->file != NULL && atomic_load(flag) != 0 && volume_check(server->volume) == 0 &&
+        operation_is_committed(server->volume, handle->file))
+        atomic_store(flag, 0);
+}
+
+static void arm_sweep(struct fuse_server *server)
+{
+    struct environment *environment = server->volume->environment;
+    if (server->sweep_is_armed || !server->config.outlives_worker)
+        return;
+    server->sweep_is_armed = true;
+    environment_timer_arm(environment, &server->sweep_timer,
+                          environment_boot_ns(environment) + sweep_period_ns);
+}
+
+void fuse_handles_sweep_timer(struct environment_timer *timer)
+{
+    struct fuse_server *server =
+        (struct fuse_server *)((char *)timer - offsetof(struct fuse_server, sweep_timer));
+    struct fuse_handle *handle;
+    server->sweep_is_armed = false;
+    LIST_FOREACH (handle, &server->handles, link) {
+        fuse_handle_note_commit(server, handle);
+        if (is_writable(handle))
+            arm_sweep(server);
+    }
+}
+
+// Without a table each first write waits for a commit, which is slower and just as safe.
+static void attach_receipts(struct fuse_server *server, struct fuse_handle *handle)
+{
+    uint32_t index = 0;
+    handle->has_tried_receipts = true;
+    while (index < FUSE_STATE_RECEIPT_TABLES && server->uses_receipt_table[index])
+        index++;
+    if (index == FUSE_STATE_RECEIPT_TABLES)
+        return;
+    struct receipts *receipts = &server->state->receipt_tables[index];
+    server->uses_receipt_table[index] = true;
+    receipts->count = receipts->settled_count = receipts->block_count = 0;
+    handle->record->receipt_table = index + 1;
+    if (operation_attach_receipts(server->volume, handle->file, receipts) == 0) {
+        handle->has_receipts = true;
+        return;
+    }
+    handle->record->receipt_table = 0;
+    server->uses_receipt_table[index] = false;
+}
+
+void fuse_handle_prepare_write(struct fuse_server *server, struct fuse_handle *handle)
+{
+    if (atomic_load(&handle->settles_changes) && !handle->has_tried_receipts)
+        attach_receipts(server, handle);
+}
+
+int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handle *handle)
+{
+    _Atomic uint32_t *flag = &handle->record->resume.has_volatile_changes;
+    if (!server->config.outlives_worker)
+        return 0;
+    if (!atomic_load(&handle->settles_changes)) {
+        atomic_store(flag, !operation_is_committed(server->volume, handle->file));
+        return 0;
+    }
+    return operation_settle_file(server->volume, handle->file);
+}
+
+// A page that was filled under an earlier incarnation and changed through a mapping would overwrite
+// whatever another node has written to the rest of it since.
+int fuse_handle_check_pages(struct fuse_server *server, struct fuse_handle *handle)
+{
+    if (!handle->may_have_old_pages || server->old_pages_are_gone)
+        return 0;
+    atomic_store(&handle->is_lost, true);
+    atomic_store(&handle->record->state, FUSE_FILE_LOST);
+    log_error(server->volume->log, ERROR_DESCRIPTOR_LOST,
+              "inode %llu: an open descriptor returns EIO from now on: stores into a mapping were "
+              "not written back before this node lost its locks",
+              (unsigned long long)handle->inode);
+    return -ERROR_DESCRIPTOR_LOST;
+}
+
+int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle,
+                          const struct range_lock *lock)
+{
+    struct holder_mark mark;
+    enum holder_kind kind =
+        lock->is_exclusive || is_writable(handle) ? HOLDER_WRITER : HOLDER_READER;
+    int result =
+        operation_mark_holder(server->volume, handle->file, &server->state->views, kind, &mark);
+    if (result != 0)
+        return result;
+    handle->record->resume.seen = mark;
+    if (!server->config.outlives_worker || !is_writable(handle) ||
+        atomic_exchange(&handle->settles_changes, true) ||
+        handle->record->resume.has_volatile_changes == 0)
+        return 0;
+    result = operation_settle_file(server->volume, handle->file);
+    if (result == 0)
+        atomic_store(&handle->record->resume.has_volatile_changes, 0);
+    return result;
+}
+
+// --- life ----------------------------------------------------------------------------------------
+
+struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
+                                            struct fuse_file_record *record, struct open_file *file)
+{
+    struct fuse_handle *handle = memory_new(sizeof(*handle));
+    int flags = record->resume.flags;
+    handle->id = record->id;
+    handle->inode = record->resume.inode;
+    handle->node = record->node;
+    handle->record = record;
+    handle->file = file;
+    handle->is_lost = file == NULL;
+    handle->pass = file != NULL ? open_file_pass(file) : NULL;
+    handle->flags = flags;
+    // Who may write does so past the kernel's cache, as docs/caching.md says, and side by side with
+    // others. Times of access are exact only if each read is asked for.
+    handle->is_cached = server->keeps_pages && !is_writable(handle) && (flags & O_DIRECT) == 0 &&
+                        !server->volume->options.strict_atime;
+    server->handle_table[record - server->state->files] = handle;
+    if (file != NULL)
+        operation_note_opened(server->volume, file, handle->is_cached);
+    LIST_INSERT_HEAD(&server->handles, handle, link);
+    atomic_fetch_add_explicit(&server->handle_count, 1, memory_order_relaxed);
+    if (is_writable(handle))
+        arm_sweep(server);
+    return handle;
+}
+
+bool fuse_handles_are_exhausted(const struct fuse_server *server)
+{
+    return atomic_load(&server->handle_count) >= FUSE_STATE_FILES - FILES_RESERVE;
+}
+
+static struct fuse_file_record *record_new(struct fuse_request *request, int flags)
+{
+    struct fuse_server *server = request->server;
+    struct fuse_state *state = server->state;
+    const struct attributes *opened = &request->out.attributes;
+    uint32_t index = server->first_free_file;
+    while (index < FUSE_STATE_FILES && state->files[index].state != FUSE_FILE_FREE)
+        index++;
+    CHECK(index < FUSE_STATE_FILES);
+    server->first_free_file = index + 1;
+    fuse_state_cover(&state->file_count, index);
+    struct fuse_file_record *record = &state->files[index];
+    record->attempts = record->receipt_table = record->has_unrecorded_locks = 0;
+    record->id = ++state->file_serial * FUSE_STATE_FILES + index;
+    record->left_ctime_ns = 0;
+    record->node = fuse_node_make(server, opened);
+    record->resume = (struct resume_record){
+        .inode = opened->inode,
+        .generation = opened->generation,
+        .seen = {.claim_generation = opened->claim_generation},
+        .flags = flags,
+    };
+    if (request->slot != NULL)
+        request->slot->opened_id = record->id;
+    atomic_store(&record->state, FUSE_FILE_OPEN);
+    return record;
+}
+
+// The kernel may have pages from before this incarnation, which nothing would invalidate.
+struct fuse_handle *fuse_handle_new(struct fuse_request *request, struct open_file *file, int flags)
+{
+    struct fuse_server *server = request->server;
+    const struct attributes *opened = &request->out.attributes;
+    bool may_be_stale = server->is_successor && !operation_has_lent_pages(server->volume, file);
+    struct fuse_handle *handle = fuse_handle_from_record(server, record_new(request, flags), file);
+    handle->reads_anew = may_be_stale || ((flags & O_NOATIME) == 0 &&
+                                          operation_is_access_due(server->volume, opened));
+    fuse_handle_note_opened(server, handle, opened);
+    return handle;
+}
+
+static int close_file(struct fuse_server *server, struct fuse_handle *handle)
+{
+    if (handle->file == NULL)
+        return 0;
+    operation_note_closed(server->volume, handle->file, handle->is_cached);
+    return operation_release(server->volume, handle->file);
+}
+
+static void unlist(struct fuse_server *server, struct fuse_handle *handle)
+{
+    LIST_REMOVE(handle, link);
+    atomic_fetch_sub_explicit(&server->handle_count, 1, memory_order_relaxed);
+}
+
+static void free_record(struct fuse_server *server, struct fuse_file_record *record)
+{
+    uint32_t index = (uint32_t)(record - server->state->files);
+    atomic_store(&record->state, FUSE_FILE_FREE);
+    if (record->receipt_table != 0)
+        server->uses_receipt_table[record->receipt_table - 1] = false;
+    if (index < server->first_free_file)
+        server->first_free_file = index;
+}
+
+int fuse_handle_release(struct fuse_server *server, struct fuse_handle *handle)
+{
+    unlist(server, handle);
+    if (handle->has_receipts)
+        operation_detach_receipts(server->volume, handle->file);
+    if (handle->took_locks) {
+        struct range_locks *locks = server->config.range_locks;
+        fuse_held_locks_remove_handle(server->held_locks, handle->inode, handle->id);
+        locks->operations->release_handle(locks, handle->inode, handle->id);
+        fuse_server_note_locks(server, handle, false);
+    }
+    // Write-intent records that could not be committed are the next worker's, with this RELEASE.
+    if (!handle->has_receipts || volume_check(server->volume) == 0)
+        free_record(server, handle->record);
+    int result = close_file(server, handle);
+    free(handle);
+    return result;
+}
+
+// Its locks are not released: they must last until the view in which this node is gone, or a
+// rival's mark would not show that it came in between (rule 54).
+void fuse_handle_leave_open(struct fuse_server *server, struct fuse_handle *handle)
+{
+    unlist(server, handle);
+    if (handle->has_receipts)
+        operation_detach_receipts(server->volume, handle->file);
+    fuse_handle_note_commit(server, handle);
+    struct attributes now;
+    if (!handle->is_lost && (handle->flags & O_ACCMODE) == O_RDWR && server->has_started &&
+        (!handle->may_have_old_pages || server->old_pages_are_gone) &&
+        operation_get_attributes(server->volume, handle->inode, &now) == 0)
+        handle->record->left_ctime_ns = fuse_ctime_ns(&now);
+    close_file(server, handle);
+    free(handle);
+}

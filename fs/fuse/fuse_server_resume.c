@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+// Gives each file that the kernel still has open a handle in this worker, before any request is
+// served. fs/operations/resume.h decides which of them continue; the others get a handle without a
+// file, which answers EIO.
+#include "fs/fuse/fuse_server_request.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+
+#include "fs/base/error.h"
+#include "fs/base/memory.h"
+#include "fs/fuse/fuse_held_locks.h"
+#include "fs/volume/volume.h"
+
+enum { INODES_AT_ONCE = 64 };
+
+struct resumption {
+    struct fuse_server *server;
+    bool has_old_member;
+    struct fuse_file_record **records; // sorted by inode
+    size_t count, next, lost_count;
+    unsigned running;
+    struct wait_queue ended;
+};
+
+// The descriptors of one inode.
+struct group {
+    struct fuse_server *server;
+    struct fuse_file_record **records;
+    struct resume_file *files;
+    size_t count;
+};
+
+// --- locks ---------------------------------------------------------------------------------------
+
+struct retaking {
+    struct range_lock_request request; // first
+    struct scheduler *scheduler;
+    struct wait_queue answered;
+    bool is_done;
+    int result;
+};
+
+static void on_answer(struct range_lock_request *request, int result)
+{
+    struct retaking *retaking = (struct retaking *)request;
+    retaking->is_done = true;
+    retaking->result = result;
+    wait_queue_wake_all(retaking->scheduler, &retaking->answered);
+}
+
+static bool retake_lock(void *context, const struct range_lock *lock)
+{
+    struct fuse_server *server = context;
+    struct range_locks *locks = server->config.range_locks;
+    struct retaking retaking = {.request = {.lock = *lock, .done = on_answer},
+                                .scheduler = server->volume->scheduler};
+    wait_queue_init(&retaking.answered);
+    locks->operations->lock(locks, &retaking.request);
+    while (!retaking.is_done)
+        wait_queue_wait(retaking.scheduler, &retaking.answered);
+    return retaking.result == 0;
+}
+
+static bool retake_locks(void *context)
+{
+    struct group *group = context;
+    return fuse_held_locks_visit(group->server->held_locks, group->records[0]->resume.inode,
+                                 retake_lock, group->server);
+}
+
+static bool note_lock(void *context, const struct range_lock *lock)
+{
+    struct group *group = context;
+    for (size_t i = 0; i < group->count; i++) {
+        if (group->records[i]->id != lock->handle)
+            continue;
+        group->files[i].has_locks = true;
+        group->files[i].has_exclusive_lock |= lock->is_exclusive;
+    }
+    return true;
+}
+
+// --- one inode -----------------------------------------------------------------------------------
+
+static void describe(struct fuse_server *server, struct fuse_file_record *record,
+                     struct resume_file *file)
+{
+    file->record = &record->resume;
+    if (record->receipt_table != 0)
+        file->receipts = &server->state->receipt_tables[record->receipt_table - 1];
+    if (++record->attempts > FUSE_STATE_ATTEMPTS_MAX)
+        file->why_lost = "several workers ended while they reopened it";
+    if (record->has_unrecorded_locks) {
+        file->has_locks = true;
+        file->why_lost = "this node held more locks than it can record";
+    }
+}
+
+static void lose(struct fuse_server *server, struct fuse_file_record *record, const char *why)
+{
+    struct range_locks *locks = server->config.range_locks;
+    atomic_store(&record->state, FUSE_FILE_LOST);
+    record->receipt_table = 0;
+    fuse_held_locks_remove_handle(server->held_locks, record->resume.inode, record->id);
+    locks->operations->release_handle(locks, record->resume.inode, record->id);
+    log_error(server->volume->log, ERROR_DESCRIPTOR_LOST,
+              "inode %llu: an open descriptor returns EIO from now on: %s",
+              (unsigned long long)record->resume.inode, why);
+}
+
+static void adopt(struct fuse_server *server, struct fuse_file_record *record,
+                  const struct resume_file *file)
+{
+    struct attributes now;
+    struct fuse_handle *handle = fuse_handle_from_record(server, record, file->file);
+    record->attempts = 0;
+    if (file->file == NULL)
+        return;
+    if (file->receipts != NULL) {
+        server->uses_receipt_table[record->receipt_table - 1] = true;
+        handle->has_tried_receipts = true;
+        handle->has_receipts = server->volume->journal != NULL;
+    }
+    handle->settles_changes =
+        (file->has_locks || file->receipts != NULL) && (handle->flags & O_ACCMODE) != O_RDONLY;
+    fuse_server_note_locks(server, handle, file->has_locks);
+    if (operation_get_attributes(server->volume, handle->inode, &now) != 0)
+        return;
+    fuse_handle_note_opened(server, handle, &now);
+    handle->may_have_old_pages = !file->has_locks && record->left_ctime_ns != fuse_ctime_ns(&now);
+    record->left_ctime_ns = 0;
+}
+
+static void resume_group(struct resumption *resumption, struct group *group)
+{
+    struct fuse_server *server = group->server;
+    for (size_t i = 0; i < group->count; i++)
+        describe(server, group->records[i], &group->files[i]);
+    fuse_held_locks_visit(server->held_locks, group->records[0]->resume.inode, note_lock, group);
+    operation_resume(server->volume, &(struct resume_inode){
+                                         .files = group->files,
+                                         .count = group->count,
+                                         .history = &server->state->views,
+                                         .has_old_member = resumption->has_old_member,
+                                         .retake_locks = retake_locks,
+                                         .context = group,
+                                     });
+    // All verdicts are stored before the first wait: the descriptors of an inode go together.
+    bool is_decided = volume_check(server->volume) == 0 && !gate_has_ended(server->volume->gate);
+    for (size_t i = 0; i < group->count && is_decided; i++) {
+        if (group->files[i].file != NULL)
+            continue;
+        lose(server, group->records[i], group->files[i].why_lost);
+        resumption->lost_count++;
+    }
+    for (size_t i = 0; i < group->count; i++)
+        adopt(server, group->records[i], &group->files[i]);
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+static void resume_groups(void *argument)
+{
+    struct resumption *resumption = argument;
+    while (resumption->next < resumption->count) {
+        struct group group = {resumption->server, &resumption->records[resumption->next], NULL, 1};
+        while (resumption->next + group.count < resumption->count &&
+               group.records[group.count]->resume.inode == group.records[0]->resume.inode)
+            group.count++;
+        resumption->next += group.count;
+        group.files = memory_new(group.count * sizeof(*group.files));
+        resume_group(resumption, &group);
+        free(group.files);
+    }
+    resumption->running--;
+    wait_queue_wake_all(resumption->server->volume->scheduler, &resumption->ended);
+}
+
+static int compare_inode(const void *a, const void *b)
+{
+    uint64_t first = (*(struct fuse_file_record *const *)a)->resume.inode;
+    uint64_t second = (*(struct fuse_file_record *const *)b)->resume.inode;
+    return (first > second) - (first < second);
+}
+
+static void list_records(struct resumption *resumption)
+{
+    struct fuse_server *server = resumption->server;
+    uint32_t count = fuse_state_count(&server->state->file_count, FUSE_STATE_FILES);
+    resumption->records = memory_new((count + 1) * sizeof(struct fuse_file_record *));
+    for (uint32_t i = 0; i < count; i++) {
+        struct fuse_file_record *record = &server->state->files[i];
+        if (record->state == FUSE_FILE_OPEN) {
+            resumption->records[resumption->count++] = record;
+        } else if (record->state == FUSE_FILE_LOST) {
+            record->receipt_table = 0;
+            fuse_handle_from_record(server, record, NULL);
+        }
+    }
+    qsort(resumption->records, resumption->count, sizeof(struct fuse_file_record *), compare_inode);
+}
+
+int fuse_server_resume(struct fuse_server *server, bool has_old_member)
+{
+    struct resumption resumption = {.server = server, .has_old_member = has_old_member};
+    struct volume *volume = server->volume;
+    server->is_successor = true;
+    wait_queue_init(&resumption.ended);
+    list_records(&resumption);
+    for (; resumption.running < INODES_AT_ONCE && resumption.running < resumption.count;
+         resumption.running++)
+        coroutine_start(volume->scheduler, "resume files", resume_groups, &resumption);
+    while (resumption.running > 0)
+        wait_queue_wait(volume->scheduler, &resumption.ended);
+    free(resumption.records);
+    int result = volume_check_gate(volume);
+    if (result != 0 && result != -EAGAIN)
+        return result;
+    log_notice(volume->log, "open descriptors: %zu continue, %zu lost",
+               resumption.count - resumption.lost_count, resumption.lost_count);
+    return 0;
+}

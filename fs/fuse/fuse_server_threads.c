@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+// The threads that read the kernel's requests. They replace libfuse's own loop, which reads into
+// private memory and through clones of /dev/fuse: the kernel fails the requests of a clone when the
+// clone is closed, so they would die with the worker.
+//
+// The first thread repeats what an earlier worker left: the INIT exchange, then the unanswered
+// requests in the kernel's order. More threads start while all others are busy.
+#include "fs/fuse/fuse_server_request.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/base/memory.h"
+#include "fs/volume/volume.h"
+
+enum { SMALL_REQUEST_WORDS = 128 };
+
+_Static_assert((int)FUSE_SERVER_LANES_MAX < (int)FUSE_STATE_LANES, "one buffer is the standby's");
+
+static void pause_briefly(void)
+{
+    nanosleep(&(struct timespec){.tv_nsec = 500000}, NULL);
+}
+
+// --- one request ---------------------------------------------------------------------------------
+
+// The state keeps the kernel's own bytes, so the dialect works on a copy. It leaves READ and WRITE
+// alone.
+static void dispatch(struct fuse_reader *reader, struct fuse_in_header *request, size_t bytes)
+{
+    struct fuse_server *server = reader->server;
+    uint64_t small[SMALL_REQUEST_WORDS];
+    void *large = NULL;
+    struct fuse_buf buffer = {.size = bytes, .mem = request};
+    reader->request = request;
+    if (request->opcode == FUSE_INIT && server->state->init_bytes == 0 &&
+        bytes <= sizeof(server->state->init)) {
+        memcpy(server->state->init, request, bytes);
+        atomic_store(&server->state->init_bytes, (uint32_t)bytes);
+    }
+    if (request->opcode != FUSE_READ && request->opcode != FUSE_WRITE) {
+        large = bytes > sizeof(small) ? memory_new(bytes) : NULL;
+        buffer.mem = memcpy(large != NULL ? large : small, request, bytes);
+        buffer.size = fuse_dialect_translate(&server->dialect, buffer.mem, bytes);
+    }
+    fuse_session_process_buf(server->session, &buffer);
+    free(large);
+}
+
+struct fuse_slot *fuse_server_keep_request(struct fuse_server *server)
+{
+    struct fuse_reader *reader = pthread_getspecific(server->reader_key);
+    struct fuse_slot *slot = reader->repeated;
+    reader->repeated = NULL;
+    while (slot == NULL && server->config.outlives_worker) {
+        slot = fuse_slot_store(server->state, reader->request, reader->request->len);
+        if (slot == NULL)
+            pause_briefly();
+    }
+    return slot;
+}
+
+// --- what an earlier worker left -----------------------------------------------------------------
+
+// Whether doing it twice differs from doing it once. Appends are checked against the file.
+static bool is_unrepeatable(const struct fuse_in_header *request)
+{
+    switch (request->opcode) {
+    case FUSE_OPEN:
+        return (((const struct fuse_open_in *)(request + 1))->flags & O_TRUNC) != 0;
+    case FUSE_CREATE:
+    case FUSE_MKNOD:
+    case FUSE_MKDIR:
+    case FUSE_SYMLINK:
+    case FUSE_LINK:
+    case FUSE_UNLINK:
+    case FUSE_RMDIR:
+    case FUSE_RENAME:
+    case FUSE_RENAME2:
+    case FUSE_SETXATTR:
+    case FUSE_REMOVEXATTR:
+    case FUSE_IOCTL:
+        return true;
+    default:
+        return false;
+    }
+}
+
+// A lock wait may outlast any number of workers.
+static const char *why_not_repeated(struct fuse_slot *slot, const struct fuse_in_header *request)
+{
+    if (slot->progress.has_changed && is_unrepeatable(request))
+        return "it may or may not have taken effect";
+    if (request->opcode != FUSE_SETLKW && ++slot->attempts > FUSE_STATE_ATTEMPTS_MAX)
+        return "several workers ended while they served it";
+    return NULL;
+}
+
+static void repeat(struct fuse_reader *reader, struct fuse_slot *slot)
+{
+    struct fuse_server *server = reader->server;
+    struct fuse_in_header *request = fuse_slot_request(server->state, slot);
+    uint64_t unique = slot->unique;
+    const char *why = why_not_repeated(slot, request);
+    reader->repeated = slot;
+    if (why != NULL) {
+        log_warning(server->volume->log, "a request of process %u (FUSE opcode %u) gets EIO: %s",
+                    request->pid, request->opcode, why);
+        fuse_channel_answer(server->config.descriptor, unique, EIO, NULL, 0);
+    } else if (request->opcode != FUSE_INIT || server->state->init_bytes == 0) {
+        dispatch(reader, request, slot->bytes);
+        fuse_channel_repeat_interrupt(server->config.descriptor, unique);
+    }
+    if (reader->repeated != NULL) // it did not go to the core
+        fuse_slot_free(server->config.state, slot);
+    reader->repeated = NULL;
+}
+
+static int compare_age(const void *a, const void *b)
+{
+    uint64_t first = (*(struct fuse_slot *const *)a)->unique;
+    uint64_t second = (*(struct fuse_slot *const *)b)->unique;
+    return (first > second) - (first < second);
+}
+
+// The kernel refuses the second answer to INIT, which libfuse takes quietly.
+static void repeat_all(struct fuse_reader *reader)
+{
+    struct fuse_state *state = reader->server->state;
+    uint32_t slot_count = fuse_state_count(&state->slot_count, FUSE_STATE_SLOTS), count = 0;
+    struct fuse_slot **left = memory_new((slot_count + 1) * sizeof(struct fuse_slot *));
+    if (state->init_bytes != 0)
+        dispatch(reader, (struct fuse_in_header *)state->init, state->init_bytes);
+    for (uint32_t i = 0; i < slot_count; i++) {
+        if (atomic_load(&state->slots[i].state) >= FUSE_SLOT_WAITING)
+            left[count++] = &state->slots[i];
+    }
+    qsort(left, count, sizeof(struct fuse_slot *), compare_age);
+    for (uint32_t i = 0; i < count; i++)
+        repeat(reader, left[i]);
+    free(left);
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+static void *reader_body(void *argument);
+
+static int start_reader(struct fuse_server *server)
+{
+    int error = 0;
+    pthread_mutex_lock(&server->readers_mutex);
+    uint32_t index = atomic_load(&server->reader_count);
+    if (index < server->config.lane_count && !atomic_load(&server->readers_stop)) {
+        struct fuse_reader *reader = &server->readers[index];
+        reader->server = server;
+        atomic_fetch_add(&server->idle_reader_count, 1);
+        error = pthread_create(&reader->thread, NULL, reader_body, reader);
+        if (error == 0)
+            atomic_store(&server->reader_count, index + 1);
+        else
+            atomic_fetch_sub(&server->idle_reader_count, 1);
+    }
+    pthread_mutex_unlock(&server->readers_mutex);
+    return -error;
+}
+
+// False when the mount is gone.
+static bool serve_next(struct fuse_reader *reader, struct fuse_in_header *buffer)
+{
+    struct fuse_server *server = reader->server;
+    atomic_store_explicit(&reader->is_reading, true, memory_order_relaxed);
+    ssize_t bytes = read(server->config.descriptor, buffer, FUSE_STATE_REQUEST_BYTES);
+    atomic_store_explicit(&reader->is_reading, false, memory_order_relaxed);
+    if (bytes < (ssize_t)sizeof(*buffer)) {
+        if (bytes < 0 && (errno == EINTR || errno == ENOENT || errno == EAGAIN))
+            return true;
+        if (bytes >= 0 || (errno != ENODEV && errno != ECONNABORTED))
+            log_error(server->volume->log, 0, "the FUSE session of %s ended: %s", server->directory,
+                      strerror(bytes < 0 ? errno : EIO));
+        return false;
+    }
+    if (atomic_fetch_sub(&server->idle_reader_count, 1) == 1 &&
+        atomic_load(&server->reader_count) < server->config.lane_count)
+        start_reader(server);
+    dispatch(reader, buffer, (size_t)bytes);
+    atomic_fetch_add(&server->idle_reader_count, 1);
+    return !fuse_session_exited(server->session);
+}
+
+// The buffer's pages are mapped before the first read. A page fault in a process that is being
+// killed fails, and the kernel would then answer the request that it was copying with EIO.
+static void *reader_body(void *argument)
+{
+    struct fuse_reader *reader = argument;
+    struct fuse_server *server = reader->server;
+    uint32_t index = (uint32_t)(reader - server->readers);
+    void *buffer = memset(server->state->lane_buffers[index], 0, FUSE_STATE_REQUEST_BYTES);
+    fuse_state_cover(&server->state->lane_count, index);
+    pthread_setspecific(server->reader_key, reader);
+    if (index == 0)
+        repeat_all(reader);
+    while (!atomic_load(&server->readers_stop)) {
+        if (serve_next(reader, buffer))
+            continue;
+        fuse_session_exit(server->session);
+        fuse_server_stop_readers(server);
+    }
+    atomic_store(&reader->has_ended, true);
+    return NULL;
+}
+
+void fuse_server_stop_readers(struct fuse_server *server)
+{
+    if (!atomic_exchange(&server->readers_stop, true))
+        sem_post(&server->readers_stopped);
+}
+
+static void on_signal(int number)
+{
+    (void)number;
+}
+
+// A signal ends the wait in read(2). It is repeated, because it may come just before the call.
+static void join_readers(struct fuse_server *server)
+{
+    pthread_mutex_lock(&server->readers_mutex);
+    uint32_t count = atomic_load(&server->reader_count), running = count;
+    pthread_mutex_unlock(&server->readers_mutex);
+    while (running > 0) {
+        running = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            running += !atomic_load(&server->readers[i].has_ended);
+            if (atomic_load(&server->readers[i].is_reading))
+                pthread_kill(server->readers[i].thread, SIGURG);
+        }
+        if (running > 0)
+            pause_briefly();
+    }
+    for (uint32_t i = 0; i < count; i++)
+        pthread_join(server->readers[i].thread, NULL);
+}
+
+void fuse_server_run_readers(struct fuse_server *server)
+{
+    sigaction(SIGURG, &(struct sigaction){.sa_handler = on_signal}, NULL);
+    int result = start_reader(server);
+    if (result != 0) {
+        log_error(server->volume->log, 0, "no thread can serve %s: %s", server->directory,
+                  strerror(-result));
+        return;
+    }
+    while (sem_wait(&server->readers_stopped) != 0) {
+    }
+    join_readers(server);
+}

@@ -230,6 +230,7 @@ void check_replay_begins(struct sim_life *life, const struct membership_node *no
 void check_beat_lands(struct sim_life *life)
 {
     struct heartbeat_content content;
+    check_write_landed(life, NULL);
     if (disk_slot(life->sim, life->slot, &content) && content.state != HEARTBEAT_FREE &&
         content.incarnation != life->incarnation)
         sim_fail(life->sim, "a beat of n%u.%" PRIu64 " falls on n%u.%" PRIu64 "'s slot",

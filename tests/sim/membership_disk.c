@@ -152,14 +152,33 @@ static uint64_t draw_latency(struct sim *sim)
     return sim_between(sim, 50 * MS, 1500 * MS);
 }
 
+// Rule 47: the last read of a probe is answered late, and the beat that follows it is let through
+// only if the node has been fenced in between.
+static bool is_probe_at_a_bad_time(const struct disk_io *io, uint64_t *latency_ns)
+{
+    struct sim_life *life = io->life;
+    struct sim *sim = life->sim;
+    const struct lease *lease = &life->heartbeat->lease;
+    struct mailbox_content note;
+    if (lease->until_ns == 0 || lease_is_valid(lease, life_now(life)))
+        return false;
+    if (io->io.type == HEARTBEAT_IO_READ_BEAT && life->probe_is_under_way)
+        *latency_ns = sim_between(sim, 1500 * MS, sim_one_in(sim, 2) ? 2400 * MS : 7000 * MS);
+    life->probe_is_under_way = io->io.type == HEARTBEAT_IO_READ_MAILBOX;
+    return mailbox_decode(sim->disk.mailboxes[life->slot], &sim->geometry, life->slot, &note) ==
+               0 &&
+           note.victim_incarnation == life->incarnation;
+}
+
 // One path of the node stalls, the one of its heartbeat's writes (rule 10a): the next beat lands at
 // once and is answered late, later ones do not land. Data goes on over another path.
 static bool is_stalled(struct disk_io *io, uint64_t *latency_ns)
 {
     struct sim_life *life = io->life;
     struct sim *sim = life->sim;
-    if (io->kind == IO_DATA || io->io.type != HEARTBEAT_IO_WRITE_BEAT || sim->is_healing ||
-        sim->world.now_ns >= life->stall_until_ns)
+    if (io->kind == IO_DATA || sim->is_healing || sim->world.now_ns >= life->stall_until_ns)
+        return false;
+    if (is_probe_at_a_bad_time(io, latency_ns) || io->io.type != HEARTBEAT_IO_WRITE_BEAT)
         return false;
     if (life->stall_has_begun) {
         *latency_ns = 500 * MS;

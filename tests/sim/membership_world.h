@@ -120,6 +120,7 @@ struct sim_life {
     bool heartbeat_io_is_out;
     uint64_t last_epoch;
     struct world_event tick, beat, data, chore, exit, guard, found;
+    bool probe_is_under_way;
     bool stall_has_begun; // see membership_disk.c
     uint64_t stall_until_ns;
     uint64_t slow_until_ns; // all its I/O takes its time

@@ -645,13 +645,13 @@ static void completed_note_back(struct heartbeat_machine *machine, int result, u
     lease_fence_note_durable(&slot->fence, now_ns);
 }
 
+// ABORTED is not final: a slow read may show the slot's previous user, which has left since.
 static void judge_fence(struct heartbeat_machine *machine, struct heartbeat_slot *slot)
 {
-    if (!slot->fences || slot->fence_verdict != LEASE_FENCE_WAITING)
+    if (!slot->fences || slot->fence_verdict == LEASE_FENCE_DONE)
         return;
     slot->fence_verdict = lease_fence_judge(&slot->fence, &machine->config.lease, &slot->watch);
-    if (slot->fence_verdict != LEASE_FENCE_WAITING)
-        slot->note_wanted = false;
+    slot->note_wanted = slot->fence_verdict == LEASE_FENCE_WAITING && !slot->note_written;
 }
 
 static void completed_look(struct heartbeat_machine *machine, int result, uint64_t now_ns)

@@ -219,6 +219,32 @@ static void test_stall_timeout_ends_it(void **state)
     expect_silence(HEARTBEAT_END_STALL);
 }
 
+static void look_at_victim(uint64_t incarnation)
+{
+    struct heartbeat_content content = {.state = HEARTBEAT_RUNNING, .incarnation = incarnation};
+    assert_int_equal(machine.io.type, HEARTBEAT_IO_READ_SLOT);
+    heartbeat_encode(buffer, &geometry, SLOT + 1, &content);
+    heartbeat_machine_completed(&machine, 0, now_ns);
+}
+
+// The read began when the victim's predecessor still had the slot.
+static void test_old_read_does_not_end_a_fence(void **state)
+{
+    (void)state;
+    read_mailbox(0);
+    read_slot(HEARTBEAT_FREE, OTHERS);
+    write_beat();
+    read_mailbox(0);
+    heartbeat_machine_watch(&machine, SLOT + 1, true);
+    expect(HEARTBEAT_IO_READ_SLOT);
+    heartbeat_machine_fence(&machine, SLOT + 1, 8, 0, "it died");
+    look_at_victim(7);
+    expect(HEARTBEAT_IO_READ_SLOT);
+    look_at_victim(8);
+    assert_int_equal(machine.slots[SLOT + 1].fence_verdict, LEASE_FENCE_WAITING);
+    expect(HEARTBEAT_IO_WRITE_NOTE);
+}
+
 int main(void)
 {
 #define TEST(function) cmocka_unit_test_setup(function, setup)
@@ -233,6 +259,7 @@ int main(void)
         TEST(test_recovered_node_does_not_beat),
         TEST(test_old_probe_is_repeated),
         TEST(test_stall_timeout_ends_it),
+        TEST(test_old_read_does_not_end_a_fence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -231,6 +231,10 @@ void check_beat_lands(struct sim_life *life)
 {
     struct heartbeat_content content;
     check_write_landed(life, NULL);
+    // A joiner may die with its first beat in flight, together with all who knew of it. Nothing can
+    // stop that write. It never had a lease, and the next beat of the slot's owner replaces it.
+    if (!life->is_alive && life->heartbeat->state_durable == HEARTBEAT_FREE)
+        return;
     if (disk_slot(life->sim, life->slot, &content) && content.state != HEARTBEAT_FREE &&
         content.incarnation != life->incarnation)
         sim_fail(life->sim, "a beat of n%u.%" PRIu64 " falls on n%u.%" PRIu64 "'s slot",

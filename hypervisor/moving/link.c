@@ -110,11 +110,10 @@ static SSL *make_tls(int socket, bool is_client)
     return tls;
 }
 
-static bool shake_hands(struct section_stream *stream, const struct nodes *nodes,
-                        int (*shake)(SSL *tls))
+static bool shake_hands(struct section_stream *stream, int (*shake)(SSL *tls))
 {
     uint8_t key[NODES_KEY_BYTES];
-    if (!nodes_derive_key(nodes, key, stream->why))
+    if (!nodes_derive_key(key, stream->why))
         return false;
     SSL *tls = stream->context = make_tls(stream->file, shake == SSL_connect);
     stream->read = read_tls;
@@ -128,9 +127,8 @@ static bool shake_hands(struct section_stream *stream, const struct nodes *nodes
         return true;
     return section_stream_fail(stream,
                                SSL_get_error(tls, result) == SSL_ERROR_SSL
-                                   ? "it is no lunvm, or has another key than %s here"
-                                   : "it does not answer with the key %s",
-                               nodes->key_file);
+                                   ? "it is no lunvm, or has another key than corosync has here"
+                                   : "it does not answer with corosync's key");
 }
 
 // --- both ends -----------------------------------------------------------------------------------
@@ -154,15 +152,14 @@ bool link_connect(struct section_stream *stream, const char *node, struct text *
     if (found == NULL || found == &nodes.each[nodes.own])
         return section_stream_fail(stream, "the machine runs there already");
     stream->file = open_socket(found, false, why);
-    return stream->file >= 0 && shake_hands(stream, &nodes, SSL_connect);
+    return stream->file >= 0 && shake_hands(stream, SSL_connect);
 }
 
 bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why)
 {
-    struct nodes nodes;
     tune(socket);
     section_stream_open(stream, socket, peer, why);
-    return nodes_read(&nodes, why) && shake_hands(stream, &nodes, SSL_accept);
+    return shake_hands(stream, SSL_accept);
 }
 
 void link_close(struct section_stream *stream)

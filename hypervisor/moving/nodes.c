@@ -2,51 +2,52 @@
 #include "hypervisor/moving/nodes.h"
 
 #include <corosync/cmap.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <openssl/hmac.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
+#include "fs/base/check.h"
+#include "fs/base/corosync_map.h"
 #include "fs/base/text.h"
 
-// False: there is none, and `to` is as it was.
-static bool get(cmap_handle_t cmap, const char *name, char *to, size_t capacity)
+#define NOT_RUNNING "corosync, which knows the nodes, does not run here"
+
+// The address of the node's first link.
+static bool get_host(cmap_handle_t cmap, unsigned index, char host[NODE_TEXT_BYTES])
 {
-    CLEANUP_FREE char *value = NULL;
-    if (cmap_get_string(cmap, name, &value) != CS_OK)
-        return false;
-    text_copy(to, capacity, value);
-    return true;
+    for (unsigned link = 0; link < COROSYNC_LINKS_MAX; link++) {
+        TEXT(name, 64);
+        text_add(&name, "nodelist.node.%u.ring%u_addr", index, link);
+        if (corosync_map_string(cmap, name.bytes, host, NODE_TEXT_BYTES))
+            return true;
+    }
+    return false;
 }
 
 // Either of both stands for the other.
 static bool get_node(cmap_handle_t cmap, unsigned index, struct node *node)
 {
     TEXT(name, 64);
-    TEXT(address, 64);
     text_add(&name, "nodelist.node.%u.name", index);
-    text_add(&address, "nodelist.node.%u.ring0_addr", index);
-    if (!get(cmap, name.bytes, node->name, NODE_TEXT_BYTES) &&
-        !get(cmap, address.bytes, node->name, NODE_TEXT_BYTES))
+    if (!corosync_map_string(cmap, name.bytes, node->name, NODE_TEXT_BYTES) &&
+        !get_host(cmap, index, node->name))
         return false;
-    return get(cmap, address.bytes, node->address, NODE_TEXT_BYTES) ||
-           get(cmap, name.bytes, node->address, NODE_TEXT_BYTES);
+    if (!get_host(cmap, index, node->address))
+        text_copy(node->address, NODE_TEXT_BYTES, node->name);
+    return true;
 }
 
 bool nodes_read(struct nodes *nodes, struct text *why)
 {
     cmap_handle_t cmap;
-    *nodes = (struct nodes){.key_file = "/etc/corosync/authkey", .own = NODES_MAX};
+    *nodes = (struct nodes){.own = NODES_MAX};
     if (cmap_initialize(&cmap) == CS_OK) {
-        get(cmap, "totem.keyfile", nodes->key_file, sizeof(nodes->key_file));
         cmap_get_uint32(cmap, "nodelist.local_node_pos", &nodes->own);
         while (nodes->count < NODES_MAX && get_node(cmap, nodes->count, &nodes->each[nodes->count]))
             nodes->count++;
         cmap_finalize(cmap);
     }
     if (nodes->own >= nodes->count)
-        text_add(why, "corosync, which knows the nodes, does not run here");
+        text_add(why, NOT_RUNNING);
     return nodes->own < nodes->count;
 }
 
@@ -62,17 +63,20 @@ const struct node *nodes_find(const struct nodes *nodes, const char *name, struc
     return NULL;
 }
 
-bool nodes_derive_key(const struct nodes *nodes, uint8_t key[NODES_KEY_BYTES], struct text *why)
+bool nodes_derive_key(uint8_t key[NODES_KEY_BYTES], struct text *why)
 {
     static const uint8_t purpose[] = "lunvm migration 1";
-    uint8_t secret[4096];
-    CLEANUP_CLOSE int file = open(nodes->key_file, O_RDONLY | O_CLOEXEC);
-    ssize_t length = file >= 0 ? read(file, secret, sizeof(secret)) : -1;
-    bool is_made = length > 0 && HMAC(EVP_sha256(), secret, (int)length, purpose,
-                                      sizeof(purpose) - 1, key, NULL) != NULL;
-    if (!is_made)
-        text_add(why, "corosync's key %s cannot be used: %s", nodes->key_file,
-                 length < 0 ? strerror(errno) : "it is empty");
+    uint8_t secret[COROSYNC_KEY_BYTES_MAX];
+    cmap_handle_t cmap;
+    if (cmap_initialize(&cmap) != CS_OK) {
+        text_add(why, NOT_RUNNING);
+        return false;
+    }
+    size_t length = corosync_map_key(cmap, secret, why);
+    cmap_finalize(cmap);
+    if (length > 0)
+        CHECK(HMAC(EVP_sha256(), secret, (int)length, purpose, sizeof(purpose) - 1, key, NULL) !=
+              NULL);
     explicit_bzero(secret, sizeof(secret));
-    return is_made;
+    return length > 0;
 }

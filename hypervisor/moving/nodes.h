@@ -2,7 +2,6 @@
 // The cluster as corosync on this node knows it: who is where, and the key that all of them have.
 #pragma once
 
-#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -11,17 +10,17 @@ struct text;
 enum { NODES_MAX = 64, NODE_TEXT_BYTES = 256, NODES_KEY_BYTES = 32 };
 
 struct node {
-    char name[NODE_TEXT_BYTES], address[NODE_TEXT_BYTES]; // of ring 0; it may be a name, too
+    char name[NODE_TEXT_BYTES],
+        address[NODE_TEXT_BYTES]; // of its first link; it may be a name, too
 };
 
 struct nodes {
     struct node each[NODES_MAX];
     unsigned count, own; // which one this is
-    char key_file[PATH_MAX];
 };
 
 // All return false, or NULL, with one sentence in `why`.
 bool nodes_read(struct nodes *nodes, struct text *why);
 const struct node *nodes_find(const struct nodes *nodes, const char *name, struct text *why);
 // Made from corosync's for moves alone. The caller wipes it.
-bool nodes_derive_key(const struct nodes *nodes, uint8_t key[NODES_KEY_BYTES], struct text *why);
+bool nodes_derive_key(uint8_t key[NODES_KEY_BYTES], struct text *why);

@@ -224,15 +224,24 @@ static const struct membership_member *member_of_node(const struct membership_st
     return NULL;
 }
 
-// Both ends agree that their link is down: the one with fewer links left goes, else the one with
-// the higher slot. Everybody comes to the same verdict; the leader says it, if it stays.
+// Of two equally connected members the newer mount goes: it may have come with a wrong key or a
+// closed port, and the older one runs guests. Protocol version 1 decides by slot.
+static bool loses_tie(const struct membership *self, const struct membership_member *a,
+                      const struct membership_member *b)
+{
+    if (self->state->view.version >= 2 && a->incarnation != b->incarnation)
+        return a->incarnation > b->incarnation;
+    return a->slot > b->slot;
+}
+
+// Both ends agree that their link is down: the one with fewer links left goes. Everybody comes to
+// the same verdict; the leader says it, if it stays.
 static void judge_link(struct membership *self, const struct membership_member *a,
                        const struct membership_member *b)
 {
     uint32_t lost_a = links_lost(self, a->node_id), lost_b = links_lost(self, b->node_id);
-    const struct membership_member *victim = lost_a != lost_b    ? (lost_a > lost_b ? a : b)
-                                             : a->slot > b->slot ? a
-                                                                 : b;
+    bool a_loses = lost_a != lost_b ? lost_a > lost_b : loses_tie(self, a, b);
+    const struct membership_member *victim = a_loses ? a : b;
     const struct membership_member *leader = membership_state_leader(self->state);
     bool is_victim = membership_member_is(victim, self->config.self);
     bool is_ours = leader != NULL && (membership_member_is(leader, self->config.self) ||

@@ -67,7 +67,7 @@ fail_corosync() {
     wait_until_missed "$1"
     start_corosync "$1"
 }
-mend_corosync() { # the others have fenced it
+mend_corosync() { # the others may have fenced it
     wait_until "$PATIENCE" "$1 to be a member again" has_members "$1" "1 2 3"
     on "$1" sh -c 'pkill -KILL -x lunfsd; pkill -KILL "^lunfsd"; :'
     mount_again "$1"

@@ -239,6 +239,65 @@ static void test_frames_both_ways(void **state)
     assert_false(transport_link_get(world->sides[0].transport, 1, &link));
 }
 
+static bool first_has_come(struct world *world)
+{
+    return world->sides[1].delivered == 1;
+}
+
+// A view may name a new host before this node has read the node list with it.
+static void test_frames_wait_for_the_node_list(void **state)
+{
+    struct world *world = *state;
+    start_side(world, 0, 10, 7);
+    start_side(world, 1, 20, 7);
+    transport_set_nodes(world->sides[0].transport, world->nodes, 1);
+    introduce(world);
+    send_numbered(&world->sides[0], &world->sides[1], 0, 64);
+    transport_set_nodes(world->sides[0].transport, world->nodes, NODES);
+    run_until(world, first_has_come);
+}
+
+static bool has_complained(struct world *world)
+{
+    return world->complaints > 0;
+}
+
+static void test_link_comes_up_when_both_have_the_new_key(void **state)
+{
+    struct world *world = *state;
+    uint8_t authkey[128], key[TRANSPORT_KEY_BYTES];
+    start_side(world, 0, 10, 7);
+    start_side(world, 1, 20, 8);
+    introduce(world);
+    run_until(world, has_complained);
+    assert_false(world->sides[0].is_up);
+    memset(authkey, 8, sizeof(authkey));
+    transport_key_derive(key, authkey, sizeof(authkey), volume_id);
+    transport_set_key(world->sides[0].transport, key);
+    run_until(world, both_are_up);
+}
+
+// The peer has no link 0 and does not listen on link 3, so only link 7 works.
+static void test_any_link_will_do(void **state)
+{
+    struct world *world = *state;
+    struct transport_link link;
+    for (uint32_t i = 0; i < NODES; i++) {
+        struct transport_node *node = &world->nodes[i];
+        node->addresses[7] = node->addresses[0];
+        node->addresses[0] = (struct sockaddr_storage){0};
+        node->address_count = 8;
+    }
+    start_side(world, 1, 20, 7);
+    struct sockaddr_in *unused = (struct sockaddr_in *)&world->nodes[1].addresses[3];
+    *unused = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK + 8)}};
+    start_side(world, 0, 10, 7);
+    introduce(world);
+    run_until(world, both_are_up);
+    assert_true(transport_link_get(world->sides[0].transport, 0, &link));
+    assert_memory_equal(link.address, "127.0.0.2:", 10);
+}
+
 static bool was_cut_and_is_up(struct world *world)
 {
     return world->sides[0].downs >= 1 && world->sides[1].downs >= 1 && both_are_up(world);
@@ -460,6 +519,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_frames_both_ways, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_frames_wait_for_the_node_list, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_link_comes_up_when_both_have_the_new_key, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_any_link_will_do, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cut_and_resume, setup, teardown),
         cmocka_unit_test_setup_teardown(test_wrong_key_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(test_garbage_is_refused_and_the_rest_goes_on, setup,

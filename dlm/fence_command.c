@@ -130,6 +130,10 @@ static void command_try(struct environment_timer *timer)
     fence_command_answered(attempt, FENCE_STATUS_UNKNOWN);
 }
 
+// Rule 26: the other node's head start. It need not cover the I/O bound, which is many minutes on a
+// SAN: if both commands succeed, both hosts are off and no data is lost.
+#define YIELD_NS_MAX ((uint64_t)15 * 1000 * 1000 * 1000)
+
 void fence_command_begin(struct fence_attempt *attempt)
 {
     const struct fence_config *config = attempt->config;
@@ -141,7 +145,7 @@ void fence_command_begin(struct fence_attempt *attempt)
     if (attempt->victim.is_node_up)
         at_ns += config->command_wait_ns;
     if (attempt->victim.yields)
-        at_ns += attempt->victim.yield_ns;
+        at_ns += attempt->victim.yield_ns < YIELD_NS_MAX ? attempt->victim.yield_ns : YIELD_NS_MAX;
     environment_timer_arm(config->environment, &attempt->command_timer, at_ns);
 }
 

@@ -339,6 +339,30 @@ static void test_who_is_shut_out_itself_fences_nobody(void **state)
     end();
 }
 
+static uint64_t first_try_of_yielding_node(bool has_command, uint64_t reservation_key)
+{
+    struct fence_victim victim = {.slot = VICTIM_SLOT,
+                                  .incarnation = VICTIM_INCARNATION,
+                                  .yields = true,
+                                  .yield_ns = 3600 * SECOND_NS};
+    start(false);
+    fence_free(world.fence);
+    world.fence = fence_new(&(struct fence_config){.environment = &world.environment,
+                                                   .guard_socket = world.socket,
+                                                   .has_command = has_command});
+    fence_use_reservations(world.fence, reservation_key);
+    fence_start(world.fence, &victim);
+    end();
+    return world.timer_ns;
+}
+
+static void test_yield_does_not_wait_for_the_io_bound(void **state)
+{
+    (void)state;
+    assert_int_equal(first_try_of_yielding_node(false, OWN_KEY), SECOND_NS / 2);
+    assert_int_equal(first_try_of_yielding_node(true, 0), 15 * SECOND_NS);
+}
+
 static void test_ways_are_named(void **state)
 {
     TEXT(with, 64);
@@ -367,6 +391,7 @@ int main(void)
         cmocka_unit_test(test_key_that_was_gone_is_drained),
         cmocka_unit_test(test_failed_reservation_is_tried_again),
         cmocka_unit_test(test_who_is_shut_out_itself_fences_nobody),
+        cmocka_unit_test(test_yield_does_not_wait_for_the_io_bound),
         cmocka_unit_test(test_ways_are_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -205,6 +205,8 @@ static void *heartbeat_run(void *argument)
             sleep_until(heartbeat, io.wake_ns);
         else
             result = do_io(heartbeat, &io);
+        if (result != 0 && heartbeat->config.filter_error != NULL)
+            result = heartbeat->config.filter_error(heartbeat->config.context, result);
         pthread_mutex_lock(&heartbeat->lock);
         if (io.type == HEARTBEAT_IO_NONE)
             continue;

@@ -41,6 +41,8 @@ struct heartbeat_thread_config {
     void *context;
     // On the heartbeat's own thread; may not block.
     void (*lease_extended)(void *context, uint64_t until_ns);
+    // ... an I/O has failed: returns the error to act on. NULL: the one that the LUN gave.
+    int (*filter_error)(void *context, int error);
     // ... the core has not turned for too long: the guard is to kill this process.
     void (*core_hung)(void *context, uint64_t hung_ns);
     // On the heartbeat's thread, at once when this node must end; shut the gate here.

@@ -34,7 +34,7 @@ enum {
 struct walk {
     const char *sys;
     struct text *layers;
-    bool is_bounded;
+    bool is_bounded, is_multipath;
     long command_s, transport_s; // the longest so far
     device_queues *queues;
 };
@@ -255,7 +255,8 @@ static long slaves_seconds(struct walk *walk, const char *directory, int depth)
     join(path, directory, "slaves");
     DIR *slaves = opendir(path);
     bool adds_up = is_multipath(directory);
-    long total = -1;
+    struct text *layers = walk->layers;
+    long total = -1, count = 0;
     const struct dirent *entry;
     while (slaves != NULL && (entry = readdir(slaves)) != NULL) {
         char slave[PATH_MAX];
@@ -263,11 +264,19 @@ static long slaves_seconds(struct walk *walk, const char *directory, int depth)
             continue;
         join(path, walk->sys, "class/block");
         join(slave, path, entry->d_name);
+        TEXT(part, 300);
+        walk->layers = &part;
         long seconds = block_seconds(walk, slave, depth + 1);
+        walk->layers = layers;
+        if (strstr(layers->bytes, part.bytes) == NULL) // paths are usually alike
+            text_add(layers, "%s%s", layers->length > 0 ? ", " : "", part.bytes);
+        count++;
         total = adds_up ? longer(total, 0) + seconds : longer(total, seconds);
     }
     if (slaves != NULL)
         closedir(slaves);
+    if (adds_up)
+        text_add(layers, ", paths: %ld", count);
     return total;
 }
 
@@ -278,6 +287,7 @@ static long multipath_seconds(struct walk *walk, const char *directory)
     unsigned major, minor;
     if (!is_multipath(directory))
         return 0;
+    walk->is_multipath = true;
     bool has_number = read_line(directory, "dev", number, sizeof(number)) &&
                       sscanf(number, "%u:%u", &major, &minor) == 2;
     if (has_number && !walk->queues(makedev(major, minor)))
@@ -330,6 +340,7 @@ void device_timeouts_read_in(const char *sys, dev_t device, device_queues *queue
     timeouts->io_max_ms = (uint64_t)(seconds > 0 ? seconds : 1) * 1000;
     timeouts->command_ms = (uint64_t)longer(walk.command_s, 1) * 1000;
     timeouts->try_ms = timeouts->command_ms + (uint64_t)walk.transport_s * 1000;
+    timeouts->is_multipath = walk.is_multipath;
     timeouts->is_bounded = walk.is_bounded && seconds < FOR_EVER_S;
 }
 

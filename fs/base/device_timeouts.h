@@ -15,6 +15,7 @@
 
 struct device_timeouts {
     bool is_bounded;     // else some layer queues for ever
+    bool is_multipath;   // a device-mapper multipath map is among the layers
     uint64_t io_max_ms;  // if bounded: what all layers together may take
     uint64_t command_ms; // how long the LUN may work on one command
     uint64_t try_ms; // that and one recovery of a SCSI transport: what the offline tools allow for

@@ -56,11 +56,6 @@ static bool is_multipath(dev_t device)
     return read_attribute(device, "dm/uuid", uuid) && strncmp(uuid, "mpath-", 6) == 0;
 }
 
-bool reservation_device_is_multipath(int descriptor)
-{
-    return is_multipath(number_of(descriptor));
-}
-
 // --- paths ---------------------------------------------------------------------------------------
 
 // A command to a path that the transport is recovering would wait for that.

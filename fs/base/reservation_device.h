@@ -12,10 +12,6 @@
 // reservations shows when one is asked for.
 bool reservation_device_is_lun(int descriptor);
 
-// Whether it is a device-mapper multipath map, where a conflict may only mean that one path has no
-// key yet.
-bool reservation_device_is_multipath(int descriptor);
-
 // The commands of a device that is open for as long as they are used. They need CAP_SYS_ADMIN and
 // CAP_SYS_RAWIO. Each waits for the LUN.
 struct reservation_commands reservation_device_commands(int descriptor);

@@ -38,6 +38,7 @@ struct cluster_config {
     bool has_fence_command;
     bool allows_lease; // lease fencing is safe on this device, or the administrator said so
     enum reservation_use reservations;
+    bool is_multipath;   // some LUN is a device-mapper multipath map
     uint64_t command_ns; // how long this host lets the LUN work on one command
     struct lease_config lease;
     uint64_t stall_grace_ns; // how long a member whose LUN is stalled may block other nodes
@@ -86,9 +87,6 @@ void cluster_volume_drained(struct cluster *cluster);
 bool cluster_is_writing(const struct cluster *cluster);
 // The LUN has refused a write of this life: others have fenced it, so it ends for good.
 void cluster_shut_out(struct cluster *cluster);
-// The LUN has refused a write over a path that may only lack the key. Gives the key to such paths,
-// or calls cluster_shut_out if the node is fenced. The caller retries the write.
-void cluster_write_refused(struct cluster *cluster);
 // The clean leave, after volume_stop. Frees the cluster. 0 or an error. Waits.
 int cluster_leave(struct cluster *cluster);
 // After a failure and volume_abandon, or a join that the caller gives up. Frees the cluster.

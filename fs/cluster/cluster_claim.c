@@ -67,7 +67,7 @@ static void beat(void *argument)
     if (result == 0)
         result = claim_beat(&cluster->claim);
     cluster->keeps_claim = false;
-    if (result == -EBADE)
+    if (gate_filter_conflict(cluster->config.volume->gate, result) == -EBADE)
         result = -ERROR_SHUT_OUT;
     if (result != 0 && error_is_check(result) && !cluster->is_closing)
         cluster_fail(cluster, result, "keeping the claim on the volume");

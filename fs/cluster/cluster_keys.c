@@ -49,6 +49,8 @@ static void ask(struct cluster *cluster, enum reservation_action action, uint64_
     };
     if (guard_message_send(cluster->config.guard_socket, &request) == 0)
         cluster->keys.asked = action;
+    else if (action == RESERVATION_REPAIR) // nothing can tell the conflict from a fence
+        cluster_shut_out(cluster);
 }
 
 // Peers reserve one period after they have seen the last key: its owner is still verifying it.
@@ -81,12 +83,13 @@ static void note_state(struct cluster *cluster, int result)
 
 // A missing key is final only after a refused write. A periodic check may also meet a LUN that is
 // just joining or leaving the volume, and the next heartbeat finds out about a fence anyway.
+// -EPIPE: the helper is gone, so no path will get a key any more.
 static void checked(struct cluster *cluster, enum reservation_action action, int result)
 {
     if (result == 0 || result == -ENOKEY || result == -ENOLCK)
         note_state(cluster, result);
     plan(cluster, RESERVATION_CHECK, result == 0 ? CHECK_NS : SOON_NS);
-    if (result == -EBADE && action == RESERVATION_REPAIR) {
+    if (action == RESERVATION_REPAIR && (result == -EBADE || result == -EPIPE)) {
         cluster_shut_out(cluster);
     } else if (result == -ENOKEY) {
         cluster->keys.round_wanted = mailbox_rounds(cluster) + 2;
@@ -134,24 +137,14 @@ static bool is_due(const struct cluster *cluster)
 void cluster_keys_tick(struct cluster *cluster)
 {
     struct cluster_keys *keys = &cluster->keys;
+    struct gate *gate = cluster->config.volume->gate;
     if (!is_kept(cluster) || keys->asked != 0)
         return;
-    if (keys->was_refused) {
+    if (atomic_exchange(&gate->has_conflict, false)) {
         ask(cluster, RESERVATION_REPAIR, 0);
-        keys->was_refused = keys->asked == 0;
     } else if (is_due(cluster)) {
         ask(cluster, keys->next != 0 ? keys->next : RESERVATION_CHECK, 0);
     }
-}
-
-void cluster_write_refused(struct cluster *cluster)
-{
-    if (cluster->reservation_key == 0) {
-        cluster_shut_out(cluster);
-        return;
-    }
-    cluster->keys.was_refused = true;
-    cluster_keys_tick(cluster);
 }
 
 void cluster_fence_warning_to_text(const struct cluster *cluster, struct text *text)

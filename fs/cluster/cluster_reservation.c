@@ -148,6 +148,7 @@ int cluster_reservation_register(struct cluster *cluster)
     if (result != 0)
         return refused(cluster, result);
     cluster->reservation_key = key;
+    atomic_store(&cluster->config.volume->gate->retries_conflicts, cluster->config.is_multipath);
     log_notice(cluster->config.log, "%s: registered with the key 0x%llx",
                cluster->config.device->name, (unsigned long long)key);
     return 0;

@@ -47,7 +47,6 @@ struct cluster_keys {
     uint64_t next_ns;
     uint64_t round_wanted; // of the mailbox, before a key is restored
     uint32_t member_index; // whose key is looked for next
-    bool was_refused;      // a write, since the last repair began
     bool is_unreserved;
 };
 #define CLUSTER_KEYS_REQUEST UINT32_MAX // the id of its requests to the guard

@@ -62,6 +62,12 @@ static void ended(void *context, int error, const char *reason)
     presence->config.ended(presence->config.context, error, reason);
 }
 
+static int filter_error(void *context, int error)
+{
+    const struct presence *presence = context;
+    return gate_filter_conflict(presence->config.gate, error);
+}
+
 static void changed(void *context)
 {
     struct presence *presence = context;
@@ -137,6 +143,7 @@ static int start_heartbeat(struct presence *presence, uint64_t recovered_incarna
         .log = config->log,
         .context = presence,
         .lease_extended = lease_extended,
+        .filter_error = filter_error,
         .core_hung = core_hung,
         .ended_now = ended_now,
         .ended = ended,

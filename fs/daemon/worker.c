@@ -348,6 +348,7 @@ static int join_cluster(struct worker *worker)
         .allows_lease = worker->allows_lease,
         .reservations =
             worker->luns.are_luns ? worker->context->options->reservations : RESERVATIONS_OFF,
+        .is_multipath = worker->luns.timeouts.is_multipath,
         .command_ns = worker->luns.timeouts.command_ms * 1000000,
         .lease = worker->lease,
         .stall_grace_ns = (uint64_t)worker->context->options->stall_grace_ms * 1000000,

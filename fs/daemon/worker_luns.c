@@ -72,6 +72,7 @@ static int check_timeouts(struct worker_luns *luns, const struct candidate *cand
     struct device_timeouts *all = &luns->timeouts;
     bool is_slower = (all->is_bounded && !its->is_bounded) ||
                      (its->is_bounded && its->io_max_ms > all->io_max_ms);
+    all->is_multipath = all->is_multipath || its->is_multipath;
     all->command_ms = its->command_ms > all->command_ms ? its->command_ms : all->command_ms;
     if (!is_slower)
         return 0;

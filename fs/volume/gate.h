@@ -10,6 +10,7 @@
 // away.
 #pragma once
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -24,6 +25,8 @@ struct gate {
     _Atomic bool is_barred; // the lease is about to expire, or has
     _Atomic uint64_t
         barrier_until_ns; // the guard may rely on the barrier until then; 0: no barrier
+    // For fs/cluster/cluster_keys.c.
+    _Atomic bool retries_conflicts, has_conflict;
 };
 
 static inline void gate_init(struct gate *gate)
@@ -33,6 +36,19 @@ static inline void gate_init(struct gate *gate)
     atomic_init(&gate->beat_ns, 0);
     atomic_init(&gate->is_barred, false);
     atomic_init(&gate->barrier_until_ns, 0);
+    atomic_init(&gate->retries_conflicts, false);
+    atomic_init(&gate->has_conflict, false);
+}
+
+// Rule 51: on a multipath map a reservation conflict may only mean that one path has no key yet.
+// Notes it for the cluster, which asks the LUN, and returns a path error, which is retried. Returns
+// any other result unchanged. Any thread.
+static inline int gate_filter_conflict(struct gate *gate, int result)
+{
+    if (result != -EBADE || !atomic_load(&gate->retries_conflicts))
+        return result;
+    atomic_store(&gate->has_conflict, true);
+    return -ENOLINK;
 }
 
 // Whether no other node can have fenced this one by its lease. Any thread.

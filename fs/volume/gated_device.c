@@ -90,6 +90,7 @@ static void completed(struct block_request *inner, int result)
     if (changes && device->writes != NULL)
         write_log_note(device->writes, inner->offset, inner->length);
     device->in_flight--;
+    result = gate_filter_conflict(device->gate, result);
     request->has_succeeded = result == 0;
     // Without a lease this node may be fenced, and the blocks that it read may be another file's.
     bool is_doubtful = result == 0 && inner->operation == BLOCK_READ &&

@@ -3,7 +3,7 @@
 // the end of such a period. fs/volume/gated_device.c holds the requests.
 //
 //   error                        retried
-//   reservation conflict         never: this node is fenced
+//   reservation conflict         never: this node is fenced (but see gate_filter_conflict)
 //   medium error, bad request    never: another try gets the same answer
 //   ENOSPC (a full thin pool)    until the timeout; an impatient write until the pool has been full
 //                                for 30 s

@@ -168,6 +168,7 @@ static int join(struct ring3_life *life)
         .has_fence_command = life->ring3->has_fence_command,
         .allows_lease = true,
         .reservations = life->ring3->has_reservations ? RESERVATIONS_ON : RESERVATIONS_OFF,
+        .is_multipath = life->ring3->options.seed % 4 >= 2,
         .command_ns = life->ring3->io_max_ns,
         .lease = life->lease,
         .stall_grace_ns = life->ring3->stall_grace_ns,

@@ -122,6 +122,7 @@ static void test_multipath_that_fails_is_bounded(void **state)
     assert_int_equal(timeouts.io_max_ms, PATH_MS);
     assert_int_equal(timeouts.command_ms, 30000);
     assert_int_equal(timeouts.try_ms, 150000);
+    assert_true(timeouts.is_multipath);
 }
 
 static void test_multipath_that_queues_is_not(void **state)

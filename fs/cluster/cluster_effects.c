@@ -95,13 +95,16 @@ static int take_over(struct cluster *cluster, uint32_t *slot, struct recovery_vi
         .geometry = &cluster->config.volume->geometry,
         .lease = cluster->config.lease,
         .node_id = cluster->corosync_config->node_id,
+        .is_fenced = cluster->reservation_key != 0,
         .keep_claim = keep_claim,
         .context = cluster,
     };
     if (!cluster->config.allows_lease && cluster->reservation_key == 0)
         return -ERROR_VOLUME_SLOTS;
     log_notice(cluster->config.log, SLOT_TAKEOVER_NOTICE, cluster->survey.slot_count);
-    int result = slot_takeover_wait(&takeover, &cluster->survey, slot);
+    int result = cluster_reservation_drain(cluster);
+    if (result == 0)
+        result = slot_takeover_wait(&takeover, &cluster->survey, slot);
     if (result == 0)
         *before =
             (struct recovery_victim){*slot, cluster->survey.slots[*slot].heartbeat.incarnation};

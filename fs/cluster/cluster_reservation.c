@@ -190,6 +190,26 @@ int cluster_reservation_clear(struct cluster *cluster)
     return result == 0 ? claim_confirm(&cluster->claim) : result;
 }
 
+// As a fence does for a key that was gone already (dlm/fence_reservation.c).
+int cluster_reservation_drain(struct cluster *cluster)
+{
+    struct environment *environment = cluster->config.environment;
+    if (cluster->reservation_key == 0)
+        return 0;
+    int result = ask(cluster, RESERVATION_DRAIN, cluster->reservation_key);
+    if (result != -EOPNOTSUPP && result != -EIO)
+        return result;
+    uint64_t until_ns = environment_boot_ns(environment) + cluster->config.command_ns;
+    cluster->claim.wait =
+        (struct claim_wait){"the LUN cannot confirm that earlier writes have ended", until_ns};
+    do {
+        environment_sleep(environment, cluster->config.lease.beat_ns);
+        result = cluster->is_closing ? -ECANCELED : claim_beat(&cluster->claim);
+    } while (result == 0 && environment_boot_ns(environment) < until_ns);
+    cluster->claim.wait = (struct claim_wait){0};
+    return result;
+}
+
 // --- LUNs that join a mounted volume ---------------------------------------------------------
 
 // Whether this life may still be a member shows with its next beat, after which it uses the LUN

@@ -190,6 +190,8 @@ int cluster_claim_release(struct cluster *cluster);
 int cluster_reservation_register(struct cluster *cluster);
 int cluster_reservation_renew(struct cluster *cluster); // a joiner with its slot
 int cluster_reservation_clear(struct cluster *cluster); // with the claim just taken
+// After that: returns when no write sent under a key that is gone can land. Keeps the claim.
+int cluster_reservation_drain(struct cluster *cluster);
 // The view's features may have changed.
 void cluster_reservation_follow(struct cluster *cluster);
 bool cluster_reservations_are_on(const struct cluster *cluster);

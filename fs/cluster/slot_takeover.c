@@ -41,7 +41,7 @@ static int look_at_all(const struct slot_takeover *takeover, struct watches *wat
             return result;
         const struct lease_watch *watch = &watches->slots[slot];
         struct lease_config lease = lease_config_of_peer(&takeover->lease, &watch->last);
-        if (lease_watch_silent_ns(watch) < lease_silence_ns(&lease))
+        if (!takeover->is_fenced && lease_watch_silent_ns(watch) < lease_silence_ns(&lease))
             *all_silent = false;
     }
     return 0;

@@ -31,6 +31,8 @@ struct slot_takeover {
     const struct geometry *geometry;
     struct lease_config lease;
     uint32_t node_id; // whose old slot is preferred
+    // All other keys are preempted and the LUN is drained, so no silence is needed.
+    bool is_fenced;
     // Once a beat: keeps the claim. 0, or the error that ends the try. NULL: somebody else does.
     int (*keep_claim)(void *context);
     void *context;

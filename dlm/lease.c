@@ -150,7 +150,8 @@ uint64_t lease_silence_ns(const struct lease_config *config)
 {
     if (SABOTAGE(fence_wait_short))
         return config->lease_ns / 2;
-    return config->lease_ns + config->drift_ns + config->io_max_ns;
+    return config->lease_ns + config->drift_ns +
+           (SABOTAGE(landing_not_awaited) ? 0 : config->io_max_ns);
 }
 
 // The victim says itself that it has drained: 'stopped', or 'free' after a clean leave.

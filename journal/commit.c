@@ -9,6 +9,7 @@
 // handles drain gets a record of its own; else it rides along.
 #include "fs/base/check.h"
 #include "fs/base/error.h"
+#include "fs/base/sabotage.h"
 #include "journal/state.h"
 
 // --- the committer ---------------------------------------------------------------------------
@@ -182,7 +183,7 @@ static int commit_and_flush(struct journal *journal, uint64_t ticket)
 {
     uint64_t flush = journal_barrier_ticket(&journal->barrier);
     int result = journal_commit_reach(journal, ticket);
-    if (result < 0)
+    if (result < 0 || SABOTAGE(sync_skips_cache_flush))
         return result;
     result = journal_barrier_reach(&journal->barrier, flush);
     if (result < 0)

@@ -5,6 +5,7 @@
 
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
+#include "fs/base/sabotage.h"
 #include "fs/format/boot_signature.h"
 
 int format_ag_map_extend(struct block_device *device, struct scheduler *scheduler,
@@ -35,7 +36,9 @@ static int store_at(struct block_device *device, struct scheduler *scheduler, ui
     format_superblock_encode(disk, geometry, block);
     format_block_seal(disk, version);
     int result = block_device_write(device, scheduler, block * BLOCK_BYTES, disk, BLOCK_BYTES);
-    return result != 0 ? result : block_device_flush(device, scheduler);
+    return result != 0 || SABOTAGE(superblock_copy_unflushed)
+               ? result
+               : block_device_flush(device, scheduler);
 }
 
 static bool is_renamed(const struct geometry *before, const struct geometry *after)

@@ -7,6 +7,7 @@
 #include "fs/base/block_device.h"
 #include "fs/base/error.h"
 #include "fs/base/lamport.h"
+#include "fs/base/sabotage.h"
 #include "fs/volume/volume.h"
 
 bool superblock_is_ours(const struct volume *volume, const struct format_superblock_place *place)
@@ -25,7 +26,9 @@ int superblock_write(struct volume *volume, const struct format_superblock_place
     int result = block_device_write(volume->device, volume->scheduler, place->block * BLOCK_BYTES,
                                     disk, BLOCK_BYTES);
     free(disk);
-    return result != 0 ? result : block_device_flush(volume->device, volume->scheduler);
+    return result != 0 || SABOTAGE(superblock_feature_unflushed)
+               ? result
+               : block_device_flush(volume->device, volume->scheduler);
 }
 
 struct feature_change {

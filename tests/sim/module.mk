@@ -148,7 +148,7 @@ RING3_SIM_SOURCES := tests/sim/ring3_check.c tests/sim/ring3_check_fenced.c test
                      tests/sim/ring3_faults_disk.c tests/sim/ring3_faults_network.c \
                      tests/sim/ring3_faults_outage.c tests/sim/ring3_faults_nodes.c tests/sim/ring3_files.c \
                      tests/sim/ring3_freeze.c tests/sim/ring3_grow.c tests/sim/ring3_guard.c tests/sim/ring3_harm.c \
-                     tests/sim/ring3_end.c tests/sim/ring3_heartbeat.c tests/sim/ring3_history.c \
+                     tests/sim/ring3_end.c tests/sim/ring3_drills.c tests/sim/ring3_heartbeat.c tests/sim/ring3_history.c \
                      tests/sim/ring3_life.c tests/sim/ring3_luns.c tests/sim/ring3_machine.c tests/sim/ring3_move.c tests/sim/ring3_removal.c tests/sim/ring3_model.c \
                      tests/sim/ring3_acl.c tests/sim/ring3_attributes.c tests/sim/ring3_lane.c \
                      tests/sim/ring3_looks.c tests/sim/ring3_projects.c tests/sim/ring3_protection.c tests/sim/ring3_quota.c tests/sim/ring3_set_id.c tests/sim/ring3_space.c \

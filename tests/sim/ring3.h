@@ -90,6 +90,7 @@ struct ring3_options {
     bool has_reservations;    // the LUN, whatever the seed says
     bool has_guest;           // ring3_guest.c
     bool has_removal;         // ring3_removal.c
+    bool has_drills;          // ring3_drills.h
     bool is_short;            // a few seconds, some operations, one fault
     bool is_lean;             // short, and as cheap as can be: for very many (ring3_has_extras)
     FILE *trace;              // NULL: none

@@ -17,6 +17,7 @@
 #include "tests/sim/disk.h"
 #include "tests/sim/ring2_node.h"
 #include "tests/sim/ring3.h"
+#include "tests/sim/ring3_drills.h"
 #include "tests/sim/ring3_quota.h"
 #include "tests/sim/ring3_tree.h"
 
@@ -56,7 +57,7 @@ uint64_t ring3_between(struct ring3 *ring3, uint64_t low_ns, uint64_t high_ns)
 
 bool ring3_has_extras(const struct ring3 *ring3)
 {
-    return !ring3->options.is_lean || ring3->options.seed % 25 == 0;
+    return !ring3->options.is_lean || (ring3->options.seed % 25 == 0 && !ring3->options.has_drills);
 }
 
 void ring3_arm_in(struct ring3 *ring3, struct world_event *event, uint64_t in_ns)
@@ -89,7 +90,7 @@ static void format_volume(struct ring3 *ring3)
         .size_bytes = geometry.size_bytes + ring3_grow_rest(ring3) +
                       ring3_moves_room(ring3, geometry.size_bytes),
         .sector_bytes = random_one_in(random, 3) ? 4096 : 512,
-        .has_volatile_cache = !random_one_in(random, 4),
+        .has_volatile_cache = !random_one_in(random, 4) || ring3->options.has_drills,
         .latency_ns_min = 10000,
         .latency_ns_max = 800000,
         .late_ns_max = ring3->late_ns_max,
@@ -152,6 +153,7 @@ static void begin(struct ring3 *ring3, const struct ring3_options *options)
     ring3->faults_left = options->fault_count == UINT_MAX ? faults : options->fault_count;
     ring3->client_count = ring3->machine_count < 4 ? 4 : ring3->machine_count;
     ring3->result.machine_count = ring3->machine_count;
+    ring3_drills_plan(ring3);
     LIST_INIT(&ring3->lives);
     LIST_INIT(&ring3->sequels);
     ring3_memories_init(&ring3->memories);
@@ -404,7 +406,7 @@ static void run_parts(struct ring3 *ring3)
     if (!use_new_groups(ring3))
         return;
     ring3->result.virtual_ns = ring3->world->now_ns - began_ns;
-    if (!ring3_unmount_all(ring3, bound_ns(ring3)))
+    if (!ring3_drills_run(ring3) || !ring3_unmount_all(ring3, bound_ns(ring3)))
         return;
     ring3->result.refused_writes = sim_disk_counts_get(ring3->disk).refused_count;
     ring3_reservations_check(ring3);

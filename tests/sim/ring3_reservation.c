@@ -157,8 +157,8 @@ static void tell(struct ring3_request *request)
 // Aborting takes a while at times, always less than an I/O may.
 static uint64_t draw_abort_ns(struct ring3 *ring3)
 {
-    return random_one_in(&ring3->world->random, 2) ? ring3_between(ring3, 0, ring3->io_max_ns / 2)
-                                                   : 0;
+    uint64_t most_ns = ring3->options.has_drills ? ring3->late_ns_max : ring3->io_max_ns;
+    return random_one_in(&ring3->world->random, 2) ? ring3_between(ring3, 0, most_ns / 2) : 0;
 }
 
 static void fires(struct world_event *event)

@@ -74,6 +74,10 @@ static bool take(void *context, int option, char *argument)
     case 'R':
         options->has_removal = true;
         return true;
+    case 'D':
+        options->has_drills = options->is_short = options->is_lean = true;
+        options->fault_count = 0;
+        return true;
     case 't':
         program->prints_table = true;
         return true;
@@ -136,7 +140,10 @@ static void describe(const void *context, const char *line, char text[SEEDS_OPTI
         snprintf(operations, sizeof(operations), " --operations %u", options->operation_count);
     if (options->fault_count != UINT_MAX)
         snprintf(faults, sizeof(faults), " --faults %u", options->fault_count);
-    snprintf(text, SEEDS_OPTIONS_BYTES, "%s%s%s%s%s%s%s", options->is_lean ? " --lean" : size,
+    snprintf(text, SEEDS_OPTIONS_BYTES, "%s%s%s%s%s%s%s",
+             options->has_drills ? " --drills"
+             : options->is_lean  ? " --lean"
+                                 : size,
              options->has_reservations ? " --reservations" : "",
              options->has_guest ? " --guest" : "", options->has_removal ? " --removal" : "",
              machines, operations, faults);
@@ -171,26 +178,21 @@ static bool report(const void *context, const void *sum, uint64_t first, uint64_
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"short", no_argument, NULL, 'b'},
-                                            {"lean", no_argument, NULL, 'l'},
-                                            {"machines", required_argument, NULL, 'm'},
-                                            {"operations", required_argument, NULL, 'o'},
-                                            {"faults", required_argument, NULL, 'f'},
-                                            {"only", required_argument, NULL, 'y'},
-                                            {"sabotage", required_argument, NULL, 'x'},
-                                            {"reservations", no_argument, NULL, 'z'},
-                                            {"guest", no_argument, NULL, 'G'},
-                                            {"removal", no_argument, NULL, 'R'},
-                                            {"table", no_argument, NULL, 't'},
-                                            {"no-empty-cell", no_argument, NULL, 'e'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"short", no_argument, NULL, 'b'},          {"lean", no_argument, NULL, 'l'},
+        {"machines", required_argument, NULL, 'm'}, {"operations", required_argument, NULL, 'o'},
+        {"faults", required_argument, NULL, 'f'},   {"only", required_argument, NULL, 'y'},
+        {"sabotage", required_argument, NULL, 'x'}, {"reservations", no_argument, NULL, 'z'},
+        {"guest", no_argument, NULL, 'G'},          {"removal", no_argument, NULL, 'R'},
+        {"drills", no_argument, NULL, 'D'},         {"table", no_argument, NULL, 't'},
+        {"no-empty-cell", no_argument, NULL, 'e'},  {NULL, 0, NULL, 0}};
     struct program context = {.options = {.fault_count = UINT_MAX,
                                           .faults = RING3_FAULTS_ALL,
                                           .scheduler = ring3_scheduler_new()}};
     const struct seeds_program program = {
         .name = "ring3-sim",
         .usage = "[--short|--lean] [--machines N] [--operations N]\n"
-                 "       [--faults N] [--only FAULT,...] [--reservations] [--table]\n"
+                 "       [--faults N] [--only FAULT,...] [--reservations] [--drills] [--table]\n"
                  "       [--no-empty-cell] [--sabotage SWITCH]",
         .options = options,
         .context = &context,

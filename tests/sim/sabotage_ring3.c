@@ -78,6 +78,13 @@ static bool run_outages(uint64_t seed, void **context, char failure[HUNT_FAILURE
     return run_with(options, context, failure);
 }
 
+static bool run_drill(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    struct ring3_options options = {
+        .seed = seed, .has_drills = true, .is_short = true, .is_lean = true};
+    return run_with(options, context, failure);
+}
+
 // A guest that moves outlives workers.
 static bool run_guest(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {
@@ -173,8 +180,15 @@ int main(int argc, char **argv)
                                         .prefixes = stalls,
                                         .seconds_max = 600,
                                         .run = run_outages};
+    static const char *const drilled[] = {"sync_skips_", "superblock_", "landing_", NULL};
+    static const struct hunt drills = {.subject = "whole nodes: drills",
+                                       .prefixes = drilled,
+                                       .seconds_max = 600,
+                                       .run = run_drill,
+                                       .sentence = "drill: "};
     int status = hunt_main(&hunt, argc, argv);
     status |= hunt_main(&outages, argc, argv);
+    status |= hunt_main(&drills, argc, argv);
     status |= hunt_main(&guest, argc, argv);
     status |= hunt_main(&reserved, argc, argv);
     status |= hunt_main(&moving, argc, argv);

@@ -226,17 +226,22 @@ void check_replay_begins(struct sim_life *life, const struct membership_node *no
                  node->node_id, node->incarnation);
 }
 
+// A joiner may die with its first beat in flight, together with all who knew of it. Nothing can
+// stop that write. It never had a lease, and the next beat of the slot's owner replaces it.
+static bool died_over_its_first_beat(const struct sim_life *life)
+{
+    return life != NULL && !life->is_alive && life->heartbeat != NULL &&
+           life->heartbeat->state_durable == HEARTBEAT_FREE;
+}
+
 // A beat of an old life must not fall on the slot's next one.
 void check_beat_lands(struct sim_life *life)
 {
     struct heartbeat_content content;
     check_write_landed(life, NULL);
-    // A joiner may die with its first beat in flight, together with all who knew of it. Nothing can
-    // stop that write. It never had a lease, and the next beat of the slot's owner replaces it.
-    if (!life->is_alive && life->heartbeat->state_durable == HEARTBEAT_FREE)
-        return;
     if (disk_slot(life->sim, life->slot, &content) && content.state != HEARTBEAT_FREE &&
-        content.incarnation != life->incarnation)
+        content.incarnation != life->incarnation && !died_over_its_first_beat(life) &&
+        !died_over_its_first_beat(sim_life_of(life->sim, content.node_id, content.incarnation)))
         sim_fail(life->sim, "a beat of n%u.%" PRIu64 " falls on n%u.%" PRIu64 "'s slot",
                  life->process.node_id, life->incarnation, content.node_id, content.incarnation);
 }

@@ -64,21 +64,22 @@ static void continue_outage(struct sequel *sequel)
             ring3_machine_set_path(machine, &(struct ring3_path){0});
         return;
     }
-    if (sequel->count != 0 && machine->life != NULL)
+    if (sequel->count == 0)
+        ring3_machine_set_path(machine,
+                               &(struct ring3_path){.failing = ALL_OPERATIONS, .error_one_in = 1});
+    else if (machine->life != NULL)
         ring3_life_stall(machine->life, now_ns + 2 * STEP_MS * RING3_MS);
     if (machine->was_cut_off && sequel->ring3->outage_is_cutoff)
         check_blocking(machine);
     sequel->again_in_ns = STEP_MS * RING3_MS;
 }
 
-static void begin_outage(struct ring3_machine *machine, uint64_t for_ns, bool is_held)
+static void plan_outage(struct ring3_machine *machine, uint64_t in_ns, uint64_t end_in_ns,
+                        bool is_held)
 {
     struct ring3 *ring3 = machine->ring3;
-    uint64_t until_ns = ring3->world->now_ns + for_ns;
-    if (!is_held)
-        ring3_machine_set_path(machine,
-                               &(struct ring3_path){.failing = ALL_OPERATIONS, .error_one_in = 1});
-    struct sequel *sequel = ring3_later(ring3, machine, continue_outage, 1);
+    uint64_t until_ns = ring3->world->now_ns + end_in_ns;
+    struct sequel *sequel = ring3_later(ring3, machine, continue_outage, in_ns);
     sequel->value = until_ns;
     sequel->count = is_held;
     machine->unblocked_ns = ring3->world->now_ns;
@@ -109,13 +110,20 @@ bool ring3_fault_outage(struct ring3 *ring3, struct ring3_machine *machine)
         return false;
     ring3->outage_is_cutoff = false;
     if (ring3_fault_choose(ring3, 3) == 0) {
-        begin_outage(machine, ring3_fault_between(ring3, grace_ms / 4, grace_ms * 2 / 3), is_held);
+        plan_outage(machine, 0, ring3_fault_between(ring3, grace_ms / 4, grace_ms * 2 / 3),
+                    is_held);
         return true;
     }
-    uint64_t common_ns = ring3_fault_between(ring3, grace_ms / 4, 3 * grace_ms);
-    for (unsigned i = 0; i < ring3->machine_count; i++)
-        begin_outage(&ring3->machines[i], common_ns + ring3_fault_between(ring3, 0, grace_ms / 2),
-                     is_held);
+    // One node is the first to lose the LUN and the last to get it back: others ask for its locks.
+    uint64_t common_ns = ring3_fault_between(ring3, grace_ms, 3 * grace_ms);
+    plan_outage(machine, 0, common_ns + grace_ms / 2 * RING3_MS, is_held);
+    for (unsigned i = 0; i < ring3->machine_count; i++) {
+        if (&ring3->machines[i] == machine)
+            continue;
+        uint64_t in_ns = ring3_fault_between(ring3, 0, grace_ms / 3);
+        plan_outage(&ring3->machines[i], in_ns,
+                    common_ns + ring3_fault_between(ring3, 0, grace_ms / 2), is_held);
+    }
     return true;
 }
 
@@ -125,7 +133,7 @@ bool ring3_fault_cutoff(struct ring3 *ring3, struct ring3_machine *machine)
     if (!may_begin(ring3) || machine->life == NULL)
         return false;
     ring3->outage_is_cutoff = machine->was_cut_off = true;
-    begin_outage(machine, ring3_fault_between(ring3, 2 * grace_ms, 4 * grace_ms),
-                 ring3_fault_choose(ring3, 2) == 0);
+    plan_outage(machine, 0, ring3_fault_between(ring3, 2 * grace_ms, 4 * grace_ms),
+                ring3_fault_choose(ring3, 2) == 0);
     return true;
 }

@@ -144,16 +144,26 @@ static time_t seconds_now(void)
     return now.tv_sec;
 }
 
+// 0: without limit.
+static long device_timeout_s(void)
+{
+    const char *given = getenv("LUNFS_DEVICE_TIMEOUT");
+    char *end = NULL;
+    long seconds = given != NULL ? strtol(given, &end, 10) : -1;
+    return seconds >= 0 && end != given && *end == '\0' ? seconds : DEVICE_WAIT_S;
+}
+
 static bool wait_for_device(const char *tag, char device[PATH_MAX], struct text *why)
 {
-    time_t until = seconds_now() + DEVICE_WAIT_S;
+    time_t began = seconds_now();
+    long timeout_s = device_timeout_s();
     for (bool is_first = true;; is_first = false) {
         text_init(why, why->bytes, why->capacity);
         int result = volume_find_settled(tag, device, why);
-        if (result != -ENODEV || seconds_now() >= until)
+        if (result != -ENODEV || (timeout_s != 0 && seconds_now() - began >= timeout_s))
             return result == 0;
         if (is_first)
-            fprintf(stderr, "mount.lunfs: waiting up to %d s: %s\n", DEVICE_WAIT_S, why->bytes);
+            fprintf(stderr, "mount.lunfs: waiting for the device: %s\n", why->bytes);
         sleep(1);
     }
 }

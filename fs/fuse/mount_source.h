@@ -5,8 +5,8 @@
 // snapshot, one path of a multipath map, or a stale link. So the tag is recovered from mount's
 // command line or from fstab, and resolved again.
 //
-// "lunfs:LABEL=..." and "lunfs:UUID=..." pass through mount(8) and systemd unresolved. They wait up
-// to 90 s for the device, as systemd does for other file systems.
+// "lunfs:LABEL=..." and "lunfs:UUID=..." pass through mount(8) and systemd unresolved. They wait
+// for the device as systemd does: 90 s, or LUNFS_DEVICE_TIMEOUT seconds (0: without limit).
 #pragma once
 
 #include <limits.h>

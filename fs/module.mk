@@ -62,7 +62,7 @@ lunfs_LDLIBS    := -ljson-c -lblkid
 SBINDIR   ?= /usr/sbin
 MANDIR    ?= /usr/share/man
 UNITDIR   ?= /lib/systemd/system
-GENERATORDIR ?= /lib/systemd/system-generators
+GENERATORDIR ?= $(UNITDIR)-generators
 UDEVDIR   ?= /lib/udev/rules.d
 INSTALL   ?= install
 

@@ -203,6 +203,8 @@ static int take_slot(struct solo *solo)
 static bool is_fenced(struct solo *solo, const struct recovery_victim *victim)
 {
     struct heartbeat_slot_info info;
+    if (victim->incarnation == solo->config.drained_incarnation)
+        return true;
     heartbeat_slot_get(presence_heartbeat(solo->presence), victim->slot, &info);
     return info.fence_verdict == LEASE_FENCE_DONE;
 }

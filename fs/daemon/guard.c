@@ -26,6 +26,8 @@
 #include "fs/daemon/log_daemon.h"
 #include "fs/daemon/sandbox.h"
 #include "fs/daemon/startup.h"
+#include "fs/daemon/supervisor_link.h"
+#include "fs/fuse/fuse_state.h"
 
 enum {
     COROSYNC_RETRY_MS = 1000,
@@ -321,6 +323,10 @@ static void try_lock(struct guard *guard)
     if (result == 0)
         result = guard_luns_lock(&guard->page->luns, guard->slot);
     guard->got_lock = result == 0;
+    // Until its first heartbeat has landed, a local mount elsewhere may choose the same number.
+    if (guard->got_lock && guard->config->supervision != NULL &&
+        atomic_load(&guard->page->gate.beat_ns) != 0)
+        guard->config->supervision->state->state->drained_incarnation = guard->incarnation;
     if (guard->got_lock)
         log_notice(guard->log, "slot %u: the worker's I/O has drained, %llu ms after its end",
                    guard->slot, (unsigned long long)(now_ms() - guard->gone_at_ms));

@@ -374,6 +374,9 @@ static int join_solo(struct worker *worker)
         .context = worker,
         .ended = member_ended,
     };
+    if (worker->context->supervision != NULL)
+        config.drained_incarnation =
+            worker->context->supervision->state->state->drained_incarnation;
     worker->solo = solo_new(&config);
     worker->status.solo = worker->solo;
     return solo_join(worker->solo);

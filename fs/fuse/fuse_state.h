@@ -85,6 +85,7 @@ struct fuse_state {
     uint64_t mount_flags;
     uint64_t init[32]; // the kernel's request
     uint64_t file_serial;
+    uint64_t drained_incarnation; // the last one whose I/O a guard has seen drain; 0: none
     // No entry at or behind these indexes has been used.
     _Atomic uint32_t lane_count, slot_count, file_count, lock_count;
     // The last answers about the root directory, which umount(8) asks for.

@@ -135,7 +135,7 @@ static int start_heartbeat(struct presence *presence, uint64_t recovered_incarna
                 .sight = config->sight,
                 .state = HEARTBEAT_JOINING,
                 .watch_ns = config->lease.beat_ns / 2,
-                .hurry_ns = config->lease.beat_ns / 4,
+                .hurry_ns = config->lease.beat_ns,
             },
         .descriptor = lun_map_first(config->luns),
         .uses_fua = config->has_volatile_cache,

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "dlm/dlm.h"
+#include "fs/base/cleanup.h"
 #include "fs/base/environment_event.h"
 #include "fs/base/memory.h"
 #include "fs/base/text.h"
@@ -16,6 +17,7 @@
 #include "fs/fuse/fuse_server.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/operations/operation.h"
+#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 // How long a failed and drained worker may take to wind down. It may be waiting for the kernel,
@@ -82,11 +84,23 @@ static uint64_t find_deleted_file(const struct worker_mount *mount)
     return found;
 }
 
+// Without quorum a node can neither leave nor join.
+static bool cluster_is_waiting(const struct worker_mount *mount)
+{
+    if (mount->cluster == NULL)
+        return false;
+    CLEANUP_FREE struct cluster_status *status = memory_new(sizeof(*status));
+    cluster_status_get(mount->cluster, status);
+    return status->why[0] != '\0';
+}
+
 static void name_obstacle(const struct worker_mount *mount, struct text *why)
 {
     uint64_t deleted = 0;
-    if (volume_check_gate(mount->volume) == -EAGAIN)
-        text_add(why, "I/O is suspended, so this node cannot leave cleanly (see lunfs nodes)");
+    if (volume_check_gate(mount->volume) == -EAGAIN || cluster_is_waiting(mount))
+        text_add(why, "I/O is suspended or the cluster is waiting (see lunfs nodes); try later");
+    else if (freeze_is_under_way(mount->volume->freeze))
+        text_add(why, "the volume is frozen; thaw it");
     else if (has_old_member(mount) && fuse_server_holds_locks(mount->server))
         text_add(why, "a node of an earlier release is mounted, so files with locks would return "
                       "EIO; upgrade that node first");

@@ -180,7 +180,7 @@ int operation_mark_holder(struct volume *volume, struct open_file *file,
     int result = operation_read_holder_mark(volume, open->number, mark);
     if (result != 0 || volume->journal == NULL)
         return result;
-    bool may_write = kind == HOLDER_WRITER || freeze_lets_write(volume->freeze);
+    bool may_write = kind == HOLDER_WRITER || !freeze_is_under_way(volume->freeze);
     if (may_write && needs_mark(history, mark, kind))
         result = renew(open, history, kind, mark);
     if (result != 0 || SABOTAGE(resume_mark_uncommitted))

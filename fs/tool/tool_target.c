@@ -181,7 +181,10 @@ struct json_object *tool_target_ask(const struct tool_target *target, const char
     if (error_is_check(error))
         tool_fail(0, "%s: LUNFS-%04d: %s", target->name, -error, why.bytes);
     else
-        tool_fail(0, "%s: %s", target->name, why.bytes);
+        tool_fail(0, "%s: %s%s", target->name, why.bytes,
+                  error == -ECONNREFUSED || access(target->socket, F_OK) != 0
+                      ? " (the mount has no worker now: see the log)"
+                      : "");
     return NULL;
 }
 

@@ -51,6 +51,12 @@ struct freeze_status {
                       // errors of freeze_end; -ENODATA: there was none
 };
 void freeze_status_get(const struct freeze *freeze, struct freeze_status *status);
+static inline bool freeze_is_under_way(const struct freeze *freeze)
+{
+    struct freeze_status status;
+    freeze_status_get(freeze, &status);
+    return status.state != FREEZE_NONE;
+}
 
 // Begins; freeze_status_get says when it holds. It ends after `limit_ns` at the latest, however far
 // it came. 0; -EBUSY: this node freezes already, or knows of another that does; -EROFS: a mount

@@ -152,7 +152,7 @@ RING3_SIM_SOURCES := tests/sim/ring3_check.c tests/sim/ring3_check_fenced.c test
                      tests/sim/ring3_life.c tests/sim/ring3_luns.c tests/sim/ring3_machine.c tests/sim/ring3_move.c tests/sim/ring3_removal.c tests/sim/ring3_model.c \
                      tests/sim/ring3_acl.c tests/sim/ring3_attributes.c tests/sim/ring3_lane.c \
                      tests/sim/ring3_looks.c tests/sim/ring3_projects.c tests/sim/ring3_protection.c tests/sim/ring3_quota.c tests/sim/ring3_set_id.c tests/sim/ring3_space.c \
-                     tests/sim/ring3_special.c tests/sim/ring3_disk.c tests/sim/ring3_guest.c hypervisor/moving/hand_over_rule.c \
+                     tests/sim/ring3_special.c tests/sim/ring3_disk.c tests/sim/ring3_guest.c tests/sim/ring3_rejoin.c hypervisor/moving/hand_over_rule.c \
                      tests/sim/ring3_times.c tests/sim/ring3_xattrs.c tests/sim/ring2_tree.c \
                      tests/sim/ring3_names.c tests/sim/ring3_ranges.c tests/sim/ring3_sight.c \
                      tests/sim/reservations.c tests/sim/ring3_reservation.c tests/sim/ring3_still.c \

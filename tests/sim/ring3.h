@@ -89,6 +89,7 @@ struct ring3_options {
     uint64_t faults;          // mask of 1 << enum ring3_fault
     bool has_reservations;    // the LUN, whatever the seed says
     bool has_guest;           // ring3_guest.c
+    bool has_open_files;      // ring3_rejoin.c
     bool has_removal;         // ring3_removal.c
     bool has_drills;          // ring3_drills.h
     bool is_short;            // a few seconds, some operations, one fault
@@ -107,6 +108,7 @@ struct ring3_result {
     char failure[RING3_FAILURE_BYTES];
     uint64_t operations, unknown, transfers; // answered, lost with their node, past the core
     uint64_t hand_overs;                     // after which the guest ran
+    uint64_t resumed_files;                  // descriptors that continued in a new life
     uint64_t looks;                          // of the last one at everything, answered
     uint64_t lives, recoveries, virtual_ns, writes, late_writes, refused_writes, steps,
         replays_checked;
@@ -524,6 +526,9 @@ void ring3_grow_look(struct ring3 *ring3, struct ring3_life *life);
 
 // ring3_guest.c: a virtual machine that moves. From a coroutine, before the faults.
 void ring3_guest_start(struct ring3 *ring3, struct volume *volume);
+
+// ring3_rejoin.c: processes whose open files outlive workers. Likewise.
+void ring3_rejoin_start(struct ring3 *ring3, struct volume *volume);
 
 // ring3_check.c: what must hold at all times
 void ring3_check_start(struct ring3 *ring3);

@@ -32,6 +32,7 @@ void ring3_tally_add(struct ring3_tally *tally, const struct ring3_result *resul
     tally->late_writes += result->late_writes;
     tally->refused_writes += result->refused_writes;
     tally->steps += result->steps;
+    tally->resumed_files += result->resumed_files;
     tally->hand_overs += result->hand_overs;
     tally->copies += result->copies;
     tally->broken_freezes += result->broken_freezes;
@@ -71,6 +72,8 @@ void ring3_tally_print(const struct ring3_tally *tally, uint64_t first, double s
            tally->transfers, tally->lives, tally->writes, tally->late_writes, tally->refused_writes,
            tally->copies, tally->broken_freezes, tally->virtual_ms / 1000, seconds,
            seconds > 0 ? (double)tally->histories / seconds : 0.0);
+    if (tally->resumed_files > 0)
+        printf("%" PRIu64 " descriptors continued after a rejoin\n", tally->resumed_files);
     if (tally->hand_overs > 0)
         printf("the guest went on after %" PRIu64 " hand-overs\n", tally->hand_overs);
 }

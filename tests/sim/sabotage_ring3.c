@@ -97,6 +97,18 @@ static bool run_guest(uint64_t seed, void **context, char failure[HUNT_FAILURE_B
     return run_with(options, context, failure);
 }
 
+// Open files outlive workers.
+static bool run_open_files(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
+{
+    struct ring3_options options = {.seed = seed,
+                                    .fault_count = 6,
+                                    .faults = UINT64_C(1) << RING3_FAULT_worker,
+                                    .has_open_files = true,
+                                    .is_short = true,
+                                    .is_lean = true};
+    return run_with(options, context, failure);
+}
+
 _Static_assert(sizeof(((struct ring3_result *)0)->failure) <= HUNT_FAILURE_BYTES, "failure");
 
 // Each checker of ring3_check*.c, with a switch that it must find by itself.
@@ -186,7 +198,14 @@ int main(int argc, char **argv)
                                        .seconds_max = 600,
                                        .run = run_drill,
                                        .sentence = "drill: "};
+    static const char *const resumes[] = {"resume_", NULL};
+    static const struct hunt open_files = {.subject = "whole nodes: rejoining with open files",
+                                           .prefixes = resumes,
+                                           .seconds_max = 600,
+                                           .run = run_open_files,
+                                           .sentence = "the descriptor"};
     int status = hunt_main(&hunt, argc, argv);
+    status |= hunt_main(&open_files, argc, argv);
     status |= hunt_main(&outages, argc, argv);
     status |= hunt_main(&drills, argc, argv);
     status |= hunt_main(&guest, argc, argv);

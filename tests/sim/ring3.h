@@ -401,6 +401,7 @@ struct ring3 {
     uint64_t stall_timeout_ns, stall_grace_ns;
     uint64_t outage_until_ns; // no other one begins before
     bool outage_is_cutoff;
+    bool retries_io; // else every error is final, as a medium error is
     bool has_fence_command;
     bool has_reservations; // the LUN; else machines do not stand still as a whole
     struct sim_reservations reservations;

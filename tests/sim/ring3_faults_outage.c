@@ -23,6 +23,7 @@ void ring3_outages_plan(struct ring3 *ring3)
 {
     bool is_checked = ring3_has_only_outages(ring3);
     uint64_t seed = ring3->options.seed;
+    ring3->retries_io = is_checked || seed % 3 == 0;
     ring3->stall_timeout_ns = is_checked ? 0 : (1 + seed % 4) * ring3->lease_ns;
     ring3->stall_grace_ns = (is_checked ? 4 : 1 + seed / 4 % 2) * ring3->lease_ns;
 }

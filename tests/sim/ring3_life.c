@@ -124,8 +124,10 @@ static void open_device(struct ring3_life *life)
                                     .name = life->path->name,
                                     .gate = &life->gate,
                                     .timeout_ns = life->ring3->stall_timeout_ns};
-    gated_device_retry(life->gated, &life->retry);
-    gated_device_retry(life->recovery, &life->retry);
+    if (life->ring3->retries_io) {
+        gated_device_retry(life->gated, &life->retry);
+        gated_device_retry(life->recovery, &life->retry);
+    }
     write_log_init(&life->writes);
     gated_device_note_writes(life->gated, &life->writes);
     gated_device_note_writes(life->recovery, &life->writes);

@@ -11,7 +11,7 @@ act_lun_hangs_a_moment() {
 act_lun_hangs_for_all() {
     local node
     for node in "$@"; do lun_path_set "$node" hang; done
-    draw_pause 3 12
+    draw_pause 3 120
     for node in "$@"; do lun_path_set "$node" pass; done
 }
 
@@ -20,29 +20,23 @@ lines_said() {
     wc -l < "$RUN_DIR/$1/log/lunfs"
 }
 has_ended_since() {
-    tail -n "+$(($2 + 1))" "$RUN_DIR/$1/log/lunfs" | grep -E 'LUNFS-14[0-9][0-9]' > /dev/null
+    tail -n "+$(($2 + 1))" "$RUN_DIR/$1/log/lunfs" | grep 'the mount has ended' > /dev/null
 }
 
-# What hung fails before it comes back, as a device whose timeout is shorter than the lease assumes.
+# Past the lease, and within the stall timeout.
 act_lun_hangs() {
-    local said
-    must_end "$1"
-    said=$(lines_said "$1")
     lun_path_set "$1" hang
     draw_pause 60 150
-    lun_path_set "$1" fail
-    wait_until 60 "$1 to say why it ended" has_ended_since "$1" "$said"
     lun_path_set "$1" pass
 }
 
 act_lun_fails() {
-    may_fail "$1"
     lun_path_set "$1" fail
-    draw_pause 2 30
+    draw_pause 2 120
     lun_path_set "$1" pass
 }
 
-# _lun_gone NODE...: until all of them have ended.
+# _lun_gone NODE...: until the stall timeout has ended all of them.
 _lun_gone() {
     local node
     declare -A said=()

@@ -133,6 +133,7 @@ struct fence_victim {
     bool is_node_up; // its corosync is in our ring: drained() may come
     bool yields;     // rule 26: wait one beat + io_max before the note
     uint64_t yield_ns;
+    bool was_cleared; // it is older than this node's RESERVATION_CLEAR
     char name[GUARD_NAME_BYTES];
     char reason[128];
 };

@@ -87,15 +87,27 @@ void fence_reservation_end(struct fence_attempt *attempt)
         environment_timer_disarm(attempt->config->environment, &attempt->reservation_timer);
 }
 
+// A founder has drained the LUN of all other hosts' writes. Those of its own host have ended, or
+// were sent before the host started.
+static uint64_t landing_ns(const struct fence_attempt *attempt)
+{
+    uint64_t command_ns = attempt->config->command_ns;
+    uint64_t uptime_ns = environment_boot_ns(attempt->config->environment);
+    if (!attempt->victim.was_cleared)
+        return command_ns;
+    return uptime_ns < command_ns ? command_ns - uptime_ns : 0;
+}
+
 static void wait_for_landing(struct fence_attempt *attempt, int why)
 {
-    const struct fence_config *config = attempt->config;
-    log_warning(config->log,
-                "%s has lost its key, but the LUN cannot confirm that its writes have ended (%s): "
-                "waiting for one command timeout, %llu s",
-                attempt->victim.name, strerror(-why),
-                (unsigned long long)(config->command_ns / 1000000000));
-    arm(attempt, RESERVATION_LANDING, config->command_ns);
+    uint64_t wait_ns = landing_ns(attempt);
+    if (wait_ns > 0)
+        log_warning(attempt->config->log,
+                    "%s has lost its key, but the LUN cannot confirm that its writes have ended "
+                    "(%s): waiting %llu s for the command timeout",
+                    attempt->victim.name, strerror(-why),
+                    (unsigned long long)((wait_ns + 999999999) / 1000000000));
+    arm(attempt, RESERVATION_LANDING, wait_ns);
 }
 
 static void try_again(struct fence_attempt *attempt, int why)

@@ -224,6 +224,8 @@ static void fence(struct cluster *cluster, const struct membership_effect *effec
         .incarnation = node->incarnation,
         .is_node_up = effect->fence.is_node_up,
         .yields = effect->fence.yields,
+        .was_cleared = cluster->is_founder &&
+                       cluster->survey.slots[node->slot].heartbeat.incarnation == node->incarnation,
         .yield_ns = lease->beat_ns + lease->io_max_ns,
     };
     text_copy(victim.name, sizeof(victim.name), cluster_node_name(cluster, node->node_id));

@@ -316,6 +316,25 @@ static void test_key_that_was_gone_is_drained(void **state)
     expect_fenced_by_next_beat();
 }
 
+static void test_founder_counts_the_command_timeout_from_its_boot(void **state)
+{
+    struct fence_victim victim = {.slot = VICTIM_SLOT,
+                                  .node_id = VICTIM_NODE,
+                                  .incarnation = VICTIM_INCARNATION,
+                                  .was_cleared = true};
+    (void)state;
+    start_with(true, OWN_KEY);
+    fence_cancel(world.fence, VICTIM_SLOT, VICTIM_INCARNATION);
+    world.now_ns = 20 * SECOND_NS;
+    fence_start(world.fence, &victim);
+    timer_fire(world.now_ns);
+    answer(-ENOENT);
+    timer_fire(world.now_ns);
+    answer_to(RESERVATION_DRAIN, -EOPNOTSUPP);
+    timer_fire(COMMAND_NS);
+    expect_fenced_by_next_beat();
+}
+
 static void test_failed_reservation_is_tried_again(void **state)
 {
     (void)state;
@@ -389,6 +408,7 @@ int main(void)
         cmocka_unit_test(test_lease_does_not_count_beside_reservations),
         cmocka_unit_test(test_key_that_was_gone_leaves_time_to_land),
         cmocka_unit_test(test_key_that_was_gone_is_drained),
+        cmocka_unit_test(test_founder_counts_the_command_timeout_from_its_boot),
         cmocka_unit_test(test_failed_reservation_is_tried_again),
         cmocka_unit_test(test_who_is_shut_out_itself_fences_nobody),
         cmocka_unit_test(test_yield_does_not_wait_for_the_io_bound),

@@ -239,8 +239,8 @@ static int clear(struct job *job)
 // The victim may have been in the middle of add_path or restore.
 static int confirm_absent(struct job *job, uint64_t victim)
 {
-    int result = find_key(job, victim);
-    return result == -ENOENT ? 0 : result == 0 ? -EAGAIN : result;
+    int result = read_report(job);
+    return result == 0 && count_of(job, victim) > 0 ? -EAGAIN : result;
 }
 
 // A preempt is answered with a conflict for two reasons: the victim's key is not there, or our own

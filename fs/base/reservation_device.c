@@ -128,8 +128,8 @@ static int open_path(void *context, dev_t path)
     const char *name = strrchr(target, '/') + 1;
     snprintf(node, sizeof(node), "/dev/%s", name);
     int descriptor = open(node, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (descriptor < 0)
-        return -ENOLINK;
+    if (descriptor < 0) // a container may be given the map without its paths
+        return errno == ENXIO || errno == ENODEV ? -ENOLINK : -EACCES;
     if (number_of(descriptor) == path &&
         slave_number(number_of(descriptor_of(context)), name) == path)
         return descriptor;
@@ -139,7 +139,7 @@ static int open_path(void *context, dev_t path)
 
 // One path, open for one command.
 struct open_path {
-    int descriptor;
+    int descriptor; // or a negative errno
     bool is_borrowed;
     const struct reservation_protocol *protocol; // NULL: the path could not be opened
 };
@@ -168,31 +168,31 @@ static int register_key(void *context, uint64_t path, uint64_t old_key, uint64_t
 {
     CLEANUP_PATH struct open_path on = path_open(context, path);
     return on.protocol != NULL ? on.protocol->register_key(on.descriptor, old_key, key, replaces)
-                               : -ENOLINK;
+                               : on.descriptor;
 }
 
 static int reserve(void *context, uint64_t path, uint64_t key)
 {
     CLEANUP_PATH struct open_path on = path_open(context, path);
-    return on.protocol != NULL ? on.protocol->reserve(on.descriptor, key) : -ENOLINK;
+    return on.protocol != NULL ? on.protocol->reserve(on.descriptor, key) : on.descriptor;
 }
 
 static int preempt(void *context, uint64_t path, uint64_t key, uint64_t victim)
 {
     CLEANUP_PATH struct open_path on = path_open(context, path);
-    return on.protocol != NULL ? on.protocol->preempt(on.descriptor, key, victim) : -ENOLINK;
+    return on.protocol != NULL ? on.protocol->preempt(on.descriptor, key, victim) : on.descriptor;
 }
 
 static int report(void *context, uint64_t path, struct reservation_report *found)
 {
     CLEANUP_PATH struct open_path on = path_open(context, path);
-    return on.protocol != NULL ? on.protocol->report(on.descriptor, found) : -ENOLINK;
+    return on.protocol != NULL ? on.protocol->report(on.descriptor, found) : on.descriptor;
 }
 
 static int drain(void *context, uint64_t path, bool follows_preempt)
 {
     CLEANUP_PATH struct open_path on = path_open(context, path);
-    return on.protocol != NULL ? on.protocol->drain(on.descriptor, follows_preempt) : -ENOLINK;
+    return on.protocol != NULL ? on.protocol->drain(on.descriptor, follows_preempt) : on.descriptor;
 }
 
 // A LUN's only path gets here after a new login. Its I/O has been refused until now and cannot be

@@ -62,11 +62,21 @@ static int result_of_sense(const uint8_t *sense)
     }
 }
 
+// Other codes may be an adapter's way of refusing the command.
+static bool is_path_failure(unsigned host_status)
+{
+    enum { NO_CONNECT = 1, BUS_BUSY, TIME_OUT, TRANSPORT_DISRUPTED = 14, TRANSPORT_FAILFAST };
+    return host_status == NO_CONNECT || host_status == BUS_BUSY || host_status == TIME_OUT ||
+           host_status == TRANSPORT_DISRUPTED || host_status == TRANSPORT_FAILFAST;
+}
+
 static int result_of(const sg_io_hdr_t *io)
 {
     switch (io->status) {
     case 0:
-        return io->host_status == 0 && io->driver_status == 0 ? 0 : -ENOLINK;
+        if (io->host_status == 0 && io->driver_status == 0)
+            return 0;
+        return is_path_failure(io->host_status) ? -ENOLINK : -EIO;
     case STATUS_CONFLICT:
         return -EBADE;
     case STATUS_CHECK_CONDITION:

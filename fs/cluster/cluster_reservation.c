@@ -121,9 +121,15 @@ static int wait_for_earlier(struct cluster *cluster)
     return result != 0 ? result : cluster->failure;
 }
 
+// A LUN that did not answer has not refused, so that is no reason for a weaker fence.
 static int refused(struct cluster *cluster, int result)
 {
     const char *name = cluster->config.device->name;
+    if (result == -ENOLINK || result == -ETIMEDOUT) {
+        log_error(cluster->config.log, 0, "%s: cannot register a key: no path to the LUN answers",
+                  name);
+        return result;
+    }
     if (cluster->config.reservations == RESERVATIONS_ON) {
         log_error(cluster->config.log, 0, "%s: no persistent reservation (reservations=on): %s",
                   name, error_text(result));

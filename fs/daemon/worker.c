@@ -142,11 +142,9 @@ static void set_lease(struct worker *worker)
                options->lease_ms, (unsigned long long)worker->lease.drift_ns / 1000000,
                (unsigned long long)timeouts.io_max_ms,
                timeouts.is_bounded ? "bounded" : "not bounded");
-    if (timeouts.io_max_ms > options->lease_ms || !timeouts.is_bounded)
-        log_warning(&worker->log.log,
-                    "%s: its timeouts are longer than the lease: fencing by lease waits %llu s%s",
-                    worker->context->device->path, (unsigned long long)timeouts.io_max_ms / 1000,
-                    worker->allows_lease ? "" : " would not be safe and is off (lease-unsafe)");
+    if (timeouts.io_max_ms > options->lease_ms && worker->allows_lease)
+        log_notice(&worker->log.log, "%s: a fence by lease would wait %llu s for this node's I/O",
+                   worker->context->device->path, (unsigned long long)timeouts.io_max_ms / 1000);
 }
 
 // What lets the mount outlive a LUN that stalls or fails for a while (rules 47 and 49).

@@ -24,7 +24,7 @@
 #include "fs/format/format_decode.h"
 #include "fs/tool/tool.h"
 
-enum { STEP_MS = 100, BEATS_WATCHED = 3, PATIENCE_MS = 120000 };
+enum { STEP_MS = 250, BEATS_WATCHED = 3, PATIENCE_MS = 120000 };
 
 struct test {
     const struct tool_target *mount;

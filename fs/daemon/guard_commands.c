@@ -5,6 +5,8 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <time.h>
 
 #include "fs/base/log.h"
 
@@ -70,6 +72,24 @@ void guard_commands_fence(struct guard_commands *commands, const char *command,
     }
     begin(entry, request, pid, GUARD_FENCE_RESULT, now_ms);
     log_notice(commands->log, "running %s against %s", command, request->name);
+}
+
+int guard_commands_try(const char *command, const char *node_name, uint32_t node_id)
+{
+    enum { STEP_MS = 100 };
+    struct guard_message request = {.node_id = node_id};
+    pid_t pid, ended;
+    int status;
+    snprintf(request.name, sizeof(request.name), "%s", node_name);
+    int result = is_node_name(node_name) ? fence_command_spawn(command, &request, &pid) : -EINVAL;
+    if (result != 0)
+        return result;
+    for (unsigned ms = 0; (ended = waitpid(pid, &status, WNOHANG)) == 0; ms += STEP_MS) {
+        if (ms >= GUARD_FENCE_TIMEOUT_MS)
+            kill(-pid, SIGKILL);
+        nanosleep(&(struct timespec){.tv_nsec = STEP_MS * 1000000L}, NULL);
+    }
+    return ended < 0 ? -errno : fence_command_status(status) != 0;
 }
 
 void guard_commands_reservation(struct guard_commands *commands,

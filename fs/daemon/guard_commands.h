@@ -35,6 +35,10 @@ void guard_commands_init(struct guard_commands *commands, struct log *log);
 void guard_commands_fence(struct guard_commands *commands, const char *command,
                           const struct guard_message *request, uint64_t now_ms, int socket);
 
+// For `lunfs fence test`: runs the fence command as the helper would, and waits for it. 0 if it
+// reports that the node is off, 1 if it fails or exceeds the time limit, or a negative errno.
+int guard_commands_try(const char *command, const char *node_name, uint32_t node_id);
+
 // A child of the helper's does what `request` asks of the LUN: its exit status will be the answer,
 // an errno. `pid` negative: there is none, for that -errno.
 void guard_commands_reservation(struct guard_commands *commands,

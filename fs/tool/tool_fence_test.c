@@ -7,13 +7,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <json-c/json.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <time.h>
 
-#include "dlm/fence.h"
 #include "fs/base/block_device.h"
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
@@ -30,7 +27,11 @@ struct test {
     const struct tool_target *mount;
     struct tool_target lun;
     struct block_device *device;
-    struct guard_message victim; // name, node_id, slot, incarnation
+    struct {
+        char name[FORMAT_NODE_NAME_BYTES];
+        uint32_t node_id, slot;
+        uint64_t incarnation;
+    } victim;
     uint64_t own_key;
     char means[64];
     char command[PATH_MAX];
@@ -204,17 +205,11 @@ static int preempt(const struct test *test)
 
 static int run_command(const struct test *test)
 {
-    pid_t pid;
-    int status = 0, result = fence_command_spawn(test->command, &test->victim, &pid);
-    if (result != 0)
+    int result = guard_commands_try(test->command, test->victim.name, test->victim.node_id);
+    if (result < 0)
         return tool_fail(TOOL_EXIT_FAILURE, "fence test failed: cannot run %s: %s", test->command,
                          strerror(-result));
-    for (unsigned ms = 0; waitpid(pid, &status, WNOHANG) == 0; ms += STEP_MS) {
-        if (ms >= GUARD_FENCE_TIMEOUT_MS)
-            kill(-pid, SIGKILL);
-        sleep_one_step();
-    }
-    if (fence_command_status(status) != 0)
+    if (result != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "fence test failed: %s failed or took more than %d s",
                          test->command, GUARD_FENCE_TIMEOUT_MS / 1000);
     return TOOL_EXIT_OK;
@@ -267,7 +262,8 @@ static int run_strongest(struct test *test)
         if (strncmp(test->means, methods[i].name, strlen(methods[i].name)) == 0)
             return run(test, methods[i].name, methods[i].fence);
     }
-    return tool_fail(TOOL_EXIT_FAILURE, "fence test failed: " FENCE_NONE_IS_SAFE);
+    return tool_fail(TOOL_EXIT_FAILURE,
+                     "fence test failed: no safe fence is configured (see lunfs nodes)");
 }
 
 int tool_fence_test(const struct tool_target *mount, const char *node)

@@ -205,7 +205,8 @@ int cluster_reservation_drain(struct cluster *cluster)
     int result = ask(cluster, RESERVATION_DRAIN, cluster->reservation_key);
     if (result != -EOPNOTSUPP && result != -EIO)
         return result;
-    uint64_t until_ns = environment_boot_ns(environment) + cluster->config.command_ns;
+    // Clearing has drained the other hosts' writes. This host's were sent before it booted.
+    uint64_t until_ns = cluster->config.command_ns;
     cluster->claim.wait =
         (struct claim_wait){"the LUN cannot confirm that earlier writes have ended", until_ns};
     do {

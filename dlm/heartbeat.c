@@ -261,7 +261,7 @@ int heartbeat_start(const struct heartbeat_thread_config *config, struct heartbe
     self->geometry = *config->heartbeat.geometry;
     self->config.heartbeat.geometry = &self->geometry;
     if (self->config.core_patience_ns == 0)
-        self->config.core_patience_ns = config->heartbeat.lease.lease_ns / 2;
+        self->config.core_patience_ns = config->heartbeat.lease.lease_ns * 2;
     locks_init(self);
     signal_init(&self->ping, self, core_pinged);
     signal_init(&self->change, self, core_changed);

@@ -37,7 +37,7 @@ struct heartbeat_thread_config {
     bool uses_fua;                   // writes with RWF_DSYNC; else the LUN has no volatile cache
     struct environment *environment; // a real one: posts go to its core
     struct log *log;
-    uint64_t core_patience_ns; // a core that has not turned for so long hangs; 0: L/2
+    uint64_t core_patience_ns; // a core that has not turned for so long hangs; 0: 2 L
     void *context;
     // On the heartbeat's own thread; may not block.
     void (*lease_extended)(void *context, uint64_t until_ns);

@@ -80,7 +80,7 @@ enum heartbeat_end {
     HEARTBEAT_END_LEASE,    // beats failed past the lease: -ERROR_LEASE_LOST
     HEARTBEAT_END_STALL,    // ... and past the stall timeout: -ERROR_STALL_TIMEOUT
     HEARTBEAT_END_SLOT,     // somebody else's incarnation stands in our block: -ERROR_LEASE_LOST
-    HEARTBEAT_END_CORE,     // the core hung for more than L/2: -ERROR_LEASE_LOST
+    HEARTBEAT_END_CORE,     // the core hung for more than 2 L: -ERROR_LEASE_LOST
     HEARTBEAT_END_SHUT_OUT, // the LUN refuses our writes (-EBADE): -ERROR_SHUT_OUT
 };
 

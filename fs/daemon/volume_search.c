@@ -217,6 +217,9 @@ static int choose(struct search *search, bool waits_for_udev, char path[PATH_MAX
                      search->what);
             return -ENODEV;
         }
+        // udev or multipathd may have claimed it while it was being read.
+        if (lun_stack_is_covered(candidate->name, NULL))
+            continue;
         if (chosen != NULL) {
             explain_two(search, chosen, candidate, why);
             return -ENOTUNIQ;

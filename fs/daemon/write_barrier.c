@@ -144,8 +144,7 @@ int write_barrier_add(struct write_barrier *barrier, int descriptor)
     pthread_mutex_lock(&barrier->lock);
     CHECK(barrier->lun_count <= LUN_COUNT_MAX);
     barrier->luns[barrier->lun_count++] = lun;
-    if (barrier->is_barred)
-        apply(barrier, &lun);
+    apply(barrier, &lun); // also if it changes nothing: the first call may have to page its code in
     pthread_mutex_unlock(&barrier->lock);
     return 0;
 }

@@ -433,6 +433,7 @@ struct ring3 {
     struct sim_disk *copies[RING3_COPIES_MAX]; // made while the volume was frozen
     bool is_healing;                           // no new faults
     uint64_t healed_ns;                        // since when
+    bool is_drilling;                          // a drill may cut any power
     bool is_unmounting;                        // nobody mounts again
     struct world_event fault;
     struct ring3_aim aim;

@@ -313,7 +313,9 @@ bool ring3_drills_run(struct ring3 *ring3)
     if (!has_drill(ring3))
         return true;
     uint64_t mount_ns = ring3->result.waits_ns[RING3_WAIT_mount];
+    ring3->is_drilling = true;
     drills[drill_of(ring3)](ring3);
+    ring3->is_drilling = false;
     ring3->result.waits_ns[RING3_WAIT_mount] = mount_ns; // that of the run's own faults
     return !ring3->result.is_failed;
 }

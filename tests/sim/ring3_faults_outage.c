@@ -33,7 +33,8 @@ void ring3_outages_plan(struct ring3 *ring3)
 void ring3_outages_check_death(struct ring3_life *life, int error)
 {
     struct ring3 *ring3 = life->ring3;
-    if (ring3_has_only_outages(ring3) && !life->machine->was_cut_off && !ring3->is_unmounting)
+    if (ring3_has_only_outages(ring3) && !life->machine->was_cut_off && !ring3->is_unmounting &&
+        !ring3->is_drilling)
         ring3_fail(ring3, "life %u did not outlive an outage of the LUN (error %d)", life->number,
                    error);
 }

@@ -229,13 +229,15 @@ static const struct {
     const char *expects;
 } values[] = {
     {"port", set_port, "a port number, 1 to 65535"},
-    {"network-grace", set_network_grace, "a time of at most 3600s, such as 30s, or 0"},
+    {"network-grace", set_network_grace,
+     "a whole number of s or ms up to 3600s, such as 30s, or 0"},
     {"lanes", set_lanes, "a number of threads, 1 to 64"},
     {"cache", set_cache, "a size of at least 8M, such as 512M or 4G"},
     {"lease", set_lease, "a time such as 5 or 5s or 5000ms"},
     {"beat", set_beat, "a time such as 1 or 1s or 1000ms"},
-    {"stall-timeout", set_stall_timeout, "a time of at most 3600s, such as 600s, or unlimited"},
-    {"stall-grace", set_stall_grace, "a time of at most 3600s, such as 90s"},
+    {"stall-timeout", set_stall_timeout,
+     "a whole number of s or ms from 1ms to 3600s, such as 600s, or unlimited"},
+    {"stall-grace", set_stall_grace, "a whole number of s or ms from 1ms to 3600s, such as 90s"},
     {"fence", set_fence, "the absolute path of a command"},
     {"reservations", set_reservations, "auto, on or off"},
     {"watchdog", set_watchdog, "the absolute path of a watchdog device"},

@@ -354,11 +354,17 @@ static void hear_signals(struct supervisor *supervisor)
 
 static void accept_client(struct supervisor *supervisor)
 {
-    int client = accept4(supervisor->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (client >= 0 && local_socket_is_root(client))
-        supervisor->client = client;
-    else
-        close_if_open(&client);
+    static const char busy[] = "another restart of this mount is under way\n";
+    CLEANUP_CLOSE int client =
+        accept4(supervisor->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (client < 0 || !local_socket_is_root(client))
+        return;
+    if (supervisor->client >= 0) {
+        send(client, busy, sizeof(busy) - 1, MSG_NOSIGNAL);
+        return;
+    }
+    supervisor->client = client;
+    client = -1;
 }
 
 // A node that is still trying to join has nothing to hand over, so its guard is simply ended.
@@ -463,7 +469,7 @@ static void wait_for_news(struct supervisor *supervisor)
         {.fd = supervisor->link, .events = POLLIN},
         {.fd = supervisor->signals, .events = POLLIN},
         {.fd = stands_in(supervisor) ? supervisor->standby.channel : -1, .events = POLLIN},
-        {.fd = supervisor->client < 0 ? supervisor->listener : -1, .events = POLLIN},
+        {.fd = supervisor->listener, .events = POLLIN},
         {.fd = supervisor->has_request ? -1 : supervisor->client, .events = POLLIN},
     };
     if (poll(news, sizeof(news) / sizeof(news[0]), wait_ms(supervisor)) <= 0)

@@ -2,6 +2,7 @@
 // lunfs restart: asks the mount's supervisor to replace the daemon, and waits until the new one
 // serves the mount.
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -12,6 +13,8 @@
 #include "fs/control/control_protocol.h"
 #include "fs/daemon/supervisor_link.h"
 #include "fs/tool/tool.h"
+
+enum { SILENCE_MS = 3000 };
 
 static int ask(const struct tool_target *target, bool is_forced)
 {
@@ -28,8 +31,14 @@ static int ask(const struct tool_target *target, bool is_forced)
     if (socket < 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, strerror(-socket));
     const char *request = is_forced ? SUPERVISOR_REQUEST_FORCED : SUPERVISOR_REQUEST;
-    if (send(socket, request, 1, MSG_NOSIGNAL) != 1 ||
-        recv(socket, answer, sizeof(answer) - 1, MSG_WAITALL) <= 0)
+    // A supervisor that is busy may have answered and closed already.
+    send(socket, request, 1, MSG_NOSIGNAL);
+    if (poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, SILENCE_MS) == 0)
+        fprintf(stderr,
+                "lunfs: %s: the restart is waiting for the LUN or the cluster (see the log); it "
+                "continues if you interrupt this command\n",
+                target->name);
+    if (recv(socket, answer, sizeof(answer) - 1, MSG_WAITALL) <= 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: the daemon ended without an answer (see the log)",
                          target->name);
     answer[strcspn(answer, "\n")] = '\0';

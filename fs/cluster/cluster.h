@@ -108,6 +108,7 @@ struct cluster_node_status {
     uint64_t heartbeat_age_ms;
     bool is_self;
     bool is_member;
+    bool is_stalled; // a member that cannot reach the LUN
 };
 struct cluster_status {
     uint64_t epoch;

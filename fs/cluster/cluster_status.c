@@ -32,8 +32,7 @@ static struct cluster_node_status *add_node(struct cluster *cluster, struct clus
 
 static const char *member_state(struct cluster *cluster, const struct cluster_node_status *node)
 {
-    if (cluster->failure == 0 &&
-        cluster_stall_is_stalled(cluster, node->node_id, node->incarnation))
+    if (node->is_stalled)
         return "stalled";
     if (node->is_self && cluster->failure == 0 && !cluster->runs && !cluster->is_paused)
         return "running without quorum";
@@ -57,6 +56,8 @@ static void add_members(struct cluster *cluster, struct cluster_status *status,
         node->is_self = member->node_id == cluster_node_id(cluster) &&
                         member->incarnation == cluster->incarnation;
         node->heartbeat_age_ms = node->is_self ? 0 : node->heartbeat_age_ms;
+        node->is_stalled = cluster->presence != NULL && cluster->failure == 0 &&
+                           cluster_stall_is_stalled(cluster, node->node_id, node->incarnation);
         node->state = cluster->presence != NULL ? member_state(cluster, node) : "leaving";
     }
 }

@@ -84,13 +84,18 @@ static uint64_t find_deleted_file(const struct worker_mount *mount)
     return found;
 }
 
-// Without quorum a node can neither leave nor join.
+// Without quorum a node can neither leave nor join, and a stalled member may be the one that has
+// to admit it.
 static bool cluster_is_waiting(const struct worker_mount *mount)
 {
     if (mount->cluster == NULL)
         return false;
     CLEANUP_FREE struct cluster_status *status = memory_new(sizeof(*status));
     cluster_status_get(mount->cluster, status);
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        if (status->nodes[i].is_stalled)
+            return true;
+    }
     return status->why[0] != '\0';
 }
 
@@ -98,7 +103,9 @@ static void name_obstacle(const struct worker_mount *mount, struct text *why)
 {
     uint64_t deleted = 0;
     if (volume_check_gate(mount->volume) == -EAGAIN || cluster_is_waiting(mount))
-        text_add(why, "I/O is suspended or the cluster is waiting (see lunfs nodes); try later");
+        text_add(
+            why,
+            "I/O is suspended on a node or the cluster is waiting (see lunfs nodes); try later");
     else if (freeze_is_under_way(mount->volume->freeze))
         text_add(why, "the volume is frozen; thaw it");
     else if (has_old_member(mount) && fuse_server_holds_locks(mount->server))

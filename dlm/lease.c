@@ -146,12 +146,17 @@ void lease_fence_note_durable(struct lease_fence *fence, uint64_t now_ns)
     fence->note_durable_ns = now_ns;
 }
 
+// How long after its start a write may still land.
+static uint64_t landing_ns(const struct lease_config *config)
+{
+    return SABOTAGE(landing_not_awaited) ? 0 : config->io_max_ns;
+}
+
 uint64_t lease_silence_ns(const struct lease_config *config)
 {
     if (SABOTAGE(fence_wait_short))
         return config->lease_ns / 2;
-    return config->lease_ns + config->drift_ns +
-           (SABOTAGE(landing_not_awaited) ? 0 : config->io_max_ns);
+    return config->lease_ns + config->drift_ns + landing_ns(config);
 }
 
 // The victim says itself that it has drained: 'stopped', or 'free' after a clean leave.
@@ -173,7 +178,7 @@ static uint64_t fence_over_ns(const struct lease_config *own, const struct lease
     if (seen->is_valid && seen->incarnation != incarnation)
         after_note_ns = silence_ns;
     else if ((!seen->is_valid || seen->io_max_ms != 0) && !SABOTAGE(fence_ignores_probe))
-        after_note_ns = lease_probe_window_ns(&victim) + victim.drift_ns + victim.io_max_ns;
+        after_note_ns = lease_probe_window_ns(&victim) + victim.drift_ns + landing_ns(&victim);
     uint64_t by_beat_ns = changed_ns + silence_ns, by_note_ns = note_ns + after_note_ns;
     return by_beat_ns > by_note_ns ? by_beat_ns : by_note_ns;
 }

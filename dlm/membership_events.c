@@ -89,6 +89,8 @@ static void on_delivered(struct membership *self, struct membership_process from
                       !membership_process_is_excluded(self, from);
     if (is_current && message->type <= MEMBERSHIP_MESSAGE_ACK)
         membership_round_deliver(self, from, message);
+    else if (is_current && message->type == MEMBERSHIP_MESSAGE_ECHO)
+        membership_echo_deliver(self, from);
     else if (is_current)
         membership_facts_deliver(self, from, message);
     free(message);

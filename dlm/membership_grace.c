@@ -91,13 +91,13 @@ bool membership_grace_delays_sync(struct membership *self)
 
 uint64_t membership_grace_deadline_ns(const struct membership *self)
 {
-    uint64_t last_ns = self->round.began_ns;
     if (self->grace.awaited_slots == 0 || self->round.phase != ROUND_SYNCING ||
         self->round.has_sent_sync)
         return UINT64_MAX;
-    if (self->grace.started_ns > last_ns)
-        last_ns = self->grace.started_ns;
-    return last_ns + START_INTERVAL_NS;
+    // The last START has not been delivered, so more would only queue up in corosync.
+    if (self->grace.started_ns > self->round.began_ns)
+        return UINT64_MAX;
+    return self->round.began_ns + START_INTERVAL_NS;
 }
 
 static const struct membership_member *absent_member(const struct membership *self,

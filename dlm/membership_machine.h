@@ -6,6 +6,7 @@
 //   membership_tasks.c   what a member does in a view
 //   membership_round.c   START, SYNC, ACK: how everybody comes to the same state
 //   membership_grace.c   a round waits for a member that still writes its heartbeat
+//   membership_echo.c    the timeout of a round counts only while corosync delivers
 //   membership_install.c which state that is, and what it makes of this life
 //   membership_prepared.c  what was prepared in rings that broke
 //   membership_facts.c   ordered facts on delivery
@@ -76,6 +77,13 @@ struct membership_grace { // masks have one bit for each slot
     uint64_t started_ns;    // when this node last repeated START
 };
 
+struct membership_echo {
+    uint64_t wait_began_ns; // identifies the wait for which `count` echoes have returned
+    uint64_t returned_ns;
+    uint32_t count;
+    bool is_pending;
+};
+
 struct membership {
     struct membership_config config;
     uint64_t now_ns;
@@ -100,6 +108,7 @@ struct membership {
     uint32_t start_sent_count;         // trigger_count when we last sent a START; 0: not since
     uint32_t round_number;             // of our own STARTs
     struct membership_grace grace;
+    struct membership_echo echo;
 
     // the replicated state, and the one that waits for its ACKs
     bool has_state;
@@ -210,6 +219,15 @@ void membership_grace_reset(struct membership *self);
 bool membership_grace_covers(const struct membership *self, struct membership_process process);
 void membership_grace_deny(struct membership *self, struct membership_process process);
 
+// --- membership_echo.c -----------------------------------------------------------------------
+
+// `began_ns` is when this node began to wait for the other processes.
+bool membership_echo_proves_ring(const struct membership *self, uint64_t began_ns);
+// When to call membership_echo_send; UINT64_MAX while an echo is pending.
+uint64_t membership_echo_deadline_ns(const struct membership *self, uint64_t began_ns);
+void membership_echo_send(struct membership *self, uint64_t began_ns);
+void membership_echo_deliver(struct membership *self, struct membership_process from);
+
 // --- membership_install.c --------------------------------------------------------------------
 
 // Whether this life says the state in its SYNC.
@@ -243,3 +261,5 @@ uint64_t membership_links_deadline_ns(const struct membership *self);
 void membership_wish_add(struct membership *self, const struct membership_wish *wish);
 void membership_wishes_drive(struct membership *self);
 void membership_wishes_unsend(struct membership *self);
+// Forgets the expulsions that came from a timeout. In a new ring the timeout begins again.
+void membership_wishes_drop_timeouts(struct membership *self);

@@ -228,6 +228,7 @@ static void walk_body(struct walk *walk, struct membership_message *message)
         walk_u16(walk, &message->features.version);
         walk_u64(walk, &message->features.features);
         break;
+    case MEMBERSHIP_MESSAGE_ECHO:
     case MEMBERSHIP_MESSAGE_TYPE_COUNT:
         break;
     }
@@ -308,6 +309,7 @@ const char *membership_message_text(enum membership_message_type type)
         [MEMBERSHIP_MESSAGE_LINK] = "LINK",
         [MEMBERSHIP_MESSAGE_FEATURES] = "FEATURES",
         [MEMBERSHIP_MESSAGE_STRANGER] = "STRANGER",
+        [MEMBERSHIP_MESSAGE_ECHO] = "ECHO",
     };
     return type >= MEMBERSHIP_MESSAGE_START && type < MEMBERSHIP_MESSAGE_TYPE_COUNT ? names[type]
                                                                                     : "?";

@@ -31,6 +31,7 @@ enum membership_message_type {
     MEMBERSHIP_MESSAGE_LINK,
     MEMBERSHIP_MESSAGE_FEATURES,
     MEMBERSHIP_MESSAGE_STRANGER, // a life on the LUN that nobody here knows
+    MEMBERSHIP_MESSAGE_ECHO,     // for its sender: shows that the ring delivers
     MEMBERSHIP_MESSAGE_TYPE_COUNT,
 };
 

@@ -101,6 +101,8 @@ void membership_round_reset(struct membership *self)
     self->trigger_count = 0;
     self->start_sent_count = 0;
     self->start_wanted = false;
+    self->echo = (struct membership_echo){0};
+    membership_wishes_drop_timeouts(self);
     membership_round_trigger(self);
 }
 
@@ -311,17 +313,25 @@ void membership_round_deliver(struct membership *self, struct membership_process
 
 // --- patience --------------------------------------------------------------------------------
 
-uint64_t membership_round_deadline_ns(const struct membership *self)
+// Since when this node has waited for other processes; UINT64_MAX: it does not wait.
+static uint64_t wait_began_ns(const struct membership *self)
 {
     if (!membership_ring_is_quorate(self) || membership_has_ended(self))
         return UINT64_MAX;
     if (self->round.phase == ROUND_SYNCING || self->round.phase == ROUND_ACKING)
-        return self->round.began_ns + self->config.patience_ns;
-    if (self->start_wanted && self->now_ns < companions_deadline_ns(self))
-        return companions_deadline_ns(self);
-    if (self->start_wanted)
-        return self->start_wanted_ns + self->config.patience_ns;
-    return UINT64_MAX;
+        return self->round.began_ns;
+    return self->start_wanted ? self->start_wanted_ns : UINT64_MAX;
+}
+
+uint64_t membership_round_deadline_ns(const struct membership *self)
+{
+    uint64_t began_ns = wait_began_ns(self), companions_ns = companions_deadline_ns(self);
+    if (began_ns == UINT64_MAX)
+        return UINT64_MAX;
+    uint64_t at_ns = membership_echo_proves_ring(self, began_ns)
+                         ? began_ns + self->config.patience_ns
+                         : membership_echo_deadline_ns(self, began_ns);
+    return self->now_ns < companions_ns && companions_ns < at_ns ? companions_ns : at_ns;
 }
 
 static void expel_process(struct membership *self, struct membership_process process)
@@ -335,6 +345,10 @@ void membership_round_tick(struct membership *self)
 {
     if (self->now_ns < membership_round_deadline_ns(self))
         return;
+    if (!membership_echo_proves_ring(self, wait_began_ns(self))) {
+        membership_echo_send(self, wait_began_ns(self));
+        return;
+    }
     if (self->round.phase == ROUND_NONE || self->round.phase == ROUND_COMPLETE) {
         const struct membership_process *lowest = starter(self);
         self->start_wanted_ns = self->now_ns;

@@ -34,6 +34,14 @@ void membership_wishes_unsend(struct membership *self)
     self->join_sent = self->found_sent = self->leave_sent = self->features_sent = false;
 }
 
+void membership_wishes_drop_timeouts(struct membership *self)
+{
+    for (uint32_t i = self->wish_count; i-- > 0;) {
+        if (self->wishes[i].type == MEMBERSHIP_MESSAGE_EXPEL && !self->wishes[i].is_request)
+            self->wishes[i] = self->wishes[--self->wish_count];
+    }
+}
+
 // Whether there is still a point in saying it.
 static bool is_open(struct membership *self, const struct membership_wish *wish)
 {

@@ -13,7 +13,8 @@ dlm_PURE  += dlm/lease.c dlm/heartbeat_block.c dlm/heartbeat_machine.c dlm/membe
              dlm/membership_events.c dlm/membership_facts.c dlm/membership_install.c \
              dlm/membership_merge.c dlm/membership_message.c dlm/membership_prepared.c \
              dlm/membership_round.c dlm/membership_state.c dlm/membership_tasks.c \
-             dlm/membership_text.c dlm/membership_wishes.c dlm/membership_grace.c
+             dlm/membership_text.c dlm/membership_wishes.c dlm/membership_grace.c \
+             dlm/membership_echo.c
 dlm_SHELL += dlm/heartbeat.c dlm/claim.c dlm/claim_clock.c dlm/fence.c dlm/fence_command.c dlm/fence_lease.c dlm/fence_reservation.c \
              dlm/transport.c dlm/transport_key.c dlm/transport_listen.c dlm/transport_tls.c \
              dlm/transport_dial.c dlm/membership_config.c dlm/membership_config_watch.c \

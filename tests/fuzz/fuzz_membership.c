@@ -32,7 +32,7 @@ enum { MARK_REFUSED, MARK_VIEW = MEMBERSHIP_MESSAGE_TYPE_COUNT, MARK_DRAINED };
 static const char *const marks[] = {
     "a refusal", "START",    "SYNC",     "ACK",    "FOUND",          "JOIN",
     "PROVED",    "SEEN",     "LEAVING",  "EXPEL",  "FENCED",         "RECOVERED",
-    "LINK",      "FEATURES", "STRANGER", "a view", "a guard's word", NULL,
+    "LINK",      "FEATURES", "STRANGER", "ECHO", "a view", "a guard's word", NULL,
 };
 
 static const uint8_t volume_id[16] = "a volume to fuzz";

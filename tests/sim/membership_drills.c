@@ -23,6 +23,18 @@ static void run_undisturbed(struct sim *sim, const char *drill, uint64_t for_ns)
     }
 }
 
+// In half of the calls the ring delivers nothing for longer than the timeout of a round, as it does
+// while the host that has the token gets no CPU.
+static void maybe_stall_ring(struct sim *sim, const char *drill)
+{
+    if (sim_one_in(sim, 2))
+        return;
+    uint64_t for_ns = sim_between(sim, SIM_LEASE_NS, 2 * SIM_LEASE_NS);
+    run_undisturbed(sim, drill, sim_between(sim, 0, 60 * MS));
+    sim->totem.stalled_until_ns = sim->world.now_ns + for_ns;
+    run_undisturbed(sim, drill, for_ns);
+}
+
 static void restart_corosync(struct sim *sim, struct sim_node *node)
 {
     static const uint32_t together[SIM_NODES_MAX];
@@ -33,6 +45,7 @@ static void restart_corosync(struct sim *sim, struct sim_node *node)
     sim_corosync_returns(node);
     totem_reform(&sim->totem, together);
     sim_reconnect(node);
+    maybe_stall_ring(sim, drill);
     run_undisturbed(sim, drill, 10 * SECOND);
     check_all_run(sim);
 }

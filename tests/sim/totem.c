@@ -226,6 +226,10 @@ static void deliver_next(struct world_event *event)
     struct totem *totem = node->totem;
     if (node->ring == NULL || node->delivered == node->ring->count)
         return;
+    if (totem->world->now_ns < totem->stalled_until_ns) {
+        world_event_arm(totem->world, event, totem->stalled_until_ns);
+        return;
+    }
     deliver_message(node, node->ring->log[node->delivered++]);
     if (totem->host->delivered != NULL)
         totem->host->delivered(node);

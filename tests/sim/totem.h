@@ -75,6 +75,7 @@ struct totem {
     uint32_t node_count;
     struct totem_node *nodes[TOTEM_NODES_MAX]; // of node i + 1
     bool is_two_node;                          // corosync's two_node with wait_for_all (rule 26)
+    uint64_t stalled_until_ns;                 // no ring delivers anything before this time
 };
 
 // The nodes are its host's, zeroed, one for each id from 1 on.

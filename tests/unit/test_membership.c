@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <string.h>
 
 #include "dlm/membership.h"
 #include "dlm/membership_message.h"
@@ -140,12 +141,38 @@ static uint32_t expelled_node(void)
     return 0;
 }
 
+// Delivers what the last step has sent, as a working ring does.
+static void deliver_own(uint64_t now_ns)
+{
+    static uint8_t bytes[MEMBERSHIP_MESSAGE_BYTES_MAX];
+    assert_int_equal(effects.count, 1);
+    struct membership_event event = {
+        .type = MEMBERSHIP_EVENT_DELIVERED,
+        .now_ns = now_ns,
+        .delivered = {.from = {3, 300}, .bytes = bytes, .length = effects.items[0].send.length}};
+    memcpy(bytes, membership_effects_bytes(&effects, &effects.items[0]), event.delivered.length);
+    membership_step(machine, &event, &effects);
+}
+
+// Follows the machine's deadlines on a working ring. Returns the time of its next expulsion.
+static uint64_t run_until_expulsion(void)
+{
+    for (unsigned i = 0; i < 100; i++) {
+        uint64_t now_ns = membership_deadline_ns(machine);
+        assert_true(now_ns != UINT64_MAX);
+        step(MEMBERSHIP_EVENT_TICK, now_ns);
+        if (expelled_node() != 0)
+            return now_ns;
+        deliver_own(now_ns);
+    }
+    fail_msg("no process was expelled");
+    return 0;
+}
+
 static void test_silent_starter_is_expelled(void **state)
 {
     (void)state;
-    step(MEMBERSHIP_EVENT_TICK, SECOND_NS + PATIENCE_NS - 1);
-    assert_int_equal(expelled_node(), 0);
-    step(MEMBERSHIP_EVENT_TICK, SECOND_NS + PATIENCE_NS);
+    assert_int_equal(run_until_expulsion(), SECOND_NS + PATIENCE_NS);
     assert_int_equal(expelled_node(), 1);
 }
 
@@ -156,11 +183,33 @@ static void test_next_starter_has_its_own_patience(void **state)
     (void)state;
     deliver_expulsion(expelled_ns);
     assert_int_equal(expelled_node(), 0);
-    assert_true(membership_deadline_ns(machine) > expelled_ns);
-    step(MEMBERSHIP_EVENT_TICK, expelled_ns + PATIENCE_NS - 1);
-    assert_int_equal(expelled_node(), 0);
-    step(MEMBERSHIP_EVENT_TICK, expelled_ns + PATIENCE_NS);
+    assert_int_equal(run_until_expulsion(), expelled_ns + PATIENCE_NS);
     assert_int_equal(expelled_node(), 2);
+}
+
+static void test_stalled_ring_expels_no_process(void **state)
+{
+    uint64_t continues_ns = 100 * PATIENCE_NS;
+    (void)state;
+    step(MEMBERSHIP_EVENT_TICK, membership_deadline_ns(machine));
+    assert_true(membership_deadline_ns(machine) == UINT64_MAX);
+    deliver_own(continues_ns);
+    assert_int_equal(expelled_node(), 0);
+    assert_true(run_until_expulsion() >= continues_ns + PATIENCE_NS / 2);
+}
+
+static void test_new_ring_forgets_a_timeout(void **state)
+{
+    const struct membership_ring next = {.node_id = 1, .sequence = 8};
+    uint64_t now_ns = run_until_expulsion();
+    struct membership_event event = {.type = MEMBERSHIP_EVENT_RING, .now_ns = now_ns, .ring = next};
+    (void)state;
+    membership_step(machine, &event, &effects);
+    event = (struct membership_event){.type = MEMBERSHIP_EVENT_QUORUM,
+                                      .now_ns = now_ns,
+                                      .quorum = {.ring = next, .is_quorate = true}};
+    membership_step(machine, &event, &effects);
+    assert_int_equal(expelled_node(), 0);
 }
 
 int main(void)
@@ -171,6 +220,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_silent_starter_is_expelled, setup_group, teardown),
         cmocka_unit_test_setup_teardown(test_next_starter_has_its_own_patience, setup_group,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_stalled_ring_expels_no_process, setup_group, teardown),
+        cmocka_unit_test_setup_teardown(test_new_ring_forgets_a_timeout, setup_group, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,7 +22,10 @@
 
 enum {
     IOPRIO_WHO_THREAD = 1,
-    IOPRIO_REALTIME_HIGHEST = 1 << 13, // class real-time, level 0
+    // Not the real-time class. While mq-deadline counts a real-time request as unfinished, it holds
+    // every other request for 10 s. Linux 6.1 can lose count when dm-multipath requeues a request,
+    // and then does so for good.
+    IOPRIO_BEST_EFFORT_HIGHEST = 2 << 13,
     FIFO_PRIORITY = 50,
 };
 
@@ -93,8 +96,8 @@ static void become_important(struct log *log)
     struct sched_param param = {.sched_priority = FIFO_PRIORITY};
     if (pthread_setschedparam(pthread_self(), SCHED_FIFO, &param) != 0)
         log_notice(log, "the heartbeat runs without real-time CPU priority");
-    if (syscall(SYS_ioprio_set, IOPRIO_WHO_THREAD, 0, IOPRIO_REALTIME_HIGHEST) != 0)
-        log_notice(log, "the heartbeat runs without real-time I/O priority");
+    if (syscall(SYS_ioprio_set, IOPRIO_WHO_THREAD, 0, IOPRIO_BEST_EFFORT_HIGHEST) != 0)
+        log_notice(log, "the heartbeat runs with the default I/O priority");
 }
 
 static int do_io(const struct heartbeat *heartbeat, const struct heartbeat_io *io)

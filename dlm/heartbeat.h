@@ -53,7 +53,7 @@ struct heartbeat_thread_config {
     void (*changed)(void *context);
 };
 
-// Starts the thread: SCHED_FIFO and real-time I/O priority where the process may have them (the log
+// Starts the thread: SCHED_FIFO and a raised I/O priority where the process may have them (the log
 // says when not). 0 and *heartbeat, or -errno. Returns before the first beat: state_durable tells.
 int heartbeat_start(const struct heartbeat_thread_config *config, struct heartbeat **heartbeat);
 // Writes a last beat with `state` (FREE after a clean leave, STOPPED after draining; or the current

@@ -348,6 +348,14 @@ static void hurry(struct heartbeat_machine *machine, uint64_t now_ns)
         machine->next_beat_ns = now_ns + period_ns;
 }
 
+// On a LUN so slow that the next beat is always due, notes and looks get one turn in each lease.
+// That may let the lease expire, so it must be renewable.
+static bool other_io_is_overdue(const struct heartbeat_machine *machine, uint64_t now_ns)
+{
+    return machine->lease.is_renewable && machine->other_io_ns != 0 && !is_final(machine->state) &&
+           now_ns >= machine->other_io_ns + machine->lease.lease_ns;
+}
+
 const struct heartbeat_io *heartbeat_machine_next(struct heartbeat_machine *machine,
                                                   uint64_t now_ns)
 {
@@ -399,11 +407,15 @@ const struct heartbeat_io *heartbeat_machine_next(struct heartbeat_machine *mach
     if (is_final(machine->state) && now_ns < failed_may_land_ns(machine))
         return ask_sleep(machine, failed_may_land_ns(machine));
     hurry(machine, now_ns);
-    if (now_ns >= machine->next_beat_ns)
+    bool beat_is_due = now_ns >= machine->next_beat_ns;
+    if (beat_is_due && !other_io_is_overdue(machine, now_ns))
         return ask_beat(machine, now_ns);
+    machine->other_io_ns = now_ns;
     io = next_order(machine, now_ns);
     if (io == NULL)
         io = next_look(machine, now_ns);
+    if (io == NULL && beat_is_due)
+        io = ask_beat(machine, now_ns);
     return io ? io : ask_sleep(machine, wake_ns(machine));
 }
 

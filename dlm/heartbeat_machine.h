@@ -130,6 +130,7 @@ struct heartbeat_machine {
     bool wants_hurry;
     uint64_t next_beat_ns;
     uint64_t next_watch_ns;
+    uint64_t other_io_ns; // when notes, frees and looks last had their turn
     uint32_t watch_cursor;
     uint32_t phase; // private
     uint64_t started_ns;

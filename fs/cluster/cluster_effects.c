@@ -346,7 +346,6 @@ static void resume(struct cluster *cluster)
         return;
     cluster->runs = true;
     cluster->is_paused = false;
-    cluster->lun_was_stalled = false;
     heartbeat_set_state(presence_heartbeat(cluster->presence), HEARTBEAT_RUNNING);
     gated_device_gate_moved(cluster->config.gated_device);
     gated_device_gate_moved(cluster->config.volume->recovery_device);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The evidence for a member's grace period (rule 57): whether its heartbeat still moves on the LUN.
+#include "fs/base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
 
 // A node counts as alive until two of its heartbeats are overdue. With a very short beat, the
@@ -19,9 +20,12 @@ static bool is_beating(struct cluster *cluster, const struct membership_member *
     if (info.sighting.incarnation != member->incarnation || info.sighting.state == HEARTBEAT_FREE ||
         info.sighting.state == HEARTBEAT_STOPPED)
         return false;
-    // If the outage took this node's storage path too, a silent member is probably still in it.
-    return cluster->lun_was_stalled ||
-           info.silent_ns < silence_limit_ns((uint64_t)info.sighting.beat_ms * 1000000);
+    // After an outage of this node's LUN, a silent member is probably still in the same outage.
+    const struct cluster_peer *peer =
+        cluster_peer_find(cluster, member->node_id, member->incarnation);
+    if (peer != NULL && info.change_count < peer->count_after_outage)
+        return true;
+    return info.silent_ns < silence_limit_ns((uint64_t)info.sighting.beat_ms * 1000000);
 }
 
 void cluster_grace_observe(struct cluster *cluster)
@@ -41,12 +45,24 @@ void cluster_grace_observe(struct cluster *cluster)
     cluster_event(cluster, &event);
 }
 
+// The first change that is read after an outage may have been written before it.
+static void note_outage(struct cluster *cluster)
+{
+    for (uint32_t i = 0; i < cluster->peer_count; i++) {
+        struct heartbeat_slot_info info;
+        heartbeat_slot_get(presence_heartbeat(cluster->presence), cluster->peers[i].node.slot,
+                           &info);
+        cluster->peers[i].count_after_outage = info.change_count + 2;
+    }
+}
+
 void cluster_grace_note_progress(struct cluster *cluster)
 {
     uint64_t now_ns = environment_boot_ns(cluster->config.environment);
     uint64_t limit_ns = silence_limit_ns(cluster->config.lease.beat_ns);
-    if (cluster->has_view && !cluster->runs && now_ns > cluster->lun_answered_ns + limit_ns)
-        cluster->lun_was_stalled = true;
+    if (cluster->has_view && cluster->presence != NULL &&
+        now_ns > cluster->lun_answered_ns + limit_ns && !SABOTAGE(stall_ends_network_grace))
+        note_outage(cluster);
     cluster->lun_answered_ns = now_ns;
 }
 

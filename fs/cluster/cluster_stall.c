@@ -27,6 +27,7 @@ enum {
 };
 
 static const uint64_t report_life_ns_min = 2000000000;
+static const uint64_t report_gap_ns = 4 * (uint64_t)CLUSTER_TICK_NS;
 static const uint64_t lock_scan_period_ns = 1000000000;
 
 static uint64_t later(uint64_t a, uint64_t b)
@@ -142,18 +143,24 @@ const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *pe
                                 const struct heartbeat_slot_info *info, uint64_t now_ns)
 {
     uint64_t lease_ns = info->lease.lease_ns;
-    if (info->silent_ns <= lease_ns) {
+    // On a very slow path single heartbeats land, but the member's lease is never valid.
+    bool still_reports = peer->is_stalled && now_ns <= peer->stall_reported_ns + report_gap_ns;
+    if (info->silent_ns <= lease_ns && !still_reports) {
         set_stalled(cluster, peer, false);
         peer->blocking_since_ns = 0;
         return NULL;
     }
-    if (now_ns <= cluster->cannot_judge_ns + lease_ns)
+    // The member may have recovered since its slot was last read, so only that time counts. One
+    // that has left corosync's group probably cannot report: network-grace limits that wait.
+    uint64_t read_ns = info->changed_ns + info->silent_ns;
+    if (read_ns <= cluster->cannot_judge_ns + lease_ns ||
+        (cluster->awaited_slots >> peer->node.slot & 1) != 0)
         return NULL;
     if (peer->stall_reported_ns == 0 ||
-        now_ns > peer->stall_reported_ns + later(lease_ns, report_life_ns_min))
+        read_ns > peer->stall_reported_ns + later(lease_ns, report_life_ns_min))
         return "its heartbeat has stopped";
     set_stalled(cluster, peer, true);
-    if (peer->blocking_since_ns == 0 || now_ns < grace_end_ns(cluster, peer) ||
+    if (peer->blocking_since_ns == 0 || peer->stall_reported_ns < grace_end_ns(cluster, peer) ||
         SABOTAGE(stall_grace_endless))
         return NULL;
     return "it cannot reach the LUN and has blocked other nodes for stall-grace";

@@ -29,8 +29,9 @@ enum {
 struct cluster_peer {
     struct membership_node node;
     bool is_in_view;
-    bool is_joiner;       // LUN_SEEN is still owed
-    uint32_t count_first; // changes of its heartbeat when the watch began
+    bool is_joiner;              // LUN_SEEN is still owed
+    uint32_t count_first;        // changes of its heartbeat when the watch began
+    uint32_t count_after_outage; // so many changes show that it has outlived this node's outage
     bool link_is_up;
     bool link_down_told;
     uint64_t link_since_ns;
@@ -89,9 +90,8 @@ struct cluster {
     bool proves_lun; // joiner: LUN_PROVED is still owed
     uint64_t proves_since_ns;
     bool has_view;
-    bool runs;            // in a quorate view; I/O continues without one unless `is_paused`
-    bool is_paused;       // rule 56
-    bool lun_was_stalled; // while this node had no quorum
+    bool runs;      // in a quorate view; I/O continues without one unless `is_paused`
+    bool is_paused; // rule 56
     uint64_t lun_answered_ns;
     uint64_t beating_slots; // as last reported to the membership machine
     uint64_t awaited_slots; // as last logged

@@ -189,8 +189,9 @@ void cluster_refuse_lun(struct cluster *cluster, int error, const char *reason)
     cluster->proves_lun = false;
     cluster_fail(cluster, error, reason);
     log_error(cluster->config.log, ERROR_SAME_LUN,
-              "%s has the UUID of a volume that is mounted in this cluster, and is another LUN: if "
-              "it is a copy, lunfs uuid --new %s gives it an identity of its own",
+              "%s has the UUID of a volume that is mounted in this cluster, and is another LUN, or "
+              "no host that has it mounted can reach it: if it is a copy, lunfs uuid --new %s "
+              "gives it an identity of its own",
               cluster->config.device->name, cluster->config.device->name);
 }
 

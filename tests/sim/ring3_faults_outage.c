@@ -4,6 +4,7 @@
 //
 //   outage   on one node for less than the grace period, or on all nodes for any time, with paths
 //            that return within half of it: no node may end, and no operation may fail
+//            (also while corosync restarts on the node whose path returns last)
 //   cutoff   on one node for several grace periods: it may not block another node for longer
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/cluster_lock.h"
@@ -104,6 +105,24 @@ static bool may_begin(const struct ring3 *ring3)
     return ring3->world->now_ns >= ring3->outage_until_ns;
 }
 
+static void set_corosync(struct sequel *sequel)
+{
+    ring3_totem_corosync(sequel->machine, sequel->value != 0);
+    ring3_network_reform_in(sequel->ring3, 10 * RING3_MS);
+}
+
+// The others find `machine` absent from the group and silent on the LUN at once (rule 57).
+static void plan_outage_with_restart(struct ring3_machine *machine, bool is_held)
+{
+    struct ring3 *ring3 = machine->ring3;
+    uint64_t common_ns = 3 * ring3->lease_ns, last_ns = common_ns + ring3->lease_ns;
+    for (unsigned i = 0; i < ring3->machine_count; i++)
+        plan_outage(&ring3->machines[i], 0, &ring3->machines[i] == machine ? last_ns : common_ns,
+                    is_held);
+    ring3_later(ring3, machine, set_corosync, common_ns)->value = false;
+    ring3_later(ring3, machine, set_corosync, last_ns)->value = true;
+}
+
 bool ring3_fault_outage(struct ring3 *ring3, struct ring3_machine *machine)
 {
     uint64_t grace_ms = ring3->stall_grace_ns / RING3_MS;
@@ -111,6 +130,11 @@ bool ring3_fault_outage(struct ring3 *ring3, struct ring3_machine *machine)
     if (!may_begin(ring3))
         return false;
     ring3->outage_is_cutoff = false;
+    if (ring3_has_only_outages(ring3) && ring3_network_grace_ns(ring3) != 0 &&
+        ring3_fault_choose(ring3, 3) == 0) {
+        plan_outage_with_restart(machine, is_held);
+        return true;
+    }
     if (ring3_fault_choose(ring3, 3) == 0) {
         plan_outage(machine, 0, ring3_fault_between(ring3, grace_ms / 4, grace_ms * 2 / 3),
                     is_held);

@@ -166,6 +166,28 @@ static void test_lease_is_renewed_after_the_last_check(void **state)
     assert_true(lease_is_valid(&machine.lease, now_ns));
 }
 
+// Each I/O takes more than half a beat, so the next beat is due whenever a round ends.
+static void test_slow_lun_still_gets_looks(void **state)
+{
+    unsigned look_count = 0;
+    (void)state;
+    heartbeat_machine_allow_renewal(&machine);
+    read_mailbox(0);
+    read_slot(HEARTBEAT_FREE, OTHERS);
+    write_beat();
+    read_mailbox(0);
+    expect(HEARTBEAT_IO_NONE);
+    heartbeat_machine_watch(&machine, SLOT + 1, true);
+    for (now_ns += SECOND_NS; now_ns < 60 * SECOND_NS;) {
+        look_count += heartbeat_machine_next(&machine, now_ns)->type == HEARTBEAT_IO_READ_SLOT;
+        now_ns += SECOND_NS * 6 / 10;
+        mailbox_encode(buffer, &geometry, SLOT, &(struct mailbox_content){0});
+        heartbeat_machine_completed(&machine, 0, now_ns);
+        assert_true(lease_is_valid(&machine.lease, now_ns));
+    }
+    assert_true(look_count >= 4);
+}
+
 static void test_tool_that_took_the_volume_prevents_renewal(void **state)
 {
     static const enum claim_purpose purposes[] = {CLAIM_FSCK, CLAIM_MKFS, CLAIM_TOOL, CLAIM_IDLE};
@@ -255,6 +277,7 @@ int main(void)
         TEST(test_what_cannot_be_read_is_in_use),
         TEST(test_an_error_is_no_answer),
         TEST(test_lease_is_renewed_after_the_last_check),
+        TEST(test_slow_lun_still_gets_looks),
         TEST(test_tool_that_took_the_volume_prevents_renewal),
         TEST(test_recovered_node_does_not_beat),
         TEST(test_old_probe_is_repeated),

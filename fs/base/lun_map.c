@@ -50,6 +50,13 @@ void lun_map_exchange(struct lun_map *map, uint32_t number)
     atomic_store(&target->descriptor, descriptor);
 }
 
+uint64_t lun_map_first_offset(const struct lun_map *map, uint32_t number)
+{
+    if (number < map->stripes.lun_count)
+        return map->stripes.start + (uint64_t)number * STRIPE_BYTES;
+    return atomic_load(&map->places[number].start);
+}
+
 // The number of the LUN in whose range `*offset` lies, which becomes an offset in that range.
 static uint32_t find_range(const struct lun_map *map, uint64_t *offset, uint64_t *run)
 {

@@ -46,6 +46,9 @@ static inline int lun_map_first(const struct lun_map *map)
     return lun_map_descriptor(map, 0);
 }
 
+// The lowest byte of the volume that LUN `number` holds. It is not the first LUN.
+uint64_t lun_map_first_offset(const struct lun_map *map, uint32_t number);
+
 // The descriptor of the LUN that has the volume's byte `offset`, and where: `*on_lun`. `*run`, a
 // length from there on, is cut to what stands there in one piece. -1: it stands nowhere, for it is
 // set aside (lun_table.h).

@@ -22,8 +22,9 @@ struct stall_report_wire {
 _Static_assert(sizeof(struct stall_report_wire) == 8, "stall report");
 
 enum {
-    STALL_REPORT_MAGIC = 0x4c54534c, // "LSTL"
-    STALL_REPORT_BLOCKING = 1 << 0,  // another node waits for something that needs the LUN here
+    STALL_REPORT_MAGIC = 0x4c54534c,   // "LSTL"
+    STALL_REPORT_BLOCKING = 1 << 0,    // another node waits for something that needs the LUN here
+    STALL_REPORT_FURTHER_LUN = 1 << 1, // the stalled LUN is not the one with the heartbeats
 };
 
 static const uint64_t report_life_ns_min = 2000000000;
@@ -36,6 +37,11 @@ static uint64_t later(uint64_t a, uint64_t b)
 }
 
 // --- this node is stalled --------------------------------------------------------------------
+
+static bool lacks_further_lun(const struct cluster *cluster)
+{
+    return cluster->further_luns.stalled_id != 0;
+}
 
 // The leader fences and admits joiners, and a recoverer replays.
 static bool has_cluster_task(const struct cluster *cluster, const struct membership_view *view)
@@ -58,8 +64,9 @@ static void report(struct cluster *cluster, const struct membership_view *view, 
         cluster->locks_block_others = locks != NULL && lock_table_blocks_others(locks);
     }
     bool is_blocking = cluster->locks_block_others || has_cluster_task(cluster, view);
-    const struct stall_report_wire wire = {le32_make(STALL_REPORT_MAGIC),
-                                           le32_make(is_blocking ? STALL_REPORT_BLOCKING : 0)};
+    uint32_t flags = (is_blocking ? STALL_REPORT_BLOCKING : 0) |
+                     (lacks_further_lun(cluster) ? STALL_REPORT_FURTHER_LUN : 0);
+    const struct stall_report_wire wire = {le32_make(STALL_REPORT_MAGIC), le32_make(flags)};
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
         const struct cluster_peer *peer = &cluster->peers[i];
         if (peer->is_in_view && peer->link_is_up)
@@ -78,7 +85,7 @@ void cluster_stall_tick(struct cluster *cluster)
         return;
     heartbeat_allow_renewal(presence_heartbeat(cluster->presence));
     bool is_late = now_ns > atomic_load(&gate->beat_ns) + cluster->config.lease.lease_ns / 2;
-    if (is_late && !gate_has_ended(gate))
+    if ((is_late || lacks_further_lun(cluster)) && !gate_has_ended(gate))
         report(cluster, view, now_ns);
 }
 
@@ -97,6 +104,7 @@ bool cluster_stall_take_report(struct cluster *cluster, struct dlm_node from, co
     if (peer == NULL || SABOTAGE(stall_report_ignored))
         return true;
     peer->stall_reported_ns = environment_boot_ns(cluster->config.environment);
+    peer->lacks_further_lun = (le32_get(wire.flags) & STALL_REPORT_FURTHER_LUN) != 0;
     if ((le32_get(wire.flags) & STALL_REPORT_BLOCKING) == 0)
         peer->blocking_since_ns = 0;
     else if (peer->blocking_since_ns == 0)
@@ -127,8 +135,8 @@ static void set_stalled(struct cluster *cluster, struct cluster_peer *peer, bool
 
 static uint64_t grace_end_ns(const struct cluster *cluster, const struct cluster_peer *peer)
 {
-    return later(peer->blocking_since_ns, cluster->cannot_judge_ns) +
-           cluster->config.stall_grace_ns;
+    uint64_t own_outage_ns = later(cluster->cannot_judge_ns, cluster->lacked_lun_ns);
+    return later(peer->blocking_since_ns, own_outage_ns) + cluster->config.stall_grace_ns;
 }
 
 bool cluster_stall_may_judge(struct cluster *cluster, uint64_t now_ns)
@@ -136,6 +144,8 @@ bool cluster_stall_may_judge(struct cluster *cluster, uint64_t now_ns)
     bool may_judge = cluster->runs && gate_has_lease(cluster->config.volume->gate, now_ns);
     if (!may_judge && !SABOTAGE(stall_counts_own_outage))
         cluster->cannot_judge_ns = now_ns;
+    if (lacks_further_lun(cluster))
+        cluster->lacked_lun_ns = now_ns;
     return may_judge;
 }
 
@@ -143,8 +153,10 @@ const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *pe
                                 const struct heartbeat_slot_info *info, uint64_t now_ns)
 {
     uint64_t lease_ns = info->lease.lease_ns;
-    // On a very slow path single heartbeats land, but the member's lease is never valid.
-    bool still_reports = peer->is_stalled && now_ns <= peer->stall_reported_ns + report_gap_ns;
+    // The heartbeat of a stalled member moves if only a further LUN is stalled, or if its path is
+    // so slow that single beats land while its lease is never valid.
+    bool still_reports = (peer->is_stalled || peer->lacks_further_lun) &&
+                         now_ns <= peer->stall_reported_ns + report_gap_ns;
     if (info->silent_ns <= lease_ns && !still_reports) {
         set_stalled(cluster, peer, false);
         peer->blocking_since_ns = 0;
@@ -171,7 +183,7 @@ const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *pe
 bool cluster_stall_is_stalled(struct cluster *cluster, uint32_t node_id, uint64_t incarnation)
 {
     if (node_id == cluster_node_id(cluster))
-        return presence_is_stalled(cluster->presence);
+        return presence_is_stalled(cluster->presence) || lacks_further_lun(cluster);
     const struct cluster_peer *peer = cluster_peer_find(cluster, node_id, incarnation);
     return peer != NULL && peer->is_stalled;
 }
@@ -181,6 +193,9 @@ void cluster_stall_to_text(const struct cluster *cluster, struct text *text)
     uint64_t now_ns = environment_boot_ns(cluster->config.environment);
     if (cluster->presence != NULL)
         presence_stall_to_text(cluster->presence, text);
+    if (lacks_further_lun(cluster))
+        text_add(text, "waiting for the volume's LUN %016llx, which does not respond\n",
+                 (unsigned long long)cluster->further_luns.stalled_id);
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
         const struct cluster_peer *peer = &cluster->peers[i];
         if (!peer->is_in_view || !peer->is_stalled || peer->blocking_since_ns == 0)

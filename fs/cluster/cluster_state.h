@@ -38,8 +38,9 @@ struct cluster_peer {
     uint64_t stall_reported_ns; // its latest stall report; 0: none
     uint64_t blocking_since_ns; // since when those say that it blocks others; 0: they do not
     bool is_stalled;
-    bool was_expelled;     // asked for, once
-    bool is_replayed_here; // this node replays its journal
+    bool lacks_further_lun; // as its latest report says
+    bool was_expelled;      // asked for, once
+    bool is_replayed_here;  // this node replays its journal
 };
 
 // The state of cluster_keys.c.
@@ -51,6 +52,15 @@ struct cluster_keys {
     bool is_unreserved;
 };
 #define CLUSTER_KEYS_REQUEST UINT32_MAX // the id of its requests to the guard
+
+// The state of cluster_further_luns.c.
+struct cluster_further_luns {
+    uint64_t unanswered_since_ns; // 0: all have answered the last probe
+    uint64_t next_ns;
+    uint64_t probed_id;  // of the LUN that was probed last
+    uint64_t stalled_id; // of one that has not answered for a lease; 0: none
+    bool is_probing;
+};
 
 struct cluster {
     struct cluster_config config;
@@ -72,6 +82,7 @@ struct cluster {
     int reservation_result;
     int reservation_refusal; // why there is no key although the LUN was asked
     struct cluster_keys keys;
+    struct cluster_further_luns further_luns;
     struct slot_survey survey;
     uint64_t incarnation;
     struct cluster_peer peers[MEMBERSHIP_NODES_MAX];
@@ -103,6 +114,7 @@ struct cluster {
     bool looks_for_strangers; // a look is under way
     uint64_t strangers_looked_ns;
     uint64_t cannot_judge_ns;  // when this node last had no lease or no quorum
+    uint64_t lacked_lun_ns;    // when a further LUN was last stalled for this node
     uint64_t locks_scanned_ns; // for a stall report
     bool locks_block_others;
     bool has_left;
@@ -157,6 +169,9 @@ const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *pe
                                 const struct heartbeat_slot_info *info, uint64_t now_ns);
 bool cluster_stall_is_stalled(struct cluster *cluster, uint32_t node_id, uint64_t incarnation);
 void cluster_stall_to_text(const struct cluster *cluster, struct text *text); // lines
+
+// cluster_further_luns.c
+void cluster_further_luns_tick(struct cluster *cluster);
 
 // cluster_strangers.c: looks at all slots if it is time, or if a resume waits for it
 void cluster_strangers_tick(struct cluster *cluster);

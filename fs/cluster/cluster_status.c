@@ -6,6 +6,7 @@
 
 #include "fs/base/text.h"
 #include "fs/cluster/cluster_state.h"
+#include "fs/volume/gated_device.h"
 
 static const char *name_of(void *context, uint32_t node_id)
 {
@@ -104,6 +105,8 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
     claim_wait_to_text(&cluster->claim, &why);
     membership_status_to_text(cluster->membership, &words, &why);
     cluster_stall_to_text(cluster, &why);
+    if (gated_device_waits_for_space(cluster->config.gated_device))
+        text_add(&why, "waiting for space in the LUN's thin pool\n");
 }
 
 // --- an administrator's word -------------------------------------------------------------------

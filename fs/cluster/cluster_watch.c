@@ -292,6 +292,7 @@ static void tick(struct environment_timer *timer)
     gated_device_gate_moved(cluster->config.gated_device);
     gated_device_gate_moved(cluster->config.volume->recovery_device);
     presence_watch_stall(cluster->presence);
+    cluster_further_luns_tick(cluster);
     cluster_stall_tick(cluster);
     cluster_watch_heartbeats(cluster);
     cluster_keys_tick(cluster);

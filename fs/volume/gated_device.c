@@ -228,6 +228,12 @@ void gated_device_retry(struct block_device *device, struct io_retry *retry)
     ((struct gated_device *)device)->retry = retry;
 }
 
+bool gated_device_waits_for_space(const struct block_device *device)
+{
+    const struct io_retry *retry = ((const struct gated_device *)device)->retry;
+    return retry != NULL && retry->full_count > 0;
+}
+
 void gated_device_note_writes(struct block_device *device, struct write_log *writes)
 {
     ((struct gated_device *)device)->writes = writes;

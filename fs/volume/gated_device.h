@@ -29,6 +29,8 @@ void gated_device_on_conflict(struct block_device *device, void (*shut_out)(void
                               void *context);
 // From now on failed requests are retried as `retry` decides, which outlives the device.
 void gated_device_retry(struct block_device *device, struct io_retry *retry);
+// Whether a request of any device that shares its io_retry waits for a full thin pool.
+bool gated_device_waits_for_space(const struct block_device *device);
 // What is written through it is noted there, once it has ended. `writes` outlives it.
 void gated_device_note_writes(struct block_device *device, struct write_log *writes);
 // Requests handed to the inner device and not completed yet.

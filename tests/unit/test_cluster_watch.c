@@ -143,6 +143,11 @@ void cluster_strangers_tick(struct cluster *cluster)
     (void)cluster;
 }
 
+void cluster_further_luns_tick(struct cluster *cluster)
+{
+    (void)cluster;
+}
+
 void cluster_keys_tick(struct cluster *cluster)
 {
     (void)cluster;
@@ -224,6 +229,34 @@ static void test_silent_member_is_expelled_once(void **state)
     cluster_watch_heartbeats(&world.cluster);
     assert_int_equal(world.expelled_count, 1);
     assert_int_equal(world.expelled[0].incarnation, 11);
+}
+
+// It reported a stall until second 20, and may have recovered since its slot was read at second 19.
+static void test_old_read_expels_no_member(void **state)
+{
+    (void)state;
+    install((uint64_t[SLOTS]){11, 12, 0, 0});
+    world.cluster.peers[0].is_stalled = true;
+    world.cluster.peers[0].stall_reported_ns = 20 * SECOND_NS;
+    world.silent_ns[0] = 19 * SECOND_NS;
+    cluster_watch_heartbeats(&world.cluster);
+    assert_int_equal(world.expelled_count, 0);
+    world.silent_ns[0] = 26 * SECOND_NS;
+    cluster_watch_heartbeats(&world.cluster);
+    assert_int_equal(world.expelled_count, 1);
+}
+
+static void test_single_heartbeat_does_not_restart_the_grace(void **state)
+{
+    struct cluster_peer *peer = &world.cluster.peers[0];
+    (void)state;
+    install((uint64_t[SLOTS]){11, 12, 0, 0});
+    world.cluster.config.stall_grace_ns = 90 * SECOND_NS;
+    peer->is_stalled = true;
+    peer->blocking_since_ns = 20 * SECOND_NS;
+    peer->stall_reported_ns = 100 * SECOND_NS;
+    cluster_watch_heartbeats(&world.cluster);
+    assert_int_equal(peer->blocking_since_ns, 20 * SECOND_NS);
 }
 
 static void test_who_left_is_not_watched(void **state)
@@ -313,6 +346,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_silent_member_is_expelled_once, setup),
+        cmocka_unit_test_setup(test_old_read_expels_no_member, setup),
+        cmocka_unit_test_setup(test_single_heartbeat_does_not_restart_the_grace, setup),
         cmocka_unit_test_setup(test_who_left_is_not_watched, setup),
         cmocka_unit_test_setup(test_the_dead_are_watched, setup),
         cmocka_unit_test_setup(test_next_life_in_the_slot_is_watched, setup),

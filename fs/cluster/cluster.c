@@ -52,7 +52,7 @@ void cluster_event(struct cluster *cluster, const struct membership_event *event
     cluster->event_count = 0;
     cluster->is_stepping = false;
     arm_deadline(cluster);
-    cluster_grace_log(cluster);
+    cluster_grace_follow(cluster);
 }
 
 void cluster_simple_event(struct cluster *cluster, enum membership_event_type type)

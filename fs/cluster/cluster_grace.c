@@ -11,6 +11,25 @@ static uint64_t silence_limit_ns(uint64_t beat_ns)
     return 2 * beat_ns > minimum_ns ? 2 * beat_ns : minimum_ns;
 }
 
+// The first change that is read after an event may have been written before it.
+static uint32_t count_that_proves_life(const struct cluster *cluster, uint32_t slot)
+{
+    struct heartbeat_slot_info info;
+    heartbeat_slot_get(presence_heartbeat(cluster->presence), slot, &info);
+    return info.change_count + 2;
+}
+
+// After an outage of this node's LUN, a silent member is probably still in the same outage. One
+// that has beaten since it left the group did not leave by dying, and may be slow or without a
+// path.
+static bool silence_is_excused(const struct cluster *cluster, const struct cluster_peer *peer,
+                               uint32_t change_count)
+{
+    bool is_awaited = (cluster->awaited_slots >> peer->node.slot & 1) != 0;
+    return change_count < peer->count_after_outage ||
+           (is_awaited && change_count >= peer->count_after_leaving);
+}
+
 static bool is_beating(struct cluster *cluster, const struct membership_member *member)
 {
     struct heartbeat_slot_info info;
@@ -20,10 +39,9 @@ static bool is_beating(struct cluster *cluster, const struct membership_member *
     if (info.sighting.incarnation != member->incarnation || info.sighting.state == HEARTBEAT_FREE ||
         info.sighting.state == HEARTBEAT_STOPPED)
         return false;
-    // After an outage of this node's LUN, a silent member is probably still in the same outage.
     const struct cluster_peer *peer =
         cluster_peer_find(cluster, member->node_id, member->incarnation);
-    if (peer != NULL && info.change_count < peer->count_after_outage)
+    if (peer != NULL && silence_is_excused(cluster, peer, info.change_count))
         return true;
     return info.silent_ns < silence_limit_ns((uint64_t)info.sighting.beat_ms * 1000000);
 }
@@ -45,14 +63,11 @@ void cluster_grace_observe(struct cluster *cluster)
     cluster_event(cluster, &event);
 }
 
-// The first change that is read after an outage may have been written before it.
 static void note_outage(struct cluster *cluster)
 {
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
-        struct heartbeat_slot_info info;
-        heartbeat_slot_get(presence_heartbeat(cluster->presence), cluster->peers[i].node.slot,
-                           &info);
-        cluster->peers[i].count_after_outage = info.change_count + 2;
+        struct cluster_peer *peer = &cluster->peers[i];
+        peer->count_after_outage = count_that_proves_life(cluster, peer->node.slot);
     }
 }
 
@@ -66,7 +81,7 @@ void cluster_grace_note_progress(struct cluster *cluster)
     cluster->lun_answered_ns = now_ns;
 }
 
-void cluster_grace_log(struct cluster *cluster)
+void cluster_grace_follow(struct cluster *cluster)
 {
     const struct membership_view *view = membership_view_get(cluster->membership);
     uint64_t awaited = membership_awaited_slots(cluster->membership);
@@ -77,6 +92,10 @@ void cluster_grace_log(struct cluster *cluster)
         const char *name = cluster_node_name(cluster, member->node_id);
         if ((changed >> member->slot & 1) == 0)
             continue;
+        struct cluster_peer *peer =
+            cluster_peer_find(cluster, member->node_id, member->incarnation);
+        if (peer != NULL && cluster->presence != NULL)
+            peer->count_after_leaving = count_that_proves_life(cluster, member->slot);
         if ((awaited >> member->slot & 1) != 0)
             log_notice(cluster->config.log,
                        "%s has left the corosync group but its heartbeat is recent: waiting for "

@@ -29,9 +29,11 @@ enum {
 struct cluster_peer {
     struct membership_node node;
     bool is_in_view;
-    bool is_joiner;              // LUN_SEEN is still owed
-    uint32_t count_first;        // changes of its heartbeat when the watch began
-    uint32_t count_after_outage; // so many changes show that it has outlived this node's outage
+    bool is_joiner;       // LUN_SEEN is still owed
+    uint32_t count_first; // changes of its heartbeat when the watch began
+    // So many changes show that it has beaten since this node's last outage of the LUN, and since
+    // it left corosync's group.
+    uint32_t count_after_outage, count_after_leaving;
     bool link_is_up;
     bool link_down_told;
     uint64_t link_since_ns;
@@ -181,8 +183,8 @@ void cluster_strangers_tick(struct cluster *cluster);
 void cluster_grace_observe(struct cluster *cluster);
 // The heartbeat thread has reported progress, which it does at least once in each beat.
 void cluster_grace_note_progress(struct cluster *cluster);
-// Logs the beginning and the end of a grace period.
-void cluster_grace_log(struct cluster *cluster);
+// Notes and logs the beginning and the end of a grace period.
+void cluster_grace_follow(struct cluster *cluster);
 
 // cluster_nodes.c
 // The name from corosync's node list, or "unknown node".

@@ -161,9 +161,10 @@ static uint64_t run_until_expulsion(void)
         uint64_t now_ns = membership_deadline_ns(machine);
         assert_true(now_ns != UINT64_MAX);
         step(MEMBERSHIP_EVENT_TICK, now_ns);
+        if (expelled_node() == 0)
+            deliver_own(now_ns);
         if (expelled_node() != 0)
             return now_ns;
-        deliver_own(now_ns);
     }
     fail_msg("no process was expelled");
     return 0;

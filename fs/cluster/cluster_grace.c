@@ -94,9 +94,12 @@ void cluster_grace_follow(struct cluster *cluster)
             continue;
         struct cluster_peer *peer =
             cluster_peer_find(cluster, member->node_id, member->incarnation);
-        if (peer != NULL && cluster->presence != NULL)
+        bool is_awaited = (awaited >> member->slot & 1) != 0;
+        if (peer != NULL && !is_awaited)
+            peer->returned_ns = environment_boot_ns(cluster->config.environment);
+        else if (peer != NULL && cluster->presence != NULL)
             peer->count_after_leaving = count_that_proves_life(cluster, member->slot);
-        if ((awaited >> member->slot & 1) != 0)
+        if (is_awaited)
             log_notice(cluster->config.log,
                        "%s has left the corosync group but its heartbeat is recent: waiting for "
                        "it to return (network-grace=%llums)",

@@ -163,9 +163,10 @@ const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *pe
         return NULL;
     }
     // The member may have recovered since its slot was last read, so only that time counts. One
-    // that has left corosync's group probably cannot report: network-grace limits that wait.
+    // that has left corosync's group probably cannot report: network-grace limits that wait, and
+    // its lock links may reconnect later than corosync.
     uint64_t read_ns = info->changed_ns + info->silent_ns;
-    if (read_ns <= cluster->cannot_judge_ns + lease_ns ||
+    if (read_ns <= later(cluster->cannot_judge_ns, peer->returned_ns) + lease_ns ||
         (cluster->awaited_slots >> peer->node.slot & 1) != 0)
         return NULL;
     if (peer->stall_reported_ns == 0 ||

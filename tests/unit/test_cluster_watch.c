@@ -246,6 +246,20 @@ static void test_old_read_expels_no_member(void **state)
     assert_int_equal(world.expelled_count, 1);
 }
 
+// Its lock links have not reconnected yet, so it cannot have reported its stall.
+static void test_member_that_has_just_returned_is_not_expelled(void **state)
+{
+    (void)state;
+    install((uint64_t[SLOTS]){11, 12, 0, 0});
+    world.cluster.peers[0].returned_ns = 20 * SECOND_NS;
+    world.silent_ns[0] = 24 * SECOND_NS;
+    cluster_watch_heartbeats(&world.cluster);
+    assert_int_equal(world.expelled_count, 0);
+    world.silent_ns[0] = 26 * SECOND_NS;
+    cluster_watch_heartbeats(&world.cluster);
+    assert_int_equal(world.expelled_count, 1);
+}
+
 static void test_single_heartbeat_does_not_restart_the_grace(void **state)
 {
     struct cluster_peer *peer = &world.cluster.peers[0];
@@ -347,6 +361,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_silent_member_is_expelled_once, setup),
         cmocka_unit_test_setup(test_old_read_expels_no_member, setup),
+        cmocka_unit_test_setup(test_member_that_has_just_returned_is_not_expelled, setup),
         cmocka_unit_test_setup(test_single_heartbeat_does_not_restart_the_grace, setup),
         cmocka_unit_test_setup(test_who_left_is_not_watched, setup),
         cmocka_unit_test_setup(test_the_dead_are_watched, setup),

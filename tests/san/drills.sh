@@ -25,11 +25,24 @@ drill() { step "$1" _drill "${@:2}"; }
 _drill() {
     local host
     load_mark
+    : > "$RUN_DIR/may-be-fenced"
     "$@"
     note "the fault is over"
     load_continues
     for host in "${HOSTS[@]}"; do paths_await "$host"; done
     load_report
+    _none_was_fenced
+}
+
+_may_be_fenced() { printf '%s\n' "$@" >> "$RUN_DIR/may-be-fenced"; }
+
+# A host that is fenced rejoins, and its load continues, so only the logs tell.
+_none_was_fenced() {
+    local host
+    for host in "${HOSTS[@]}"; do
+        grep -qx "$host" "$RUN_DIR/may-be-fenced" || ! since_mark "$host.console" | grep -a 'the mount has ended' ||
+            fail "$host was put out of the cluster"
+    done
 }
 
 # path_is_lost silent|down PORTAL HOST...: the load continues on the other path.
@@ -60,6 +73,8 @@ _probe_saw() { since_mark "$1.probe" | grep -q "^$2"; }
 lun_stalls() {
     local how=$1 seconds=$2 host
     shift 2
+    # The paths take up to 30 s more to return, and stall-grace is 90 s.
+    [ "$seconds" -lt 60 ] || [ $# -eq "$HOST_COUNT" ] || _may_be_fenced "$@"
     if [ "$how" = held ]; then
         paths silent "$@"
         sleep "$seconds"
@@ -97,14 +112,16 @@ backend_is_slow() {
 
 # pool_runs_full SECONDS: a write that needs space waits for so long, and succeeds once the pool has grown.
 pool_runs_full() {
-    local writer file=$VOLUME/needs-space.$SECONDS
+    local writer grown_ms file=$VOLUME/needs-space.$SECONDS
     pool_fill
-    on h1 dd if=/dev/urandom "of=$file" bs=1M count=8 oflag=direct conv=fsync status=none &
+    on h1 flock "$file" dd if=/dev/urandom "of=$file" bs=256k count=1 oflag=direct conv=fsync status=none &
     writer=$!
     sleep "$1"
     kill -0 "$writer" 2> /dev/null || fail "a write that needs space did not wait for it"
     pool_grow
+    grown_ms=$(clock_ms)
     wait "$writer" || fail "the write that waited for space failed"
+    echo "the write ended $(($(clock_ms) - grown_ms)) ms after the pool had grown"
 }
 
 # _is_taken_over HOST: another host writes a file whose lock it holds, which needs a fence and a recovery.
@@ -133,6 +150,7 @@ host_loses_power() {
 
 # host_is_frozen HOST: until the others have fenced and recovered it. Its load must continue when it wakes.
 host_is_frozen() {
+    _may_be_fenced "$1"
     _hold_a_lock "$1"
     host_freeze "$1"
     _is_taken_over "$1"
@@ -144,6 +162,8 @@ corosync_restarts() { on "$1" systemctl restart corosync; }
 
 # switch_reboots SECONDS: the cluster network is away for all hosts.
 switch_reboots() {
+    # Two hosts both keep quorum, so network-grace runs out.
+    [ "$HOST_COUNT" -ne 2 ] || [ "$1" -lt 30 ] || _may_be_fenced h2
     switch_off main
     sleep "$1"
     switch_on main

@@ -127,7 +127,7 @@ load_start() {
 # Forgets what was reported so far, for since_mark.
 load_mark() {
     local name
-    for name in "${STREAMS[@]}" "${HOSTS[@]/%/.probe}"; do wc -l < "$LOGS/$name" > "$RUN_DIR/mark.$name"; done
+    for name in "${STREAMS[@]}" "${HOSTS[@]/%/.probe}" "${HOSTS[@]/%/.console}"; do wc -l < "$LOGS/$name" > "$RUN_DIR/mark.$name"; done
 }
 
 since_mark() { tail -n "+$(($(cat "$RUN_DIR/mark.$1") + 1))" "$LOGS/$1" | tr -d '\r'; }

@@ -117,6 +117,8 @@ _host_files() {
     echo "$id" > "$tree/etc/nvme/hostid"
     echo "nqn.2014-08.org.nvmexpress:uuid:$id" > "$tree/etc/nvme/hostnqn"
     _corosync_configure main > "$tree/etc/corosync/corosync.conf"
+    # Starting takes corosync 10 s of emulated CPU time. At real-time priority it would stop a host that has one CPU.
+    printf 'system {\n    sched_rr: no\n}\n' >> "$tree/etc/corosync/corosync.conf"
     install -m 0400 "$RUN_DIR/main.authkey" "$tree/etc/corosync/authkey"
     sed -i "s/no_path_retry queue/no_path_retry $NO_PATH/" "$tree/etc/multipath.conf"
     # On a busy machine an emulated boot takes longer than the 90 s that systemd waits for a device.

@@ -165,6 +165,7 @@ static void wind_down(void *argument)
     if (server->keeps_mount) {
         server->config.released(server->config.context);
         operation_sync_volume(server->volume);
+        fuse_handles_note_current_pages(server);
     }
     // After an abort, or for the next worker; the kernel releases every handle before it unmounts.
     while ((handle = LIST_FIRST(&server->handles)) != NULL) {
@@ -307,8 +308,8 @@ int fuse_server_start(struct fuse_server *server, int descriptor, uint32_t conne
     return result;
 }
 
-// Pages are called in while the lanes can still serve what the kernel needs for that. Afterwards
-// nothing is: the next worker invalidates all that is cached.
+// An invalidation makes the kernel write dirty pages back, so the last one must end before the
+// readers stop. The next worker invalidates whatever is cached in the meantime.
 static void hand_over(void *argument)
 {
     struct fuse_server *server = argument;

@@ -102,12 +102,30 @@ int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handl
     return operation_settle_file(server->volume, handle->file);
 }
 
+// After a restart. From here on the pages are invalidated before any change, as all others are.
+static int adopt_pages(struct fuse_server *server, const struct fuse_handle *handle)
+{
+    struct fuse_handle *each;
+    int result = operation_adopt_pages(server->volume, handle->file, handle->node,
+                                       handle->old_pages_ctime_ns);
+    if (result != 0)
+        return result == -ESTALE ? 0 : result;
+    LIST_FOREACH (each, &server->handles, link) {
+        if (each->node == handle->node)
+            atomic_store(&each->may_have_old_pages, false);
+    }
+    return 0;
+}
+
 // A page that was filled under an earlier incarnation and changed through a mapping would overwrite
 // whatever another node has written to the rest of it since.
 int fuse_handle_check_pages(struct fuse_server *server, struct fuse_handle *handle)
 {
     if (!handle->may_have_old_pages || server->old_pages_are_gone)
         return 0;
+    int result = handle->old_pages_ctime_ns != 0 ? adopt_pages(server, handle) : 0;
+    if (result != 0 || !handle->may_have_old_pages)
+        return result;
     atomic_store(&handle->is_lost, true);
     atomic_store(&handle->record->state, FUSE_FILE_LOST);
     log_error(server->volume->log, ERROR_DESCRIPTOR_LOST,
@@ -256,6 +274,20 @@ int fuse_handle_release(struct fuse_server *server, struct fuse_handle *handle)
     return result;
 }
 
+// A change before the ctime is read has missed an invalidation; a later one moves the ctime.
+void fuse_handles_note_current_pages(struct fuse_server *server)
+{
+    struct fuse_handle *handle;
+    struct attributes now;
+    LIST_FOREACH (handle, &server->handles, link) {
+        if (!handle->is_lost && (handle->flags & O_ACCMODE) == O_RDWR &&
+            (!handle->may_have_old_pages || server->old_pages_are_gone) &&
+            operation_get_attributes(server->volume, handle->inode, &now) == 0 &&
+            !handle->has_missed_recall)
+            handle->record->left_ctime_ns = resume_time_ns(now.stat.st_ctim);
+    }
+}
+
 // Its locks are not released: they must last until the view in which this node is gone, or a
 // rival's mark would not show that it came in between (rule 54).
 void fuse_handle_leave_open(struct fuse_server *server, struct fuse_handle *handle)
@@ -264,11 +296,6 @@ void fuse_handle_leave_open(struct fuse_server *server, struct fuse_handle *hand
     if (handle->has_receipts)
         operation_detach_receipts(server->volume, handle->file);
     fuse_handle_note_commit(server, handle);
-    struct attributes now;
-    if (!handle->is_lost && (handle->flags & O_ACCMODE) == O_RDWR && server->has_started &&
-        (!handle->may_have_old_pages || server->old_pages_are_gone) &&
-        operation_get_attributes(server->volume, handle->inode, &now) == 0)
-        handle->record->left_ctime_ns = fuse_ctime_ns(&now);
     close_file(server, handle);
     free(handle);
 }

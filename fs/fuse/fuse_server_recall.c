@@ -157,10 +157,23 @@ static void strike_off(struct fuse_server *server)
         wait_queue_wake_all(server->volume->scheduler, &server->idle_waiters);
 }
 
+static void note_missed(struct fuse_server *server, const struct loan_recall *what)
+{
+    struct fuse_handle *handle;
+    if (!server->keeps_mount || (what->loans & LOAN_PAGES) == 0)
+        return;
+    LIST_FOREACH (handle, &server->handles, link)
+        handle->has_missed_recall |= handle->node == what->node;
+}
+
 static void recall(struct borrower *borrower, const struct loan_recall *what)
 {
     struct fuse_server *server =
         (struct fuse_server *)((char *)borrower - offsetof(struct fuse_server, borrower));
+    if (server->skips_recalls) {
+        note_missed(server, what);
+        return;
+    }
     struct environment *environment = server->volume->environment;
     struct fuse_recall mine = {.timer.fire = on_stuck, .what = *what};
     enlist(server, &mine);
@@ -261,7 +274,7 @@ void fuse_server_begin_lending(struct fuse_server *server)
 void fuse_server_end_lending(struct fuse_server *server)
 {
     server->is_lending = false;
-    server->volume->borrower = NULL;
+    server->skips_recalls = true;
 }
 
 void fuse_server_recall_deinit(struct fuse_server *server)

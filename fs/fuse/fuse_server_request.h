@@ -48,11 +48,14 @@ struct fuse_handle {
     // The core's: names it to who makes a clone of it, or 0; and whose clone it is to become, with
     // which others.
     uint64_t clone_token, clone_source, clone_group;
-    bool is_cached;          // the kernel keeps what it reads through it
-    bool reads_anew;         // ... but not what it has from before
-    bool took_locks;         // core: locks may have to be dropped at its release
-    _Atomic bool is_lost;    // it answers EIO; always so without a file
-    bool may_have_old_pages; // the kernel may write back pages that others have changed since
+    bool is_cached;       // the kernel keeps what it reads through it
+    bool reads_anew;      // ... but not what it has from before
+    bool took_locks;      // core: locks may have to be dropped at its release
+    _Atomic bool is_lost; // it answers EIO; always so without a file
+    // The kernel may write back pages of an earlier incarnation that others have changed since.
+    _Atomic bool may_have_old_pages;
+    uint64_t old_pages_ctime_ns; // they are current if the file still has this ctime; 0: unknown
+    bool has_missed_recall;      // a change came after this worker's last invalidation
     bool has_receipts, has_tried_receipts; // core: the record's table is attached to the file
     _Atomic bool settles_changes;          // each change outlives the worker before it is answered
     // The file is set-user-id or set-group-id: a write by others than root must drop that, which
@@ -225,9 +228,10 @@ struct fuse_server {
     struct lock_waiters *lock_waiters;
 
     // Loans (fuse_server_recall.c). Lists: last in, first out.
-    bool keeps_pages; // data may be lent; from the start on
-    bool can_epochs;  // the kernel can be told to drop names; from INIT on
-    bool is_lending;  // names and attributes
+    bool keeps_pages;   // data may be lent; from the start on
+    bool can_epochs;    // the kernel can be told to drop names; from INIT on
+    bool is_lending;    // names and attributes
+    bool skips_recalls; // the readers stop, so the kernel could wait for an answer for ever
     struct borrower borrower;
     _Atomic(struct fuse_recall *) recalls;  // for the recall thread
     _Atomic(struct fuse_recall *) recalled; // back from it
@@ -294,10 +298,6 @@ static inline struct fuse_handle *fuse_handle_of(fuse_req_t fuse, const struct f
                ? NULL
                : fuse_server_of(fuse)->handle_table[info->fh % FUSE_STATE_FILES];
 }
-static inline uint64_t fuse_ctime_ns(const struct attributes *of)
-{
-    return (uint64_t)of->stat.st_ctim.tv_sec * 1000000000 + (uint64_t)of->stat.st_ctim.tv_nsec;
-}
 static inline uint64_t fuse_request_inode(const struct fuse_request *request)
 {
     return fuse_node_inode(request->server, request->node);
@@ -342,6 +342,8 @@ int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle
                           const struct range_lock *lock);
 // Before pages are written back through it: 0, or the error to answer.
 int fuse_handle_check_pages(struct fuse_server *server, struct fuse_handle *handle);
+// When no request is left: records for the next worker which files have only current pages.
+void fuse_handles_note_current_pages(struct fuse_server *server);
 // Records that its changes are committed, if they are. Does not wait.
 void fuse_handle_note_commit(struct fuse_server *server, struct fuse_handle *handle);
 void fuse_handles_sweep_timer(struct environment_timer *timer);
@@ -380,7 +382,8 @@ void fuse_server_recall_init(struct fuse_server *server);
 int fuse_server_recall_start(struct fuse_server *server);
 // Lane thread, at INIT: which protocol the kernel speaks.
 void fuse_server_note_kernel(struct fuse_server *server, unsigned protocol_minor);
-// Core: between the two answers may be lent.
+// Core: between the two answers may be lent. Afterwards the kernel is told nothing more, and
+// handles note the invalidations that their pages miss.
 void fuse_server_begin_lending(struct fuse_server *server);
 void fuse_server_end_lending(struct fuse_server *server);
 // Core: the kernel drops all names, and the pages and attributes of open files. Does not wait.

@@ -126,11 +126,11 @@ static void adopt(struct fuse_server *server, struct fuse_file_record *record,
     handle->settles_changes =
         (file->has_locks || file->receipts != NULL) && (handle->flags & O_ACCMODE) != O_RDONLY;
     fuse_server_note_locks(server, handle, file->has_locks);
-    if (operation_get_attributes(server->volume, handle->inode, &now) != 0)
-        return;
-    fuse_handle_note_opened(server, handle, &now);
-    handle->may_have_old_pages = !file->has_locks && record->left_ctime_ns != fuse_ctime_ns(&now);
+    handle->may_have_old_pages = !file->has_locks;
+    handle->old_pages_ctime_ns = record->left_ctime_ns;
     record->left_ctime_ns = 0;
+    if (operation_get_attributes(server->volume, handle->inode, &now) == 0)
+        fuse_handle_note_opened(server, handle, &now);
 }
 
 static void resume_group(struct resumption *resumption, struct group *group)

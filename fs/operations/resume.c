@@ -190,3 +190,26 @@ void operation_resume(struct volume *volume, const struct resume_inode *inode)
         file->file = NULL;
     }
 }
+
+// Pages that are being invalidated need no cover: the lock stays until they are gone.
+int operation_adopt_pages(struct volume *volume, struct open_file *file, uint64_t node,
+                          uint64_t ctime_ns)
+{
+    struct open_inode *open = file->inode;
+    struct attributes now;
+    struct inode inode;
+    LOCK_SET(set);
+    set.flags = LOCK_FOR_KERNEL_WRITE;
+    int result = live_inode_acquire(&inode, &set, volume, open->number, LOCK_EXCLUSIVE);
+    if (result != 0)
+        return result;
+    struct cluster_lock *lock = lock_set_find(&set, lock_name_inode(open->number));
+    if ((pass_kinds(&open->pass) & PASS_WRITE) != 0)
+        open_inode_drain(open);
+    operation_fill_attributes(&inode, &now);
+    bool is_covered =
+        resume_time_ns(now.stat.st_ctim) == ctime_ns &&
+        (page_loans_lend(&open->pages, lock, node) || cluster_lock_is_recalling_pages(lock));
+    live_inode_release(&inode, &set);
+    return is_covered ? 0 : -ESTALE;
+}

@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <time.h>
 
 #include "fs/operations/holder_mark.h"
 
@@ -26,6 +27,11 @@ struct resume_record {
     // A change was acknowledged that exists only in the worker's memory.
     _Atomic uint32_t has_volatile_changes;
 };
+
+static inline uint64_t resume_time_ns(struct timespec time)
+{
+    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
+}
 
 // --- while the file is open ----------------------------------------------------------------------
 
@@ -70,3 +76,9 @@ struct resume_inode {
 // failed when this returns, the results mean nothing, and the next incarnation decides again.
 // Waits.
 void operation_resume(struct volume *volume, const struct resume_inode *inode);
+
+// Before the kernel writes back a page of an earlier incarnation. If the file's ctime is still
+// `ctime_ns`, its cached pages are current, and this incarnation's lock covers them from now on:
+// 0. -ESTALE if the file has changed or another node is taking it; an error of the volume. Waits.
+int operation_adopt_pages(struct volume *volume, struct open_file *file, uint64_t node,
+                          uint64_t ctime_ns);

@@ -546,6 +546,13 @@ void operation_detach_receipts(struct volume *volume, struct open_file *file)
     (void)volume, (void)file;
 }
 
+int operation_adopt_pages(struct volume *volume, struct open_file *file, uint64_t node,
+                          uint64_t ctime_ns)
+{
+    (void)volume, (void)file, (void)node, (void)ctime_ns;
+    return -ESTALE;
+}
+
 int operation_sync_volume(struct volume *volume)
 {
     fake_of(volume)->syncs++;

@@ -101,6 +101,8 @@ static int run_clone_group(struct fuse_request *request)
     list_group(server, request->in.clone.group, pairs);
     int result = operation_clone_group(server->volume, pairs, (size_t)count);
     free(pairs);
+    if (result == 0 && server->config.outlives_worker) // rule 55, for all targets at once
+        result = operation_sync_volume(server->volume);
     struct fuse_handle *to;
     LIST_FOREACH (to, &server->handles, link) {
         if (to->clone_group == request->in.clone.group)

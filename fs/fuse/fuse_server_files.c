@@ -196,7 +196,8 @@ static int run_write_pages(struct fuse_request *request)
 {
     struct fuse_server *server = request->server;
     atomic_fetch_add_explicit(&server->core_writes, 1, memory_order_relaxed);
-    int result = fuse_handle_check_pages(server, request->handle);
+    int result =
+        request->may_be_old_page ? fuse_handle_check_old_pages(server, request->handle) : 0;
     if (result != 0)
         return result;
     request->changes_file = true;
@@ -437,6 +438,7 @@ void fuse_files_forward_write(fuse_req_t fuse, fuse_ino_t node, uint64_t offset,
     request->in.data.offset = offset;
     request->in.data.length = length;
     request->in.data.flags = info->flags;
+    request->may_be_old_page = fuse_server_may_be_old_page(request->server);
     fuse_request_forward(request);
 }
 

@@ -119,9 +119,9 @@ static int adopt_pages(struct fuse_server *server, const struct fuse_handle *han
 
 // A page that was filled under an earlier incarnation and changed through a mapping would overwrite
 // whatever another node has written to the rest of it since.
-int fuse_handle_check_pages(struct fuse_server *server, struct fuse_handle *handle)
+int fuse_handle_check_old_pages(struct fuse_server *server, struct fuse_handle *handle)
 {
-    if (!handle->may_have_old_pages || server->old_pages_are_gone)
+    if (!handle->may_have_old_pages)
         return 0;
     int result = handle->old_pages_ctime_ns != 0 ? adopt_pages(server, handle) : 0;
     if (result != 0 || !handle->may_have_old_pages)

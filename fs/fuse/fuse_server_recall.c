@@ -20,6 +20,7 @@
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -27,6 +28,7 @@
 
 #include "fs/base/environment_event.h"
 #include "fs/base/error.h"
+#include "fs/base/memory.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/volume.h"
@@ -47,6 +49,7 @@ struct fuse_recall {
     struct loan_recall what;
     bool is_done;
     bool is_nobodys; // nobody waits for it: to be freed
+    bool is_marker;  // drops nothing: see send_marker
 };
 
 // --- lending: core ---------------------------------------------------------------------------
@@ -92,6 +95,17 @@ static void tell_names(struct fuse_server *server)
     atomic_fetch_add_explicit(&server->epoch_count, 1, memory_order_relaxed);
 }
 
+// Before Linux 6.16 a page counts as written back once the kernel has queued a copy of it, so an
+// invalidation does not wait for that WRITE. The reply to this request for no data is queued behind
+// it.
+static void send_marker(struct fuse_server *server, fuse_ino_t node)
+{
+    struct fuse_notify_retrieve_out nothing = {.notify_unique = server->marker_unique,
+                                               .nodeid = node};
+    fuse_channel_answer(server->config.descriptor, 0, -FUSE_NOTIFY_RETRIEVE, &nothing,
+                        sizeof(nothing));
+}
+
 static void hand_back(struct fuse_server *server, struct fuse_recall *recall)
 {
     struct fuse_recall *first = atomic_load_explicit(&server->recalled, memory_order_relaxed);
@@ -114,6 +128,8 @@ static void tell_all(struct fuse_server *server, struct fuse_recall *recall)
         struct fuse_recall *next = recall->next; // it is the core's once it is handed back
         if ((recall->what.loans & (LOAN_ATTRIBUTES | LOAN_PAGES)) != 0)
             tell_inode(server, &recall->what);
+        if (recall->is_marker)
+            send_marker(server, recall->what.node);
         hand_back(server, recall);
         recall = next;
     }
@@ -184,6 +200,22 @@ static void recall(struct borrower *borrower, const struct loan_recall *what)
     strike_off(server);
 }
 
+// One marker is enough, but the kernel sends none for a file that it has closed and forgotten.
+static void ask_for_markers(struct fuse_server *server)
+{
+    const struct fuse_handle *handle;
+    if (server->skips_recalls || atomic_load(&server->old_pages_are_gone))
+        return;
+    LIST_FOREACH (handle, &server->handles, link) {
+        if (!handle->may_have_old_pages || (handle->flags & O_ACCMODE) != O_RDWR)
+            continue;
+        struct fuse_recall *marker = memory_new(sizeof(*marker));
+        marker->is_nobodys = marker->is_marker = true;
+        marker->what.node = handle->node;
+        enlist(server, marker);
+    }
+}
+
 static void on_recalled(struct environment_post *post)
 {
     struct fuse_server *server =
@@ -194,8 +226,9 @@ static void on_recalled(struct environment_post *post)
         struct fuse_recall *next = each->next;
         each->is_done = true;
         if (each->is_nobodys) {
+            if (!each->is_marker && --server->drops_waiting == 0)
+                ask_for_markers(server);
             free(each);
-            server->old_pages_are_gone |= --server->drops_waiting == 0;
             strike_off(server);
         }
         each = next;

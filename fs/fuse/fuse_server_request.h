@@ -85,6 +85,7 @@ struct fuse_request {
     struct coroutine *coroutine; // that serves it
     struct fuse_slot *slot;      // its copy for the next worker; NULL: there will be none
     bool changes_file;           // through `handle`
+    bool may_be_old_page;        // the kernel may have queued it before it dropped the old pages
     bool is_at_gate;
     bool was_patrolled; // it has been here for a while
     bool is_killed;     // nobody waits for the answer any more
@@ -173,7 +174,9 @@ struct fuse_reader {
     pthread_t thread;
     const struct fuse_in_header *request; // that it dispatches
     struct fuse_slot *repeated;           // where that is, if an earlier worker left it
+    bool may_be_old_page;                 // of that request
     _Atomic bool is_reading, has_ended;
+    _Atomic uint32_t read_count;
 };
 
 struct fuse_server {
@@ -242,8 +245,11 @@ struct fuse_server {
     struct environment_post recalled_post;
     struct wait_queue recall_waiters; // the core's, as what follows
     unsigned recalls_waiting;
-    unsigned drops_waiting;  // of these, the ones that no coroutine waits for
-    bool old_pages_are_gone; // the first drops of this worker are done
+    unsigned drops_waiting; // of these, the ones that no coroutine waits for
+    // The kernel has dropped the pages of earlier incarnations, and all their writes have been
+    // read.
+    _Atomic bool old_pages_are_gone;
+    uint64_t marker_unique; // of the request that shows this; odd, unlike the kernel's numbers
 
     // How many open files of inodes with this hash took a lock: while none did, a lane answers
     // FLUSH.
@@ -323,6 +329,8 @@ void fuse_server_stop_readers(struct fuse_server *server);
 // Lane thread: the slot that keeps the request being dispatched, the caller's to free after the
 // answer. NULL if the mount ends with this worker.
 struct fuse_slot *fuse_server_keep_request(struct fuse_server *server);
+// Lane thread: whether that request was read before old_pages_are_gone was set.
+bool fuse_server_may_be_old_page(struct fuse_server *server);
 
 // Core, in a coroutine, as all up to fuse_handle_release: a handle for the file that `request` has
 // opened, whose attributes are in its results.
@@ -340,8 +348,8 @@ void fuse_handle_prepare_write(struct fuse_server *server, struct fuse_handle *h
 int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handle *handle);
 int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle,
                           const struct range_lock *lock);
-// Before pages are written back through it: 0, or the error to answer.
-int fuse_handle_check_pages(struct fuse_server *server, struct fuse_handle *handle);
+// Before pages that may be old are written back through it: 0, or the error to answer.
+int fuse_handle_check_old_pages(struct fuse_server *server, struct fuse_handle *handle);
 // When no request is left: records for the next worker which files have only current pages.
 void fuse_handles_note_current_pages(struct fuse_server *server);
 // Records that its changes are committed, if they are. Does not wait.

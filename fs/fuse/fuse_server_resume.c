@@ -207,6 +207,7 @@ int fuse_server_resume(struct fuse_server *server, bool has_old_member)
     struct resumption resumption = {.server = server, .has_old_member = has_old_member};
     struct volume *volume = server->volume;
     server->is_successor = true;
+    server->marker_unique = ++server->state->file_serial * 2 + 1;
     wait_queue_init(&resumption.ended);
     list_records(&resumption);
     for (; resumption.running < INODES_AT_ONCE && resumption.running < resumption.count;

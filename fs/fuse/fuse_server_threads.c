@@ -65,6 +65,12 @@ struct fuse_slot *fuse_server_keep_request(struct fuse_server *server)
     return slot;
 }
 
+bool fuse_server_may_be_old_page(struct fuse_server *server)
+{
+    const struct fuse_reader *reader = pthread_getspecific(server->reader_key);
+    return reader->may_be_old_page;
+}
+
 // --- what an earlier worker left -----------------------------------------------------------------
 
 // Whether doing it twice differs from doing it once. Appends are checked against the file.
@@ -134,6 +140,7 @@ static void repeat_all(struct fuse_reader *reader)
     struct fuse_state *state = reader->server->state;
     uint32_t slot_count = fuse_state_count(&state->slot_count, FUSE_STATE_SLOTS), count = 0;
     struct fuse_slot **left = memory_new((slot_count + 1) * sizeof(struct fuse_slot *));
+    reader->may_be_old_page = true;
     if (state->init_bytes != 0)
         dispatch(reader, (struct fuse_in_header *)state->init, state->init_bytes);
     for (uint32_t i = 0; i < slot_count; i++) {
@@ -169,13 +176,35 @@ static int start_reader(struct fuse_server *server)
     return -error;
 }
 
+// The kernel has handed out every write of an old page (fuse_server_recall.c), but another reader
+// may not have returned from read(2) with it yet. The signal ends the wait of those that have none.
+static void note_marker(struct fuse_server *server, uint64_t unique)
+{
+    if (unique != server->marker_unique || atomic_load(&server->old_pages_are_gone))
+        return;
+    pthread_mutex_lock(&server->readers_mutex);
+    uint32_t count = atomic_load(&server->reader_count);
+    pthread_mutex_unlock(&server->readers_mutex);
+    for (uint32_t i = 0; i < count; i++) {
+        struct fuse_reader *other = &server->readers[i];
+        uint32_t read_count = atomic_load(&other->read_count);
+        while (atomic_load(&other->is_reading) && atomic_load(&other->read_count) == read_count) {
+            pthread_kill(other->thread, SIGURG);
+            pause_briefly();
+        }
+    }
+    atomic_store(&server->old_pages_are_gone, true);
+}
+
 // False when the mount is gone.
 static bool serve_next(struct fuse_reader *reader, struct fuse_in_header *buffer)
 {
     struct fuse_server *server = reader->server;
     atomic_store_explicit(&reader->is_reading, true, memory_order_relaxed);
     ssize_t bytes = read(server->config.descriptor, buffer, FUSE_STATE_REQUEST_BYTES);
-    atomic_store_explicit(&reader->is_reading, false, memory_order_relaxed);
+    reader->may_be_old_page = !atomic_load(&server->old_pages_are_gone);
+    atomic_store_explicit(&reader->is_reading, false, memory_order_release);
+    atomic_fetch_add_explicit(&reader->read_count, 1, memory_order_release);
     if (bytes < (ssize_t)sizeof(*buffer)) {
         if (bytes < 0 && (errno == EINTR || errno == ENOENT || errno == EAGAIN))
             return true;
@@ -187,7 +216,10 @@ static bool serve_next(struct fuse_reader *reader, struct fuse_in_header *buffer
     if (atomic_fetch_sub(&server->idle_reader_count, 1) == 1 &&
         atomic_load(&server->reader_count) < server->config.lane_count)
         start_reader(server);
-    dispatch(reader, buffer, (size_t)bytes);
+    if (buffer->opcode == FUSE_NOTIFY_REPLY)
+        note_marker(server, buffer->unique);
+    else
+        dispatch(reader, buffer, (size_t)bytes);
     atomic_fetch_add(&server->idle_reader_count, 1);
     return !fuse_session_exited(server->session);
 }

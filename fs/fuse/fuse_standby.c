@@ -185,7 +185,8 @@ void fuse_standby_patrol(const struct fuse_standby *standby, uint64_t now_ms)
 
 static bool needs_answer(uint32_t opcode)
 {
-    return opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET && opcode != FUSE_INTERRUPT;
+    return opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET && opcode != FUSE_INTERRUPT &&
+           opcode != FUSE_NOTIFY_REPLY;
 }
 
 bool fuse_standby_read(const struct fuse_standby *standby, uint64_t now_ms)

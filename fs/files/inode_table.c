@@ -31,6 +31,8 @@ struct inode_table {
     struct wait_queue drained; // passes, and writes of the core
     void (*wake)(void *context);
     void *wake_context;
+    void (*lost)(void *context, uint64_t inode);
+    void *lost_context;
     struct environment_timer flush_timer;
     bool flush_is_armed;
     bool flush_is_running;
@@ -152,6 +154,13 @@ void inode_table_wait_drained(struct inode_table *table)
 
 // --- before the lock goes ----------------------------------------------------------------------
 
+void inode_table_watch_losses(struct inode_table *table,
+                              void (*lost)(void *context, uint64_t inode), void *context)
+{
+    table->lost = lost;
+    table->lost_context = context;
+}
+
 // Nobody can be told any more but the next fsync: the lock must go.
 static void flush_or_discard(struct open_inode *open)
 {
@@ -167,6 +176,8 @@ static void flush_or_discard(struct open_inode *open)
     log_error(volume->log, error_is_check(result) ? -result : 0,
               "inode %llu: what was written last could not be kept: %s",
               (unsigned long long)open->number, error_text(result));
+    if (open->table->lost != NULL)
+        open->table->lost(open->table->lost_context, open->number);
     open_inode_discard(open, result);
 }
 

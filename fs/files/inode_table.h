@@ -27,6 +27,10 @@ void inode_table_free(struct inode_table *table);
 // Lanes run on other threads: `wake` (any thread) has the core call inode_table_drained soon.
 // Without it (all on one thread) that is called at once. To be set before the first lane runs.
 void inode_table_set_waker(struct inode_table *table, void (*wake)(void *context), void *context);
+// `lost` (NULL: nothing) is called before acknowledged writes to an open inode, and their
+// write-intent records, are discarded because they cannot be flushed. It must not wait.
+void inode_table_watch_losses(struct inode_table *table,
+                              void (*lost)(void *context, uint64_t inode), void *context);
 // Core: some pass was drained; wakes those who wait for it.
 void inode_table_drained(struct inode_table *table);
 // Whether no lane is in the middle of an I/O. Once the gate has ended it stays so: who counts

@@ -18,6 +18,7 @@
 #include "fs/base/check.h"
 #include "fs/base/error.h"
 #include "fs/base/text.h"
+#include "fs/files/inode_table.h"
 #include "fs/fuse/fuse_held_locks.h"
 #include "fs/fuse/fuse_server_request.h"
 #include "fs/lanes/io_buffers.h"
@@ -236,11 +237,13 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     wait_queue_init(&server->idle_waiters);
     fuse_remains_init(&server->remains);
     fuse_server_recall_init(server);
+    inode_table_watch_losses(volume->inodes, fuse_handles_note_loss, server);
 }
 
 // Releases all but the threads and the mount.
 static void server_deinit(struct fuse_server *server)
 {
+    inode_table_watch_losses(server->volume->inodes, NULL, NULL);
     fuse_server_recall_deinit(server);
     if (server->session != NULL)
         fuse_session_destroy(server->session); // closes the connection

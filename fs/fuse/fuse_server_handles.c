@@ -40,6 +40,18 @@ void fuse_handle_note_commit(struct fuse_server *server, struct fuse_handle *han
         atomic_store(flag, 0);
 }
 
+// The error for the next fsync exists only in this worker. The sweep clears the flags once that
+// fsync has reported it.
+void fuse_handles_note_loss(void *context, uint64_t inode)
+{
+    struct fuse_server *server = context;
+    struct fuse_handle *handle;
+    LIST_FOREACH (handle, &server->handles, link) {
+        if (handle->inode == inode && is_writable(handle))
+            atomic_store(&handle->record->resume.has_volatile_changes, 1);
+    }
+}
+
 static void arm_sweep(struct fuse_server *server)
 {
     struct environment *environment = server->volume->environment;
@@ -151,7 +163,7 @@ int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle
         handle->record->resume.has_volatile_changes == 0)
         return 0;
     result = operation_settle_file(server->volume, handle->file);
-    if (result == 0)
+    if (result == 0 && !operation_has_lost_writes(handle->file))
         atomic_store(&handle->record->resume.has_volatile_changes, 0);
     return result;
 }

@@ -354,6 +354,8 @@ int fuse_handle_check_old_pages(struct fuse_server *server, struct fuse_handle *
 void fuse_handles_note_current_pages(struct fuse_server *server);
 // Records that its changes are committed, if they are. Does not wait.
 void fuse_handle_note_commit(struct fuse_server *server, struct fuse_handle *handle);
+// For inode_table_watch_losses; `context` is the server.
+void fuse_handles_note_loss(void *context, uint64_t inode);
 void fuse_handles_sweep_timer(struct environment_timer *timer);
 // Frees the handle, and leaves its record and its locks to the next worker.
 void fuse_handle_leave_open(struct fuse_server *server, struct fuse_handle *handle);

@@ -30,6 +30,11 @@ bool operation_is_committed(struct volume *volume, struct open_file *file)
     return true;
 }
 
+bool operation_has_lost_writes(const struct open_file *file)
+{
+    return file->inode->write_error != 0;
+}
+
 bool operation_has_lent_pages(struct volume *volume, struct open_file *file)
 {
     struct cluster_lock *lock =

@@ -37,6 +37,8 @@ static inline uint64_t resume_time_ns(struct timespec time)
 
 // Whether everything acknowledged for the file so far is committed. Does not wait.
 bool operation_is_committed(struct volume *volume, struct open_file *file);
+// Whether acknowledged writes were discarded, and no fsync has reported that yet.
+bool operation_has_lost_writes(const struct open_file *file);
 // Whether the kernel's cached pages of the file are covered by a lock of this incarnation.
 bool operation_has_lent_pages(struct volume *volume, struct open_file *file);
 

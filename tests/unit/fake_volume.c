@@ -10,6 +10,7 @@
 
 #include "fs/base/check.h"
 #include "fs/files/file_usage.h"
+#include "fs/files/inode_table.h"
 #include "fs/files/live_inode.h"
 #include "fs/files/open_file.h"
 #include "fs/locks/cluster_lock.h"
@@ -64,6 +65,7 @@ void fake_volume_init(struct fake_volume *fake, struct environment *environment,
     fake->inode_last = FAKE_ROOT;
     fake->volume.environment = environment;
     fake->volume.scheduler = environment->scheduler;
+    fake->volume.inodes = (struct inode_table *)fake;
     fake->volume.gate = &fake->gate;
     fake->volume.log = &fake->log;
     fake->volume.device = &fake->device;
@@ -524,8 +526,21 @@ int operation_mark_holder(struct volume *volume, struct open_file *file,
 
 bool operation_is_committed(struct volume *volume, struct open_file *file)
 {
-    (void)volume, (void)file;
-    return true;
+    (void)volume;
+    return !operation_has_lost_writes(file);
+}
+
+bool operation_has_lost_writes(const struct open_file *file)
+{
+    return file_of(file)->has_lost_writes;
+}
+
+void inode_table_watch_losses(struct inode_table *table,
+                              void (*lost)(void *context, uint64_t inode), void *context)
+{
+    struct fake_volume *fake = (struct fake_volume *)table;
+    fake->lost = lost;
+    fake->lost_context = context;
 }
 
 bool operation_has_lent_pages(struct volume *volume, struct open_file *file)

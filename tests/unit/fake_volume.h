@@ -26,6 +26,7 @@ struct fake_file {
     uint64_t size;
     uint8_t *bytes; // NULL for "lun"
     unsigned handles;
+    bool has_lost_writes;
     struct pass pass;
 };
 
@@ -49,6 +50,8 @@ struct fake_volume {
     bool lends;                      // whatever it is asked for
     uint64_t lent_node;              // the last one
     unsigned loans;
+    void (*lost)(void *context, uint64_t inode); // of inode_table_watch_losses
+    void *lost_context;
 };
 
 void fake_volume_init(struct fake_volume *fake, struct environment *environment, int backing,

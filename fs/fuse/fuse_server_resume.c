@@ -147,8 +147,13 @@ static void resume_group(struct resumption *resumption, struct group *group)
                                          .retake_locks = retake_locks,
                                          .context = group,
                                      });
-    // All verdicts are stored before the first wait: the descriptors of an inode go together.
+    // The descriptors of an inode go together, and losing one erases evidence against the others.
+    // So all are flagged first, in case this worker is killed, and all are lost before any wait.
     bool is_decided = volume_check(server->volume) == 0 && !gate_has_ended(server->volume->gate);
+    for (size_t i = 0; i < group->count && is_decided; i++) {
+        if (group->files[i].file == NULL)
+            atomic_store(&group->records[i]->resume.has_volatile_changes, 1);
+    }
     for (size_t i = 0; i < group->count && is_decided; i++) {
         if (group->files[i].file != NULL)
             continue;

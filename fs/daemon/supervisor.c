@@ -200,6 +200,7 @@ static void stand_in(struct supervisor *supervisor, bool is_final)
         supervisor->unserved_since_ms = now_ms();
         supervisor->needs_invalidation = true;
     }
+    supervisor->standby.is_worker_leaving = false;
     if (supervisor->has_taken)
         fuse_standby_begin(&supervisor->standby, is_final);
 }
@@ -249,6 +250,7 @@ static void take_message(struct supervisor *supervisor, const struct supervisor_
     } else if (message->type == SUPERVISOR_RELEASED) {
         stand_in(supervisor, true);
         supervisor->standby.is_failing = message->is_overdue != 0;
+        supervisor->standby.is_worker_leaving = true;
     } else if (message->type == SUPERVISOR_REFUSED) {
         answer_client(supervisor, message->text);
     }

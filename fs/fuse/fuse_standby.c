@@ -111,6 +111,8 @@ static void answer_flush(const struct fuse_standby *standby, struct fuse_slot *s
     const struct fuse_file_record *file = fuse_state_file(state, in->fh);
     bool is_lost =
         file == NULL || file->state == FUSE_FILE_LOST || file->resume.has_volatile_changes != 0;
+    if (is_lost && standby->is_worker_leaving && !standby->is_failing)
+        return;
     fuse_channel_answer(standby->channel, slot->unique, is_lost ? EIO : 0, NULL, 0);
     if (has_locks(state, in->lock_owner))
         atomic_store(&slot->state, FUSE_SLOT_ANSWERED);

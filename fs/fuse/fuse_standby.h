@@ -3,9 +3,10 @@
 // the mount's state, where the next worker finds them, and answers only those that must not wait:
 //
 //   the caller was killed                 EINTR, so that it can exit
-//   close(2)                              at once; the next worker releases the locks
+//   close(2)                              as soon as the fate of its writes is known; the next
+//                                         worker releases the locks
 //   root asks about the mount point       after a second, the last known answer: umount(8) needs it
-//   the patience is over                  EIO
+//   stall-timeout has passed              EIO
 //
 // One thread. It never blocks and never touches the LUN.
 #pragma once
@@ -17,8 +18,9 @@ struct fuse_state_map;
 
 struct fuse_standby {
     const struct fuse_state_map *map;
-    int channel;     // /dev/fuse
-    bool is_failing; // answer EIO
+    int channel;            // /dev/fuse
+    bool is_failing;        // answer EIO
+    bool is_worker_leaving; // it serves no more, but may still commit what it has acknowledged
     // A thread of the dead worker is still there. It may wait in the kernel for a page that is
     // locked until a request is answered (rule 9e), so requests for pages get EIO after a second.
     bool is_worker_stuck;

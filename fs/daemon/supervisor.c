@@ -212,10 +212,11 @@ static void note_taken(struct supervisor *supervisor, pid_t worker)
     supervisor->standby.is_failing = supervisor->needs_invalidation = false;
 }
 
+// A worker whose guard was told to end must not go live: that guard would unmount the volume.
 static void give_channel(struct supervisor *supervisor, pid_t worker)
 {
     struct supervisor_message answer = {.type = SUPERVISOR_CHANNEL};
-    bool gives = !supervisor->is_ending && !supervisor->has_taken;
+    bool gives = !supervisor->is_ending && !supervisor->wants_exec && !supervisor->has_taken;
     if (gives) {
         fuse_standby_end(&supervisor->standby);
         note_taken(supervisor, worker);

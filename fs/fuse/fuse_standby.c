@@ -5,7 +5,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "fs/fuse/fuse_caller.h"
@@ -15,6 +17,8 @@ enum {
     SHORT_WAIT_MS = 1000,
     READS_AT_ONCE = 256,
     NOTIFY_INC_EPOCH = 8, // Linux 6.16
+    INVALIDATION_THREADS_MAX = 1024,
+    INVALIDATION_BLOCKED_NS = 5000000,
 };
 
 static uint32_t slot_count(const struct fuse_state *state)
@@ -218,13 +222,44 @@ static void notify(int channel, int code, const void *body, size_t bytes)
     fuse_channel_answer(channel, 0, -code, body, bytes);
 }
 
+struct invalidation {
+    const struct fuse_standby *standby;
+    uint32_t count;
+    _Atomic uint32_t next; // index of a file record
+};
+
+static void *invalidate_files(void *argument)
+{
+    struct invalidation *work = argument;
+    const struct fuse_state *state = work->standby->map->state;
+    for (uint32_t i; (i = atomic_fetch_add(&work->next, 1)) < work->count;) {
+        struct fuse_notify_inval_inode_out all = {.ino = state->files[i].node};
+        if (state->files[i].state != FUSE_FILE_FREE)
+            notify(work->standby->channel, FUSE_NOTIFY_INVAL_INODE, &all, sizeof(all));
+    }
+    return NULL;
+}
+
+// A file blocks its thread until the next worker answers, so another thread starts whenever all
+// are blocked.
 void fuse_standby_invalidate(const struct fuse_standby *standby)
 {
     const struct fuse_state *state = standby->map->state;
+    struct invalidation work = {standby, fuse_state_count(&state->file_count, FUSE_STATE_FILES), 0};
+    pthread_t threads[INVALIDATION_THREADS_MAX];
+    unsigned thread_count = 0;
     notify(standby->channel, NOTIFY_INC_EPOCH, NULL, 0);
-    for (uint32_t i = 0; i < fuse_state_count(&state->file_count, FUSE_STATE_FILES); i++) {
-        struct fuse_notify_inval_inode_out all = {.ino = state->files[i].node};
-        if (state->files[i].state != FUSE_FILE_FREE)
-            notify(standby->channel, FUSE_NOTIFY_INVAL_INODE, &all, sizeof(all));
+    for (uint32_t seen = 0; seen < work.count; seen = atomic_load(&work.next)) {
+        if (thread_count > 0)
+            nanosleep(&(struct timespec){.tv_nsec = INVALIDATION_BLOCKED_NS}, NULL);
+        if (atomic_load(&work.next) != seen)
+            continue;
+        if (thread_count == INVALIDATION_THREADS_MAX ||
+            pthread_create(&threads[thread_count], NULL, invalidate_files, &work) != 0)
+            break;
+        thread_count++;
     }
+    invalidate_files(&work);
+    while (thread_count > 0)
+        pthread_join(threads[--thread_count], NULL);
 }

@@ -38,5 +38,6 @@ bool fuse_standby_read(const struct fuse_standby *standby, uint64_t now_ms);
 void fuse_standby_patrol(const struct fuse_standby *standby, uint64_t now_ms);
 
 // Tells the kernel to drop all cached names, and the pages and attributes of all open files. Blocks
-// while a request for one of these pages is unanswered, so it needs a process of its own.
+// while a request for one of these pages is unanswered, so it needs a process of its own. Such a
+// file keeps the pages behind that one, and does not delay the other files.
 void fuse_standby_invalidate(const struct fuse_standby *standby);

@@ -18,7 +18,14 @@
 #include "fs/base/memory.h"
 #include "fs/volume/volume.h"
 
-enum { SMALL_REQUEST_WORDS = 128 };
+enum {
+    SMALL_REQUEST_WORDS = 128,
+    // A request that so many workers have repeated may be what ends them.
+    SUSPECT_ATTEMPTS = 2,
+    // In brief pauses: how long one such request runs alone, and how long all of them may take.
+    ALONE_PAUSES = 2000,
+    ALONE_PAUSES_TOTAL = 10000,
+};
 
 _Static_assert((int)FUSE_SERVER_LANES_MAX < (int)FUSE_STATE_LANES, "one buffer is the standby's");
 
@@ -97,12 +104,19 @@ static bool is_unrepeatable(const struct fuse_in_header *request)
     }
 }
 
-// A lock wait may outlast any number of workers.
+// A lock wait may outlast any number of workers. Without FLUSH and RELEASE locks would stay held
+// for good; both erase their records first, so they cannot end one worker after another.
+static bool has_attempt_limit(const struct fuse_in_header *request)
+{
+    return request->opcode != FUSE_SETLKW && request->opcode != FUSE_FLUSH &&
+           request->opcode != FUSE_RELEASE;
+}
+
 static const char *why_not_repeated(struct fuse_slot *slot, const struct fuse_in_header *request)
 {
     if (slot->progress.has_changed && is_unrepeatable(request))
         return "it may or may not have taken effect";
-    if (request->opcode != FUSE_SETLKW && ++slot->attempts > FUSE_STATE_ATTEMPTS_MAX)
+    if (has_attempt_limit(request) && ++slot->attempts > FUSE_STATE_ATTEMPTS_MAX)
         return "several workers ended while they served it";
     return NULL;
 }
@@ -127,6 +141,20 @@ static void repeat(struct fuse_reader *reader, struct fuse_slot *slot)
     reader->repeated = NULL;
 }
 
+// Suspects are repeated one at a time: the one that ends this worker then costs neither those
+// before it, which are answered, nor those behind it an attempt. The wait is bounded because a
+// request may depend on a later one. No other reader runs yet, so the slot is not reused.
+static void repeat_alone(struct fuse_reader *reader, struct fuse_slot *slot, unsigned *pauses_left)
+{
+    repeat(reader, slot);
+    for (unsigned i = 0; i<ALONE_PAUSES && * pauses_left> 0; i++, --*pauses_left) {
+        if (atomic_load(&slot->state) == FUSE_SLOT_FREE ||
+            atomic_load(&reader->server->readers_stop))
+            return;
+        pause_briefly();
+    }
+}
+
 static int compare_age(const void *a, const void *b)
 {
     uint64_t first = (*(struct fuse_slot *const *)a)->unique;
@@ -148,8 +176,13 @@ static void repeat_all(struct fuse_reader *reader)
             left[count++] = &state->slots[i];
     }
     qsort(left, count, sizeof(struct fuse_slot *), compare_age);
-    for (uint32_t i = 0; i < count; i++)
-        repeat(reader, left[i]);
+    unsigned pauses_left = ALONE_PAUSES_TOTAL;
+    for (uint32_t i = 0; i < count && !atomic_load(&reader->server->readers_stop); i++) {
+        if (left[i]->attempts >= SUSPECT_ATTEMPTS)
+            repeat_alone(reader, left[i], &pauses_left);
+        else
+            repeat(reader, left[i]);
+    }
     free(left);
 }
 

@@ -30,8 +30,9 @@ enum { LIVE_INODES_MEANT_MAX = 2 };
 // How far a request has come, in memory that outlives the worker: the next worker decides by it
 // whether the request can be repeated (rule 53).
 struct request_progress {
-    uint64_t append_offset; // where an O_APPEND write began, plus 1; 0: it has not begun
-    uint32_t has_changed;   // a transaction of the request has changed an inode
+    uint64_t append_offset;   // where an O_APPEND write began, plus 1; 0: it has not begun
+    uint64_t append_mtime_ns; // the mtime that it gave the file; 0: none yet
+    uint32_t has_changed;     // a transaction of the request has changed an inode
     uint32_t reserved;
 };
 

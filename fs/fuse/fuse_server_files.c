@@ -206,29 +206,38 @@ static int run_write_pages(struct fuse_request *request)
                                                        request->in.data.length));
 }
 
-// An earlier worker had placed this append and may have committed it. 1: the data is there; 0: the
-// file ends before it, so it is to be written; -EIO: it is there in part, or others have appended.
-static int find_earlier_append(struct fuse_request *request, uint64_t offset)
+// An earlier worker had placed this append and may have committed it. 1: it has; 0: the file ends
+// before it, so it is to be written; -EIO: it is there in part, or others have written since. Equal
+// bytes alone prove nothing: another node may have appended them.
+static int find_earlier_append(struct fuse_request *request,
+                               const struct request_progress *progress)
 {
+    struct attributes now;
+    uint64_t offset = progress->append_offset - 1;
     size_t length = request->in.data.length;
     void *found = block_buffer_new((length / BLOCK_BYTES + 2) * BLOCK_BYTES);
     ssize_t got =
         operation_read(request->server->volume, request->handle->file, offset, found, length);
     bool is_there = got == (ssize_t)length && memcmp(found, request->buffer, length) == 0;
     free(found);
-    return got <= 0 ? (int)got : is_there ? 1 : -EIO;
+    if (got <= 0)
+        return (int)got;
+    int result = operation_get_attributes(request->server->volume, request->handle->inode, &now);
+    if (result != 0)
+        return result;
+    return is_there && resume_time_ns(now.stat.st_mtim) == progress->append_mtime_ns ? 1 : -EIO;
 }
 
 static ssize_t write_once(struct fuse_request *request)
 {
     struct request_progress *progress = request->meant.progress;
     if (progress != NULL && progress->append_offset != 0 && !request->changes_file) {
-        int found = find_earlier_append(request, progress->append_offset - 1);
+        int found = find_earlier_append(request, progress);
         if (found != 0)
             return found < 0 ? found : (ssize_t)request->in.data.length;
     }
     if (progress != NULL)
-        progress->append_offset = 0;
+        progress->append_offset = progress->append_mtime_ns = 0;
     request->changes_file = true;
     fuse_handle_prepare_write(request->server, request->handle);
     return operation_write(request->server->volume, request->handle->file, request->in.data.offset,

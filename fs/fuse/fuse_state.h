@@ -25,7 +25,7 @@
 #include "fs/operations/resume.h"
 
 enum {
-    FUSE_STATE_VERSION = 1,
+    FUSE_STATE_VERSION = 2,
     FUSE_STATE_REQUEST_BYTES = (1 << 20) + 4096, // the largest WRITE with its headers
     FUSE_STATE_LANES = 65,
     FUSE_STATE_SLOTS = 32768,

@@ -29,6 +29,7 @@
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
 #include "fs/operations/operation_private.h"
+#include "fs/operations/resume.h"
 #include "fs/volume/volume.h"
 
 enum {
@@ -345,6 +346,14 @@ static int transfer_data(struct writing *w)
 
 // --- after the data --------------------------------------------------------------------------
 
+// By this time the next worker tells an append of this request from an equal one of another node.
+static void note_mtime(const struct writing *w, uint64_t mtime_ns)
+{
+    struct request_progress *progress = request_progress(w->open->volume->scheduler);
+    if (progress != NULL && progress->append_offset != 0)
+        progress->append_mtime_ns = mtime_ns;
+}
+
 static void note_written(struct writing *w)
 {
     struct open_inode *open = w->open;
@@ -354,6 +363,7 @@ static void note_written(struct writing *w)
             open_inode_add_written(open, run, bytes_of(w, run));
     }
     open_inode_note_write(open);
+    note_mtime(w, atomic_load(&open->pass.modified_ns));
     open->next_offset = end_of(w);
 }
 
@@ -471,6 +481,7 @@ static int write_inline(struct writing *w)
     int result = file_inline_write(&w->inode, w->offset, w->data, w->length);
     if (result != 0)
         return result;
+    note_mtime(w, resume_time_ns(inode_time(&w->inode, INODE_MODIFIED)));
     pass_grow(&w->open->pass, inode_size(&w->inode));
     w->open->next_offset = end_of(w);
     return 0;

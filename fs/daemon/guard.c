@@ -19,6 +19,7 @@
 #include "dlm/membership_corosync.h"
 #include "fs/base/check.h"
 #include "fs/base/error.h"
+#include "fs/base/text.h"
 #include "fs/daemon/guard_commands.h"
 #include "fs/daemon/guard_processes.h"
 #include "fs/daemon/guard_rules.h"
@@ -214,6 +215,15 @@ static void tell_helper(struct guard *guard, enum guard_message_type type, uint3
         log_error(guard->log, 0, "the helper cannot be asked: %s", strerror(-result));
 }
 
+static void note_join_failure(struct guard *guard, const char *sentence)
+{
+    log_error(guard->log, 0, "not mounted: %s", sentence);
+    if (guard->config->supervision == NULL)
+        return;
+    struct fuse_state *state = guard->config->supervision->state->state;
+    text_copy(state->join_failure, sizeof(state->join_failure), sentence);
+}
+
 // The worker's report goes on to whoever waits for it.
 static void hear_report(struct guard *guard)
 {
@@ -232,7 +242,7 @@ static void hear_report(struct guard *guard)
     guard->has_reported = true;
     guard->is_live = report.exit_code == MOUNT_EXIT_OK;
     if (!guard->is_live)
-        log_error(guard->log, 0, "not mounted: %s", report.sentence);
+        note_join_failure(guard, report.sentence);
     else
         startup_notify_systemd("READY=1\nSTATUS=mounted");
     startup_send(guard->config->parent_descriptor, report.exit_code, "%s", report.sentence);

@@ -37,6 +37,7 @@
 #include "fs/daemon/volume_probe.h"
 #include "fs/daemon/worker.h"
 #include "fs/fuse/fuse_mount.h"
+#include "fs/fuse/fuse_state.h"
 
 enum { LEAVE_PATIENCE_MS = 30000, RELEASE_PATIENCE_MS = 3000 };
 
@@ -345,8 +346,10 @@ static int run_guard(void *context, const struct supervision *supervision, int p
     const char *obstacle = supervision->is_mounted ? check_again(invocation) : NULL;
     if (obstacle == NULL)
         return guard_incarnation(invocation, supervision, parent, lock);
-    log_warning(log_daemon_log(invocation->log), "cannot rejoin yet: %s: %s", invocation->device,
-                obstacle);
+    struct fuse_state *state = supervision->state->state;
+    snprintf(state->join_failure, sizeof(state->join_failure), "%s: %s", invocation->device,
+             obstacle);
+    log_warning(log_daemon_log(invocation->log), "cannot rejoin yet: %s", state->join_failure);
     return MOUNT_EXIT_FAILURE;
 }
 
@@ -416,6 +419,7 @@ static int serve(struct invocation *invocation, int run_lock)
     struct supervisor_handover *own = &invocation->inherited;
     *own = (struct supervisor_handover){
         .run_lock = run_lock, .channel = -1, .state = -1, .client = -1, .holder = -1};
+    supervisor_forget_wait(invocation->geometry.uuid); // of a supervisor that was killed
     memcpy(own->volume_id, invocation->geometry.uuid, sizeof(own->volume_id));
     memcpy(own->format_id, invocation->geometry.format_id, sizeof(own->format_id));
     return run_daemon(invocation, invocation->foreground ? -1 : go_to_background(invocation));

@@ -60,6 +60,8 @@ struct supervisor {
     bool is_ending, is_unmounted;
     unsigned failure_count;
     uint64_t live_since_ms, unserved_since_ms, start_at_ms, patrol_at_ms;
+    char join_failure[256];   // the state's, as of the end of the last guard
+    char published_wait[400]; // the content of the SUPERVISOR_WAIT_SUFFIX file; "": there is none
     // `lunfs restart`
     int client;
     bool has_request, wants_exec;
@@ -85,6 +87,50 @@ static void answer_client(struct supervisor *supervisor, const char *line)
         dprintf(supervisor->client, "%s\n", line);
     close_if_open(&supervisor->client);
     supervisor->has_request = supervisor->wants_exec = false;
+}
+
+// --- what `lunfs nodes` says without a worker
+// ------------------------------------------------------
+
+void supervisor_forget_wait(const uint8_t volume_id[16])
+{
+    char path[RUN_PATH_BYTES];
+    run_path(volume_id, SUPERVISOR_WAIT_SUFFIX, path);
+    unlink(path);
+}
+
+static void describe_wait(const struct supervisor *supervisor, struct text *lines)
+{
+    const char *what = supervisor->has_taken && supervisor->guard != 0
+                           ? "the previous worker has to end and its I/O to drain"
+                           : "a new worker is starting";
+    text_add(lines, "this node is %s the volume: %s\n",
+             supervisor->was_live ? "rejoining" : "joining", what);
+    if (supervisor->join_failure[0] != '\0')
+        text_add(lines, "the last attempt failed: %s\n", supervisor->join_failure);
+}
+
+// A reader sees the old content or the new one.
+static void publish_wait(struct supervisor *supervisor)
+{
+    const uint8_t *volume_id = supervisor->config->inherited.volume_id;
+    char path[RUN_PATH_BYTES], draft[RUN_PATH_BYTES];
+    TEXT(lines, sizeof(supervisor->published_wait));
+    if (!supervisor->is_served && !supervisor->is_unmounted && !supervisor->is_ending)
+        describe_wait(supervisor, &lines);
+    if (strcmp(lines.bytes, supervisor->published_wait) == 0)
+        return;
+    text_copy(supervisor->published_wait, sizeof(supervisor->published_wait), lines.bytes);
+    if (lines.length == 0) {
+        supervisor_forget_wait(volume_id);
+        return;
+    }
+    run_path(volume_id, SUPERVISOR_WAIT_SUFFIX, path);
+    run_path(volume_id, SUPERVISOR_WAIT_SUFFIX ".new", draft);
+    CLEANUP_CLOSE int file =
+        open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (file < 0 || dprintf(file, "%s", lines.bytes) < 0 || rename(draft, path) != 0)
+        unlink(draft);
 }
 
 // --- children ------------------------------------------------------------------------------------
@@ -227,6 +273,7 @@ static void give_channel(struct supervisor *supervisor, pid_t worker)
 static void note_live(struct supervisor *supervisor)
 {
     supervisor->live_since_ms = now_ms();
+    supervisor->join_failure[0] = '\0';
     if (supervisor->was_live)
         log_notice(supervisor->log, "the mount is served again after %llu ms",
                    (unsigned long long)(now_ms() - supervisor->unserved_since_ms));
@@ -302,6 +349,10 @@ static void guard_ended(struct supervisor *supervisor, int status)
 {
     bool was_steady = supervisor->live_since_ms != 0 &&
                       (supervisor->wants_exec || now_ms() >= supervisor->live_since_ms + STEADY_MS);
+    char *failure = supervisor->map.state->join_failure;
+    snprintf(supervisor->join_failure, sizeof(supervisor->join_failure), "%.*s",
+             (int)sizeof(supervisor->join_failure) - 1, failure);
+    failure[0] = '\0';
     supervisor->guard = 0;
     supervisor->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : MOUNT_EXIT_FAILURE;
     if (WIFSIGNALED(status))
@@ -565,11 +616,13 @@ int supervisor_run(const struct supervisor_config *config)
     while (!is_between_incarnations(&supervisor) ||
            continue_after_incarnation(&supervisor, has_started)) {
         has_started |= supervisor.guard != 0;
+        publish_wait(&supervisor);
         wait_for_news(&supervisor);
         patrol(&supervisor);
     }
     answer_client(&supervisor, "the volume was unmounted");
     unlink(socket_path);
+    supervisor_forget_wait(config->inherited.volume_id);
     fuse_state_close(&supervisor.map);
     return supervisor.exit_code;
 }

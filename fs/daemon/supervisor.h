@@ -48,6 +48,9 @@ struct supervisor_config {
 // Returns when the mount is gone, or when the first incarnation could not make it: the exit code.
 int supervisor_run(const struct supervisor_config *config);
 
+// Removes the volume's SUPERVISOR_WAIT_SUFFIX file (supervisor_link.h). With the run lock.
+void supervisor_forget_wait(const uint8_t volume_id[16]);
+
 // --- in the binary that a restart executes -------------------------------------------------------
 
 // Its option -R names the descriptor of the handover. Before the worker is stopped the binary is

@@ -46,3 +46,6 @@ int supervisor_link_receive(int socket, bool waits, struct supervisor_message *m
 #define SUPERVISOR_REQUEST        "r"
 #define SUPERVISOR_REQUEST_FORCED "f"
 #define SUPERVISOR_RESTARTED      "ok"
+
+// While no worker serves the mount, this file of the volume says so in lines for `lunfs nodes`.
+#define SUPERVISOR_WAIT_SUFFIX ".waiting"

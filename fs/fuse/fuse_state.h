@@ -86,6 +86,7 @@ struct fuse_state {
     uint64_t init[32]; // the kernel's request
     uint64_t file_serial;
     uint64_t drained_incarnation; // the last one whose I/O a guard has seen drain; 0: none
+    char join_failure[256]; // why the last attempt to join failed, written by its guard; or ""
     // No entry at or behind these indexes has been used.
     _Atomic uint32_t lane_count, slot_count, file_count, lock_count;
     // The last answers about the root directory, which umount(8) asks for.

@@ -4,13 +4,17 @@
 #include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "fs/base/block_device.h"
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
 #include "fs/base/text.h"
+#include "fs/control/control_client.h"
+#include "fs/control/control_protocol.h"
 #include "fs/control/status_volume.h"
+#include "fs/daemon/supervisor_link.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_text.h"
 #include "fs/tool/tool.h"
@@ -114,9 +118,49 @@ static struct json_object *nodes_of_device(const struct tool_target *target)
     return result;
 }
 
+// --- from the mount ------------------------------------------------------------------------------
+
+// Appends the lines in which the mount's supervisor says why there is no worker; false if none.
+static bool read_wait(const struct tool_target *target, struct json_object *why)
+{
+    char path[sizeof(target->socket) + sizeof(SUPERVISOR_WAIT_SUFFIX)], line[512];
+    int stem = (int)(strlen(target->socket) - strlen(CONTROL_SOCKET_SUFFIX));
+    snprintf(path, sizeof(path), "%.*s%s", stem, target->socket, SUPERVISOR_WAIT_SUFFIX);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    while (fgets(line, sizeof(line), file) != NULL)
+        json_object_array_add(why, json_object_new_string_len(line, (int)strcspn(line, "\n")));
+    fclose(file);
+    return true;
+}
+
+// Between two workers the answer has the members of a worker that has not joined yet.
+static struct json_object *nodes_of_mount(const struct tool_target *target)
+{
+    struct json_object *result = NULL;
+    TEXT(error, 512);
+    if (control_client_call(target->socket, "nodes", NULL, &result, &error) == 0)
+        return result;
+    struct json_object *why = json_object_new_array();
+    if (!read_wait(target, why)) {
+        json_object_put(why);
+        return tool_target_ask(target, "nodes", NULL);
+    }
+    result = json_object_new_object();
+    status_add_number(result, "epoch", 0);
+    status_add_flag(result, "running", false);
+    status_add_text(result, "fenced_by", "");
+    json_object_object_add(result, "warnings", json_object_new_array());
+    status_add_flag(result, "needs_fsck", false);
+    json_object_object_add(result, "nodes", json_object_new_array());
+    json_object_object_add(result, "why", why);
+    return result;
+}
+
 // --- printing --------------------------------------------------------------------------------
 
-static void print_nodes(struct json_object *result)
+static void print_nodes(struct json_object *result, bool is_mounted)
 {
     unsigned count = tool_count(result, "nodes");
     printf("%4s  %-16s %7s  %-34s %s\n", "slot", "node", "node id", "state", "heartbeat");
@@ -128,7 +172,8 @@ static void print_nodes(struct json_object *result)
                age / 1000, age % 1000 / 100, tool_flag(node, "self") ? "  (this node)" : "");
     }
     if (count == 0)
-        puts("no slot is in use");
+        puts(is_mounted ? "this node is joining the volume and knows no members yet"
+                        : "no slot is in use");
     if (tool_text(result, "fenced_by")[0] != '\0')
         printf("a node that fails is fenced by: %s\n", tool_text(result, "fenced_by"));
     for (unsigned i = 0; i < tool_count(result, "warnings"); i++)
@@ -147,12 +192,12 @@ int tool_nodes(const struct tool_verb *verb, int argc, char **argv)
     if (exit_code >= 0)
         return exit_code;
     struct json_object *result =
-        target.is_mounted ? tool_target_ask(&target, "nodes", NULL) : nodes_of_device(&target);
+        target.is_mounted ? nodes_of_mount(&target) : nodes_of_device(&target);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
     if (options.json)
         return tool_print_json(result);
-    print_nodes(result);
+    print_nodes(result, target.is_mounted);
     json_object_put(result);
     return TOOL_EXIT_OK;
 }

@@ -183,7 +183,8 @@ struct json_object *tool_target_ask(const struct tool_target *target, const char
     else
         tool_fail(0, "%s: %s%s", target->name, why.bytes,
                   error == -ECONNREFUSED || access(target->socket, F_OK) != 0
-                      ? " (the mount has no worker now: it has ended or is rejoining; see the log)"
+                      ? " (the mount has no worker now: it has ended or is rejoining; see lunfs "
+                        "nodes and the log)"
                       : "");
     return NULL;
 }

@@ -55,6 +55,7 @@ struct guard {
     uint64_t gone_at_ms;
     bool worker_gone, worker_hung, has_reported, is_live, has_slot, has_left, got_lock, announced;
     bool drain_warned;
+    bool was_asked_to_end, suggests_retry;
     uint32_t slot;
     uint64_t incarnation;
 };
@@ -224,6 +225,13 @@ static void note_join_failure(struct guard *guard, const char *sentence)
     text_copy(state->join_failure, sizeof(state->join_failure), sentence);
 }
 
+// Then the supervisor decides, and tells the waiting parent.
+static bool may_try_again(const struct guard *guard)
+{
+    const struct supervision *supervision = guard->config->supervision;
+    return supervision != NULL && !supervision->is_mounted && !guard->was_asked_to_end;
+}
+
 // The worker's report goes on to whoever waits for it.
 static void hear_report(struct guard *guard)
 {
@@ -245,7 +253,12 @@ static void hear_report(struct guard *guard)
         note_join_failure(guard, report.sentence);
     else
         startup_notify_systemd("READY=1\nSTATUS=mounted");
-    startup_send(guard->config->parent_descriptor, report.exit_code, "%s", report.sentence);
+    if (report.exit_code == STARTUP_TRY_AGAIN) {
+        guard->suggests_retry = may_try_again(guard);
+        report.exit_code = MOUNT_EXIT_FAILURE;
+    }
+    if (!guard->suggests_retry)
+        startup_send(guard->config->parent_descriptor, report.exit_code, "%s", report.sentence);
 }
 
 static void worker_ended(struct guard *guard, int status)
@@ -285,6 +298,8 @@ static void kill_worker(struct guard *guard)
 static void end_on_request(struct guard *guard)
 {
     log_notice(guard->log, "asked to end");
+    guard->was_asked_to_end = true;
+    guard->suggests_retry = false;
     if (guard->worker_gone)
         guard->rules.phase = GUARD_OVER;
     else if (guard->is_live)
@@ -459,7 +474,12 @@ static void report_silent_end(struct guard *guard)
 {
     while (guard->processes.report >= 0)
         hear_report(guard);
-    if (!guard->has_reported)
+    if (guard->has_reported)
+        return;
+    guard->suggests_retry = WIFSIGNALED(guard->worker_status) && may_try_again(guard);
+    if (guard->suggests_retry)
+        note_join_failure(guard, "the worker was killed while it joined (see the log)");
+    else
         startup_send(guard->config->parent_descriptor, MOUNT_EXIT_FAILURE,
                      "lunfsd ended before the mount was live (see the log)");
 }
@@ -472,6 +492,8 @@ static bool is_proved(const struct guard *guard)
 
 static int exit_code(const struct guard *guard)
 {
+    if (guard->suggests_retry)
+        return STARTUP_TRY_AGAIN;
     if (WIFEXITED(guard->worker_status))
         return WEXITSTATUS(guard->worker_status);
     return MOUNT_EXIT_FAILURE;

@@ -22,6 +22,10 @@ enum mount_exit {
 // of these may precede the final report.
 enum { STARTUP_WAITING = -1 };
 
+// Internal, in a worker's report and as a guard's exit code: the incarnation was killed or fenced
+// before the mount was live, so another attempt may succeed. The user gets MOUNT_EXIT_FAILURE.
+enum { STARTUP_TRY_AGAIN = 75 };
+
 struct startup_report {
     int32_t exit_code; // enum mount_exit
     char sentence[252];

@@ -41,6 +41,7 @@ enum {
     STEADY_MS = 1000, // a worker that served so long resets the back-off
     BACK_OFF_MS_MIN = 100,
     BACK_OFF_MS_MAX = 5000,
+    FIRST_ATTEMPTS_MAX = 5, // to make the mount
 };
 
 struct supervisor {
@@ -58,6 +59,7 @@ struct supervisor {
     bool has_stuck_thread;                   // it has exited but for one thread
     bool needs_invalidation;
     bool is_ending, is_unmounted;
+    bool stops_trying; // to make the mount
     unsigned failure_count;
     uint64_t live_since_ms, unserved_since_ms, start_at_ms, patrol_at_ms;
     char join_failure[256];   // the state's, as of the end of the last guard
@@ -210,7 +212,6 @@ static void start_incarnation(struct supervisor *supervisor)
     if (guard < 0)
         return;
     supervisor->guard = guard;
-    close_if_open(&supervisor->parent);
 }
 
 static void start_unmount(struct supervisor *supervisor)
@@ -345,6 +346,29 @@ static void check_worker(struct supervisor *supervisor)
     supervisor->has_stuck_thread = true;
 }
 
+// Does nothing once the mount was reported as live. A worker that died after mount(2) but before
+// it served has left that mount in the way, so there is no further attempt then.
+static void judge_first_attempt(struct supervisor *supervisor)
+{
+    struct startup_report report = {.exit_code = STARTUP_WAITING};
+    bool is_unreported = supervisor->exit_code == STARTUP_TRY_AGAIN;
+    if (is_unreported)
+        supervisor->exit_code = MOUNT_EXIT_FAILURE;
+    if (is_unreported && supervisor->standby.channel < 0 && !supervisor->is_ending &&
+        supervisor->failure_count < FIRST_ATTEMPTS_MAX) {
+        snprintf(report.sentence, sizeof(report.sentence), "trying again: %.230s",
+                 supervisor->join_failure);
+        log_notice(supervisor->log, "%s", report.sentence);
+        startup_forward_waiting(supervisor->parent, &report);
+        return;
+    }
+    if (is_unreported)
+        startup_send(supervisor->parent, supervisor->was_live ? MOUNT_EXIT_OK : MOUNT_EXIT_FAILURE,
+                     "%s", supervisor->join_failure);
+    close_if_open(&supervisor->parent);
+    supervisor->stops_trying = true;
+}
+
 static void guard_ended(struct supervisor *supervisor, int status)
 {
     bool was_steady = supervisor->live_since_ms != 0 &&
@@ -362,6 +386,7 @@ static void guard_ended(struct supervisor *supervisor, int status)
     for (unsigned i = 2; i < supervisor->failure_count && wait_ms < BACK_OFF_MS_MAX; i++)
         wait_ms *= 2;
     supervisor->start_at_ms = now_ms() + (wait_ms < BACK_OFF_MS_MAX ? wait_ms : BACK_OFF_MS_MAX);
+    judge_first_attempt(supervisor);
     // A killed guard has proved nothing, and a new one must not keep its watchdog from firing.
     if (WIFSIGNALED(status) && supervisor->config->options->watchdog[0] != '\0')
         supervisor->start_at_ms += 2 * (uint64_t)supervisor->config->options->lease_ms;
@@ -541,11 +566,11 @@ static void wait_for_news(struct supervisor *supervisor)
 }
 
 // False when nothing is left to do.
-static bool continue_after_incarnation(struct supervisor *supervisor, bool has_started)
+static bool continue_after_incarnation(struct supervisor *supervisor)
 {
     if (stands_in(supervisor))
         hear_kernel(supervisor);
-    if (has_started && !supervisor->was_live)
+    if (supervisor->stops_trying && !supervisor->was_live)
         return false;
     if (supervisor->is_ending || supervisor->is_unmounted) {
         // The umount that waits for us may be followed by a mount, or by fsck.
@@ -592,7 +617,7 @@ static int prepare(struct supervisor *supervisor, const char *socket_path)
 int supervisor_run(const struct supervisor_config *config)
 {
     char socket_path[RUN_PATH_BYTES];
-    bool is_successor = config->inherited.channel >= 0, has_started = false;
+    bool is_successor = config->inherited.channel >= 0;
     struct supervisor supervisor = {
         .config = config,
         .log = config->log,
@@ -613,9 +638,7 @@ int supervisor_run(const struct supervisor_config *config)
                      strerror(-result));
         return MOUNT_EXIT_SYSTEM;
     }
-    while (!is_between_incarnations(&supervisor) ||
-           continue_after_incarnation(&supervisor, has_started)) {
-        has_started |= supervisor.guard != 0;
+    while (!is_between_incarnations(&supervisor) || continue_after_incarnation(&supervisor)) {
         publish_wait(&supervisor);
         wait_for_news(&supervisor);
         patrol(&supervisor);

@@ -45,7 +45,7 @@ struct supervisor_config {
     void *context;
 };
 
-// Returns when the mount is gone, or when the first incarnation could not make it: the exit code.
+// Returns when the mount is gone, or when the first attempts could not make it: the exit code.
 int supervisor_run(const struct supervisor_config *config);
 
 // Removes the volume's SUPERVISOR_WAIT_SUFFIX file (supervisor_link.h). With the run lock.

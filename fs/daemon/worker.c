@@ -697,7 +697,10 @@ static void report_failure(struct worker *worker, int result)
 {
     const char *why =
         worker->log.last_error[0] != '\0' ? worker->log.last_error : error_text(result);
-    startup_send(worker->context->report_descriptor, MOUNT_EXIT_FAILURE, "%s", why);
+    bool was_fenced = result == -ERROR_NODE_EXPELLED || result == -ERROR_LEASE_LOST ||
+                      result == -ERROR_LEASE_POISONED || result == -ERROR_SHUT_OUT;
+    startup_send(worker->context->report_descriptor,
+                 was_fenced ? STARTUP_TRY_AGAIN : MOUNT_EXIT_FAILURE, "%s", why);
     worker->exit_code = MOUNT_EXIT_FAILURE;
 }
 

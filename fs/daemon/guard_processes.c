@@ -11,7 +11,6 @@
 #include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -157,19 +156,6 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
 
 // --- what they share -------------------------------------------------------------------------
 
-static int open_signals(void)
-{
-    sigset_t handled;
-    sigemptyset(&handled);
-    sigaddset(&handled, SIGTERM);
-    sigaddset(&handled, SIGINT);
-    sigaddset(&handled, SIGHUP);
-    sigaddset(&handled, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &handled, NULL);
-    int descriptor = signalfd(-1, &handled, SFD_CLOEXEC | SFD_NONBLOCK);
-    return descriptor < 0 ? -errno : descriptor;
-}
-
 static int make_pair(int flags, int *one, int *other)
 {
     int sockets[2];
@@ -216,7 +202,7 @@ static int prepare(struct guard_processes *processes, const struct guard_config 
         result = make_ends(processes, ends);
     if (result != 0)
         return result;
-    processes->signals = open_signals();
+    processes->signals = startup_open_signals();
     processes->lun = open(config->device->path, O_RDWR | O_CLOEXEC);
     return processes->signals < 0 ? processes->signals : 0;
 }

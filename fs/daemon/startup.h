@@ -42,3 +42,7 @@ void startup_forward_waiting(int parent, const struct startup_report *report);
 
 // Tells systemd, if it started this process and waits for news (Type=notify): "READY=1".
 void startup_notify_systemd(const char *state);
+
+// For the supervisor and the guard: blocks SIGTERM, SIGINT, SIGHUP and SIGCHLD. A non-blocking
+// signalfd that delivers them, or -errno.
+int startup_open_signals(void);

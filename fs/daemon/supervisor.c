@@ -585,24 +585,12 @@ static bool continue_after_incarnation(struct supervisor *supervisor)
     return true;
 }
 
-static int open_signals(void)
-{
-    sigset_t handled;
-    sigemptyset(&handled);
-    sigaddset(&handled, SIGTERM);
-    sigaddset(&handled, SIGINT);
-    sigaddset(&handled, SIGHUP);
-    sigaddset(&handled, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &handled, NULL);
-    return signalfd(-1, &handled, SFD_CLOEXEC | SFD_NONBLOCK);
-}
-
 static int prepare(struct supervisor *supervisor, const char *socket_path)
 {
     const struct supervisor_handover *inherited = &supervisor->config->inherited;
-    supervisor->signals = open_signals();
+    supervisor->signals = startup_open_signals();
     if (supervisor->signals < 0)
-        return -errno;
+        return supervisor->signals;
     supervisor->listener = local_socket_listen(socket_path, 4);
     if (supervisor->listener < 0)
         log_warning(supervisor->log, "`lunfs restart` will not work: %s: %s", socket_path,

@@ -165,29 +165,35 @@ static bool has_safe_fence(const struct invocation *invocation, int descriptor)
 
 // How long others must wait for our last writes, and we for theirs (rule 10). Asking a multipath
 // device takes rights that the worker does not have.
-static int measure(struct invocation *invocation)
+static bool measure_device(struct invocation *invocation, struct text *why)
 {
     struct text layers;
+    int is_read_only = 0;
     CLEANUP_CLOSE int descriptor = open(invocation->device, O_RDONLY | O_CLOEXEC);
     if (descriptor < 0)
-        return fail(MOUNT_EXIT_FAILURE, "%s: %s", invocation->device, strerror(errno));
-    int is_read_only = 0;
-    if (ioctl(descriptor, BLKROGET, &is_read_only) == 0 && is_read_only &&
-        !invocation->options.no_recovery)
-        return fail(MOUNT_EXIT_FAILURE,
-                    "%s: the device is read-only, and even a read-only mount writes a heartbeat: "
-                    "make it writable, or mount with -o ro,norecovery",
-                    invocation->device);
+        text_add(why, "%s", strerror(errno));
+    else if (ioctl(descriptor, BLKROGET, &is_read_only) == 0 && is_read_only &&
+             !invocation->options.no_recovery)
+        text_add(why, "the device is read-only, and even a read-only mount writes a heartbeat: "
+                      "make it writable, or mount with -o ro,norecovery");
+    if (why->length > 0)
+        return false;
     text_init(&layers, invocation->layers, sizeof(invocation->layers));
     device_timeouts_read(descriptor, &invocation->timeouts, &layers);
     invocation->is_lun = reservation_device_is_lun(descriptor);
     if (!invocation->is_lun && invocation->options.reservations == RESERVATIONS_ON)
-        return fail(MOUNT_EXIT_FAILURE,
-                    "%s: a file or a part of a LUN has no reservation of its own (reservations=on)",
-                    invocation->device);
-    if (!has_safe_fence(invocation, descriptor))
+        text_add(why, "a file or a part of a LUN has no reservation of its own (reservations=on)");
+    else if (!has_safe_fence(invocation, descriptor))
         fail(0, "%s (%s): warning: " FENCE_NONE_IS_SAFE, invocation->device, invocation->layers);
-    return MOUNT_EXIT_OK;
+    return why->length == 0;
+}
+
+static int measure(struct invocation *invocation)
+{
+    TEXT(why, 256);
+    return measure_device(invocation, &why)
+               ? MOUNT_EXIT_OK
+               : fail(MOUNT_EXIT_FAILURE, "%s: %s", invocation->device, why.bytes);
 }
 
 static void refuse_second(const struct invocation *invocation, const struct run_lock_holder *holder)
@@ -324,16 +330,17 @@ static int guard_incarnation(const struct invocation *invocation,
 }
 
 // The device's name may stand for another LUN by now, and its timeouts may have changed.
-static const char *check_again(struct invocation *invocation)
+static bool check_again(struct invocation *invocation, struct text *why)
 {
     struct geometry *found = &invocation->geometry;
     int result = volume_probe(invocation->device, found);
     if (result != 0)
-        return error_text(result);
-    if (memcmp(found->format_id, invocation->inherited.format_id, sizeof(found->format_id)) != 0 ||
-        memcmp(found->uuid, invocation->inherited.volume_id, sizeof(found->uuid)) != 0)
-        return "it holds another volume now";
-    return measure(invocation) == MOUNT_EXIT_OK ? NULL : "it no longer suits the mount options";
+        text_add(why, "%s", error_text(result));
+    else if (memcmp(found->format_id, invocation->inherited.format_id, sizeof(found->format_id)) !=
+                 0 ||
+             memcmp(found->uuid, invocation->inherited.volume_id, sizeof(found->uuid)) != 0)
+        text_add(why, "it holds another volume now");
+    return why->length == 0 && measure_device(invocation, why);
 }
 
 // Until guard_run, SIGTERM ends this process, which may be waiting for the device.
@@ -343,12 +350,12 @@ static int run_guard(void *context, const struct supervision *supervision, int p
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    const char *obstacle = supervision->is_mounted ? check_again(invocation) : NULL;
-    if (obstacle == NULL)
+    TEXT(why, 200);
+    if (!supervision->is_mounted || check_again(invocation, &why))
         return guard_incarnation(invocation, supervision, parent, lock);
     struct fuse_state *state = supervision->state->state;
     snprintf(state->join_failure, sizeof(state->join_failure), "%s: %s", invocation->device,
-             obstacle);
+             why.bytes);
     log_warning(log_daemon_log(invocation->log), "cannot rejoin yet: %s", state->join_failure);
     return MOUNT_EXIT_FAILURE;
 }

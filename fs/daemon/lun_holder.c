@@ -253,13 +253,13 @@ static void answer_worker(struct held_luns *held, int listener)
         sign_all(held);
 }
 
-static _Noreturn void serve(struct held_luns *held, int listener, pid_t guard)
+static _Noreturn void serve(struct held_luns *held, int listener, pid_t parent)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != guard)
+    if (getppid() != parent)
         _exit(0);
     prctl(PR_SET_NAME, "lunfsd-holder");
-    signal(SIGINT, SIG_IGN); // these are for the guard
+    signal(SIGINT, SIG_IGN); // these are for the parent
     signal(SIGTERM, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
     for (;;) {
@@ -293,9 +293,9 @@ static int start_process(struct lun_holder *holder, struct held_luns *held,
     CLEANUP_CLOSE int listener = listen_for_workers(volume_id);
     if (listener < 0)
         return listener;
-    pid_t guard = getpid(), child = fork();
+    pid_t parent = getpid(), child = fork();
     if (child == 0)
-        serve(held, listener, guard);
+        serve(held, listener, parent);
     if (child < 0)
         return -errno;
     *holder = (struct lun_holder){child, pidfd_open(child, 0)};

@@ -24,12 +24,13 @@ struct lun_holder {
     int descriptor; // a pidfd
 };
 
-// In the guard, with the volume's run lock and before any other child. Returns once the first LUN
-// is held: 0, or a negative errno with a sentence in `why`. The holder inherits the report
-// pipe, so its reader sees the end of file only after the devices are free.
+// In lunfsd's first process (the supervisor, or the guard with `norejoin`), with the volume's run
+// lock and before any other child. Returns once the first LUN is held: 0, or a negative errno with
+// a sentence in `why`. The holder inherits the report pipe, so its reader sees the end of file only
+// after the devices are free.
 int lun_holder_start(struct lun_holder *holder, const char *device, const struct geometry *geometry,
                      struct log *log, struct text *why);
-// Returns when the devices are free. The holder also ends when the guard dies.
+// Returns when the devices are free. The holder also ends when its parent dies.
 void lun_holder_stop(struct lun_holder *holder);
 
 // In the worker, on a thread that may block for some seconds. Both return 0 if there is no holder.

@@ -332,8 +332,9 @@ static bool is_zombie(pid_t process)
     return name_end != NULL && strncmp(name_end, ") Z", 3) == 0;
 }
 
-// A killed worker keeps its descriptors for as long as one thread is stuck in the kernel: on the
-// LUN, or on a page that waits for us. Seen twice, none of its other threads runs any more.
+// A killed worker's link stays open while one of its threads is stuck in the kernel, on the LUN or
+// on a page whose request is unanswered. Its main thread is then a zombie. When a second check
+// still finds that, the other threads have had time to exit, and the supervisor takes over.
 static void check_worker(struct supervisor *supervisor)
 {
     if (supervisor->worker == 0 || supervisor->standby.is_worker_stuck ||

@@ -33,7 +33,8 @@ struct receipts {
     uint32_t version;
     _Atomic uint32_t count; // raised when a receipt is whole
     uint32_t block_count;   // of all
-    // The first so many may have been acknowledged: the file owns their blocks durably.
+    // The records before this index may have been acknowledged: the allocation of their blocks is
+    // committed.
     _Atomic uint32_t settled_count;
     struct receipt all[RECEIPTS_MAX];
 };

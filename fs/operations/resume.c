@@ -156,8 +156,9 @@ static const char *look_for_rivals(struct volume *volume, const struct resume_in
     return why;
 }
 
-// The first look keeps this node's locks out of the way of a VM that runs elsewhere by now. The
-// second one decides: a rival that is not in the mark yet gets its answer after our locks stand.
+// The mark is checked twice. The first check avoids retaking locks that would block a VM which now
+// runs elsewhere. The second one is decisive: a rival writes the mark before its lock or open is
+// acknowledged, so one that is still missing from it comes after the retaken locks.
 static const char *regain(struct volume *volume, const struct resume_inode *inode)
 {
     struct holder_mark now;

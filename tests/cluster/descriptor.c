@@ -6,14 +6,62 @@
 //   lock ofd|posix|flock r|w|u START LENGTH     wait START LENGTH (for a POSIX write lock)
 //   write OFFSET LETTER (4096 of them)          read OFFSET (answers the letter, or 0)
 //   truncate SIZE                               sync
+//   store OFFSET LETTER (one, into a mapping)   cached OFFSET (answers y or n)
+//   clone PATH (as a group of one, into FILE)
 #include <errno.h>
 #include <fcntl.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
-enum { BLOCK = 4096 };
+#include "fs/control/clone_request.h"
+
+enum { BLOCK = 4096, MAPPED_BYTES = 1 << 20 };
+
+// The start of the file, mapped at the first use and until the end. NULL with errno.
+static char *mapping_of(int file)
+{
+    static char *mapping = MAP_FAILED;
+    bool is_writable = (fcntl(file, F_GETFL) & O_ACCMODE) == O_RDWR;
+    if (mapping == MAP_FAILED)
+        mapping = mmap(NULL, MAPPED_BYTES, PROT_READ | (is_writable ? PROT_WRITE : 0), MAP_SHARED,
+                       file, 0);
+    return mapping != MAP_FAILED ? mapping : NULL;
+}
+
+static int store(int file, long long offset, char letter)
+{
+    char *mapping = mapping_of(file);
+    if (mapping == NULL)
+        return -1;
+    mapping[offset] = letter;
+    return 0;
+}
+
+static int is_cached(int file, long long offset)
+{
+    unsigned char resident;
+    char *mapping = mapping_of(file);
+    if (mapping == NULL || mincore(mapping + offset, 1, &resident) != 0)
+        return -1;
+    return (resident & 1) != 0 ? 'y' : 'n';
+}
+
+static int clone_group(int file, const char *path)
+{
+    struct lunfs_clone_part part;
+    int source = open(path, O_RDONLY | O_CLOEXEC);
+    if (source < 0 || ioctl(source, LUNFS_IOC_CLONE_SOURCE, &part.source) != 0)
+        return -1;
+    part.group = part.source;
+    if (ioctl(file, LUNFS_IOC_CLONE_PART, &part) != 0 ||
+        ioctl(file, LUNFS_IOC_CLONE_GROUP, &part.group) != 0)
+        return -1;
+    return close(source);
+}
 
 static int take_lock(int file, const char *kind, char type, long long start, long long length)
 {
@@ -42,6 +90,12 @@ static int run(int file, const char *line)
         return pread(file, block, BLOCK, first) < 0 ? -1 : block[0] != 0 ? block[0] : '0';
     if (sscanf(line, "truncate %lld", &first) == 1)
         return ftruncate(file, first);
+    if (sscanf(line, "store %lld %c", &first, &letter) == 2)
+        return store(file, first, letter);
+    if (sscanf(line, "cached %lld", &first) == 1)
+        return is_cached(file, first);
+    if (sscanf(line, "clone %4095s", block) == 1)
+        return clone_group(file, block);
     return strcmp(line, "sync\n") == 0 ? fsync(file) : -1;
 }
 
@@ -56,7 +110,7 @@ static void answer(int result)
 
 int main(int argc, char **argv)
 {
-    char line[128];
+    char line[512];
     if (argc != 3) {
         fputs("usage: descriptor FILE r|w|a\n", stderr);
         return 2;

@@ -58,7 +58,7 @@ tests/unit/test_lease_LIBRARIES := dlm base
 tests/unit/test_lease_LDLIBS    := -lcmocka
 
 # The FUSE front end on a real mount, over a fake volume.
-FUSE_TESTS := data names gate locks loans
+FUSE_TESTS := data names gate locks loans resume
 UNIT_TESTS += $(addprefix tests/unit/test_fuse_,$(FUSE_TESTS))
 define fuse_test
 tests/unit/test_fuse_$(1)_SOURCES   := tests/unit/test_fuse_$(1).c tests/unit/fuse_world.c tests/unit/fake_volume.c fs/lanes/pass.c fs/lanes/pass_map.c

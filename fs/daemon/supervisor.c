@@ -91,8 +91,7 @@ static void answer_client(struct supervisor *supervisor, const char *line)
     supervisor->has_request = supervisor->wants_exec = false;
 }
 
-// --- what `lunfs nodes` says without a worker
-// ------------------------------------------------------
+// --- what `lunfs nodes` says without a worker ----------------------------------------------------
 
 void supervisor_forget_wait(const uint8_t volume_id[16])
 {

@@ -158,3 +158,28 @@ void fuse_dialect_fill_statx(const struct attributes *from, struct fuse_dialect_
         .rdev_minor = minor(stat->st_rdev),
     };
 }
+
+bool fuse_dialect_is_statx(const struct fuse_in_header *request)
+{
+    const struct fuse_getattr_in *in = (const void *)(request + 1);
+    return request->opcode == OPCODE_STATX ||
+           (request->opcode == FUSE_GETATTR && in->fh == FUSE_DIALECT_STATX);
+}
+
+void fuse_dialect_fill_basic_statx(const struct fuse_attr *from, struct fuse_dialect_statx_out *out)
+{
+    *out = (struct fuse_dialect_statx_out){
+        .mask = STATX_BASIC_STATS,
+        .block_bytes = from->blksize,
+        .link_count = from->nlink,
+        .uid = from->uid,
+        .gid = from->gid,
+        .mode = (uint16_t)from->mode,
+        .inode = from->ino,
+        .size = from->size,
+        .blocks = from->blocks,
+        .accessed = {.seconds = (int64_t)from->atime, .nanoseconds = from->atimensec},
+        .changed = {.seconds = (int64_t)from->ctime, .nanoseconds = from->ctimensec},
+        .modified = {.seconds = (int64_t)from->mtime, .nanoseconds = from->mtimensec},
+    };
+}

@@ -76,3 +76,11 @@ _Static_assert(offsetof(struct fuse_dialect_statx_out, accessed) == 96, "statx a
 _Static_assert(sizeof(struct fuse_dialect_statx_out) == 288, "statx answer");
 
 void fuse_dialect_fill_statx(const struct attributes *from, struct fuse_dialect_statx_out *out);
+
+// For the time without a worker. Whether a whole request, translated or not, is a STATX; and an
+// answer to it that has no time of creation.
+struct fuse_attr;
+struct fuse_in_header;
+bool fuse_dialect_is_statx(const struct fuse_in_header *request);
+void fuse_dialect_fill_basic_statx(const struct fuse_attr *from,
+                                   struct fuse_dialect_statx_out *out);

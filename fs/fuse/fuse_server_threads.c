@@ -147,7 +147,7 @@ static void repeat(struct fuse_reader *reader, struct fuse_slot *slot)
 static void repeat_alone(struct fuse_reader *reader, struct fuse_slot *slot, unsigned *pauses_left)
 {
     repeat(reader, slot);
-    for (unsigned i = 0; i<ALONE_PAUSES && * pauses_left> 0; i++, --*pauses_left) {
+    for (unsigned i = 0; i < ALONE_PAUSES && *pauses_left != 0; i++, --*pauses_left) {
         if (atomic_load(&slot->state) == FUSE_SLOT_FREE ||
             atomic_load(&reader->server->readers_stop))
             return;

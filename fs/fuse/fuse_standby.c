@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fs/fuse/fuse_caller.h"
+#include "fs/fuse/fuse_dialect.h"
 #include "fs/fuse/fuse_state.h"
 
 enum {
@@ -131,9 +132,13 @@ static bool answer_about_root(const struct fuse_standby *standby, struct fuse_sl
     const struct fuse_state *state = standby->map->state;
     struct fuse_attr_out attributes = {.attr = state->root};
     struct fuse_statfs_out space = {.st = state->space};
+    struct fuse_dialect_statx_out extended;
     if (header->nodeid != FUSE_ROOT_ID || header->uid != 0)
         return false;
-    if (header->opcode == FUSE_GETATTR)
+    fuse_dialect_fill_basic_statx(&state->root, &extended);
+    if (fuse_dialect_is_statx(header))
+        answer(standby, slot, 0, &extended, sizeof(extended));
+    else if (header->opcode == FUSE_GETATTR)
         answer(standby, slot, 0, &attributes, sizeof(attributes));
     else if (header->opcode == FUSE_STATFS)
         answer(standby, slot, 0, &space, sizeof(space));

@@ -403,8 +403,9 @@ static bool is_idle(const struct look *look)
     return (look->claim_is_valid && look->purpose == CLAIM_IDLE) || SABOTAGE(claim_in_use_is_idle);
 }
 
-// After our write: 1 if the claim is ours. A rival may have written over it. Behind the notice that
-// rival cannot have won, and the first beat corrects it.
+// Called after our claim was written: 1 if we hold it, 0 if that is not proved, or an error. If the
+// notice was in place, a program that overwrote our claim cannot have won, so ours is written
+// again.
 static int verify_quickly(struct claim *claim, struct watch *watch, bool had_notice)
 {
     if (!had_notice)
@@ -501,6 +502,27 @@ static uint64_t silence_ns(const struct watch *watch)
     return longest_ns;
 }
 
+// A release that publishes no bound is waited for as that release did.
+bool claim_slot_is_unbounded(const struct heartbeat_content *content, const char *idle_host)
+{
+    bool is_own = idle_host != NULL && strcmp(content->node_name, idle_host) == 0;
+    return content->state != HEARTBEAT_FREE && content->state != HEARTBEAT_STOPPED &&
+           content->io_max_ms == HEARTBEAT_IO_UNBOUNDED && !is_own;
+}
+
+// A local mount can fence only by lease. Adds the slots for which that proves nothing to `users`.
+static bool find_unbounded(struct watch *watch)
+{
+    const struct claim_config *config = watch->config;
+    for (uint32_t slot = 0; slot < config->geometry->slot_count; slot++) {
+        const struct heartbeat_content *content = &watch->now.content[slot];
+        if (content->incarnation != config->drained_incarnation &&
+            claim_slot_is_unbounded(content, config->host_is_idle ? config->host_name : NULL))
+            add_slot_user(watch, slot);
+    }
+    return watch->users->count > 0;
+}
+
 static int try_patiently(struct claim *claim, struct watch *watch)
 {
     static const char unclean[] =
@@ -524,7 +546,7 @@ static int try_patiently(struct claim *claim, struct watch *watch)
     if (!watch->owns_claim && is_cleanly_left(&watch->now))
         return -EAGAIN;
     uint64_t silent_ns = is_mount(config) || is_fenced ? 0 : silence_ns(watch);
-    if (silent_ns == UINT64_MAX)
+    if (silent_ns == UINT64_MAX || (config->purpose == CLAIM_LOCAL && find_unbounded(watch)))
         return -ERROR_CLAIM_UNBOUNDED;
     if (!is_fenced)
         watch->io_ns = config->io_max_ns;
@@ -557,6 +579,7 @@ static int take(struct claim *claim, struct watch *watch)
         return result;
     do { // again if the last user left cleanly during the watch
         result = is_cleanly_left(&watch->now) ? try_quickly(claim, watch) : 0;
+        claim->was_cleanly_left = result > 0;
         if (result != 0)
             return result < 0 ? result : 0;
         result = try_patiently(claim, watch);

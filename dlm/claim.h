@@ -36,6 +36,7 @@
 #include "fs/format/format.h"
 
 struct environment;
+struct heartbeat_content;
 
 // The caller's time; `wait_ns` sleeps.
 struct claim_clock {
@@ -68,6 +69,10 @@ struct claim_config {
     bool fences_by_reservation;
     // An administrator states that no other host can write to the LUN any more.
     bool hosts_are_fenced;
+    // CLAIM_LOCAL: no earlier mount on this host has I/O in flight, and an incarnation (or 0) that
+    // is known to have drained.
+    bool host_is_idle;
+    uint64_t drained_incarnation;
     // Of a mount: when its lease ends, 0 before the first heartbeat. NULL in tools.
     const _Atomic uint64_t *lease_until_ns;
 };
@@ -84,6 +89,7 @@ struct claim {
     uint64_t version;
     uint64_t beaten_ns; // last beat that was acknowledged
     bool is_held;
+    bool was_cleanly_left; // taken on the fast path: no earlier user has a write in flight
     struct claim_wait wait;
 };
 
@@ -110,7 +116,7 @@ struct claim_users {
 // or what the device answered. May take 2 beats + io_max, twice. `beat_ms` of others is read from
 // their blocks, at most 60 s. For purposes other than a mount it also waits until the leases of
 // silent nodes have ended and their writes have landed: -ERROR_CLAIM_UNBOUNDED if one of them has
-// no bound.
+// no bound. CLAIM_LOCAL gets that error too, except for slots of this host. `users` names them.
 int claim_acquire(struct claim *claim, const struct claim_config *config,
                   struct claim_users *users);
 // The same for what stands on a device before mkfs writes to it: 0 when nothing moves, without
@@ -119,6 +125,10 @@ int claim_watch_live(const struct claim_config *config, struct claim_users *user
 // True if the claim is idle and no slot is in use: nothing to wait for, nothing to replay. 0 or 1,
 // or a negative error. Reads only.
 int claim_is_cleanly_left(const struct claim_config *config);
+
+// Whether writes of the slot's user may land however long it has been silent (rule 48).
+// `idle_host`: the name of this host if none of its earlier mounts has I/O in flight, else NULL.
+bool claim_slot_is_unbounded(const struct heartbeat_content *content, const char *idle_host);
 
 // For members of a running cluster, which hold the claim together: adopts the claim that stands
 // there. 0; -ERROR_CLUSTER_NAME if it is not our cluster's.

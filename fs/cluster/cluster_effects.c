@@ -12,6 +12,7 @@
 #include "fs/cluster/cluster_state.h"
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/slot_takeover.h"
+#include "fs/daemon/guard.h"
 #include "fs/volume/gated_device.h"
 
 enum { REPLAY_AGAIN_NS = 1000 * 1000 * 1000 };
@@ -96,6 +97,9 @@ static int take_over(struct cluster *cluster, uint32_t *slot, struct recovery_vi
         .lease = cluster->config.lease,
         .node_id = cluster->corosync_config->node_id,
         .is_fenced = cluster->reservation_key != 0,
+        .idle_host = guard_slots_idle_all(cluster->config.luns) == 0
+                         ? cluster->claim.config.host_name
+                         : NULL,
         .keep_claim = keep_claim,
         .context = cluster,
     };

@@ -87,9 +87,20 @@ static int write_note(const struct slot_takeover *takeover, const struct slot_su
     return result != 0 ? result : block_device_flush(takeover->device, takeover->scheduler);
 }
 
+static bool has_unbounded(const struct slot_takeover *takeover, const struct slot_survey *survey)
+{
+    for (uint32_t slot = 0; slot < survey->slot_count; slot++) {
+        if (claim_slot_is_unbounded(&survey->slots[slot].heartbeat, takeover->idle_host))
+            return true;
+    }
+    return false;
+}
+
 int slot_takeover_wait(const struct slot_takeover *takeover, const struct slot_survey *survey,
                        uint32_t *slot)
 {
+    if (!takeover->is_fenced && !takeover->bounds_are_checked && has_unbounded(takeover, survey))
+        return -ERROR_CLAIM_UNBOUNDED;
     struct watches *watches = calloc(1, sizeof(*watches));
     if (watches == NULL)
         return -ENOMEM;

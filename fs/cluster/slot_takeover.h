@@ -33,13 +33,16 @@ struct slot_takeover {
     uint32_t node_id; // whose old slot is preferred
     // All other keys are preempted and the LUN is drained, so no silence is needed.
     bool is_fenced;
+    bool bounds_are_checked; // by claim_acquire, for a local mount
+    const char *idle_host;   // as for claim_slot_is_unbounded
     // Once a beat: keeps the claim. 0, or the error that ends the try. NULL: somebody else does.
     int (*keep_claim)(void *context);
     void *context;
 };
 
 // Waits until every slot of `survey`, all of them in use, was silent for long enough, and chooses
-// the one to be taken over. 0; -ERROR_CLAIM_HELD: one moved; the errors of slot_survey_read, and
-// those of keep_claim. Waits.
+// the one to be taken over. 0; -ERROR_CLAIM_HELD: one moved; -ERROR_CLAIM_UNBOUNDED, with nothing
+// written: silence proves nothing for one (rule 48); the errors of slot_survey_read, and those of
+// keep_claim. Waits.
 int slot_takeover_wait(const struct slot_takeover *takeover, const struct slot_survey *survey,
                        uint32_t *slot);

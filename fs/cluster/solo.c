@@ -77,6 +77,8 @@ static int take_claim(struct solo *solo)
         .clock = claim_clock_environment(environment),
         .purpose = CLAIM_LOCAL,
         .io_max_ns = solo->config.lease.io_max_ns,
+        .host_is_idle = guard_slots_idle_all(solo->config.luns) == 0,
+        .drained_incarnation = solo->config.drained_incarnation,
         .lease_until_ns = &solo->config.volume->gate->lease_until_ns,
     };
     uint64_t words[2] = {environment_random_u64(environment), environment_random_u64(environment)};
@@ -84,12 +86,17 @@ static int take_claim(struct solo *solo)
     gethostname(config.host_name, sizeof(config.host_name) - 1);
     struct claim_users users = {0};
     int result = claim_acquire(&solo->claim, &config, &users);
-    if (result == -ERROR_CLAIM_HELD) {
-        TEXT(text, 512);
-        claim_users_to_text(&users, &text);
+    TEXT(text, 512);
+    claim_users_to_text(&users, &text);
+    if (result == -ERROR_CLAIM_HELD)
         log_error(solo->config.log, ERROR_CLAIM_HELD, "%s is in use by %s",
                   solo->config.device->name, text.bytes);
-    }
+    if (result == -ERROR_CLAIM_UNBOUNDED)
+        log_error(
+            solo->config.log, ERROR_CLAIM_UNBOUNDED,
+            "%s: %s did not unmount and may still have writes queued without a time limit: "
+            "mount the volume there, or power that host off and run fsck.lunfs -y --hosts-fenced",
+            solo->config.device->name, text.bytes);
     return result;
 }
 
@@ -149,6 +156,7 @@ static int take_over(struct solo *solo)
         .clock = claim_clock_environment(solo->config.environment),
         .geometry = &solo->config.volume->geometry,
         .lease = solo->config.lease,
+        .bounds_are_checked = true,
     };
     log_notice(solo->config.log, SLOT_TAKEOVER_NOTICE, solo->survey.slot_count);
     solo->step = SOLO_TAKING_OVER;

@@ -222,6 +222,45 @@ static void test_tool_waits_for_the_published_bound(void **state)
     assert_int_equal(world.now_ms, 6000);
 }
 
+static void test_local_mount_refuses_an_unbounded_host(void **state)
+{
+    struct claim_config config = config_of(CLAIM_LOCAL, 1);
+    struct claim_users users;
+    struct claim claim;
+    (void)state;
+    config.host_is_idle = true;
+    world.beats[1].io_max_ms = HEARTBEAT_IO_UNBOUNDED;
+    beat(1, HEARTBEAT_RUNNING);
+    assert_int_equal(claim_acquire(&claim, &config, &users), -ERROR_CLAIM_UNBOUNDED);
+    assert_int_equal(users.count, 1);
+    assert_string_equal(users.users[0].name, "n2");
+    beat(1, HEARTBEAT_STOPPED);
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    world.beats[1].io_max_ms = 0; // the first release publishes none
+    beat(1, HEARTBEAT_RUNNING);
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+}
+
+static void test_local_mount_recovers_its_own_host(void **state)
+{
+    struct claim_config config = config_of(CLAIM_LOCAL, 1);
+    struct claim_users users;
+    struct claim claim;
+    (void)state;
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    assert_true(claim.was_cleanly_left);
+    strcpy(world.beats[0].node_name, config.host_name);
+    world.beats[0].io_max_ms = HEARTBEAT_IO_UNBOUNDED;
+    beat(0, HEARTBEAT_RUNNING);
+    assert_int_equal(claim_acquire(&claim, &config, &users), -ERROR_CLAIM_UNBOUNDED);
+    config.host_is_idle = true;
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    assert_false(claim.was_cleanly_left);
+    config.host_is_idle = false;
+    config.drained_incarnation = world.beats[0].incarnation;
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+}
+
 static void test_reading_does_not_wait_for_io(void **state)
 {
     struct claim_config config = slow_config_of(CLAIM_FSCK);
@@ -434,6 +473,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_reservations_replace_the_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(test_tool_waits_for_the_published_bound, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reading_does_not_wait_for_io, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_local_mount_refuses_an_unbounded_host, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_local_mount_recovers_its_own_host, setup, teardown),
         cmocka_unit_test_setup_teardown(test_node_that_resumes_gets_its_claim_back, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_no_beat_without_a_lease, setup, teardown),

@@ -27,6 +27,7 @@ static struct world {
     uint64_t beat_at_ms;       // slot 1 beats once at this time; 0: never
     uint64_t claim_lost_at_ms; // 0: never
     unsigned claim_beats;
+    bool is_fenced;
 } world;
 
 static void beat(uint32_t slot, uint64_t number)
@@ -100,6 +101,8 @@ static int take_over(uint32_t node_id, uint32_t *slot)
         .geometry = &world.geometry,
         .lease = lease_config_of((uint64_t)LEASE_MS * 1000000, (uint64_t)IO_MAX_MS * 1000000),
         .node_id = node_id,
+        .is_fenced = world.is_fenced,
+        .idle_host = "n2",
         .keep_claim = keep_claim,
     };
     return slot_takeover_wait(&takeover, &world.survey, slot);
@@ -156,6 +159,21 @@ static void test_lost_claim_ends_the_try(void **state)
     assert_int_equal(slot, SLOTS);
 }
 
+static void test_unbounded_host_needs_a_fence(void **state)
+{
+    struct heartbeat_content *last = &world.survey.slots[2].heartbeat;
+    uint32_t slot = SLOTS;
+    (void)state;
+    *last = (struct heartbeat_content){
+        .state = HEARTBEAT_RUNNING, .io_max_ms = HEARTBEAT_IO_UNBOUNDED, .node_name = "n3"};
+    assert_int_equal(take_over(OUR_NODE, &slot), -ERROR_CLAIM_UNBOUNDED);
+    world.is_fenced = true;
+    assert_int_equal(take_over(OUR_NODE, &slot), 0);
+    world.is_fenced = false;
+    strcpy(last->node_name, "n2");
+    assert_int_equal(take_over(OUR_NODE, &slot), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -163,7 +181,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_waits_for_every_lease),       TEST(test_stranger_gets_the_first),
         TEST(test_one_that_beats_ends_the_try), TEST(test_unreadable_slot_ends_the_try),
-        TEST(test_lost_claim_ends_the_try),
+        TEST(test_lost_claim_ends_the_try),     TEST(test_unbounded_host_needs_a_fence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,16 +14,27 @@
 enum { OPCODE_REGISTER = 0x0d, OPCODE_REPORT = 0x0e, ACTION_UNREGISTER = 1 };
 enum { TYPE_ALL_REGISTRANTS = 5, REPORT_BYTES = 16384, TRIES = 3 };
 enum { STATUS_MASK = 0x7ff, STATUS_INVALID_OPCODE = 0x01, STATUS_INVALID_FIELD = 0x02 };
-enum { STATUS_CONFLICT = 0x83, KERNEL_STATUS_CONFLICT = 0x18 };
+enum { STATUS_NOT_READY = 0x82, STATUS_CONFLICT = 0x83 };
+enum { STATUS_TYPE_MASK = 0x700, STATUS_TYPE_PATH = 0x300 };
+// PR_STS_* of a newer <linux/pr.h>. Its path failures are multiples of the last one.
+enum { KERNEL_STATUS_IO_ERROR = 0x02, KERNEL_STATUS_CONFLICT = 0x18, KERNEL_STATUS_PATH = 0x10000 };
 
 // A positive answer is the NVMe status, except that newer kernels translate that of <linux/pr.h>.
+// A target that rejects a field also sets the do-not-retry bit, so a bare 2 is the kernel's.
+// EINTR: the kernel has cancelled the command because its controller is being reset.
 static int result_of(int answer, bool may_be_translated)
 {
     int status = answer & STATUS_MASK;
     if (answer <= 0)
-        return answer == 0 ? 0 : -errno;
+        return answer == 0 ? 0 : errno == EINTR ? -ENOLINK : -errno;
     if (status == STATUS_CONFLICT || (may_be_translated && answer == KERNEL_STATUS_CONFLICT))
         return -EBADE;
+    if (may_be_translated && answer == KERNEL_STATUS_IO_ERROR)
+        return -EIO;
+    if (answer >= KERNEL_STATUS_PATH || (status & STATUS_TYPE_MASK) == STATUS_TYPE_PATH)
+        return -ENOLINK;
+    if (status == STATUS_NOT_READY)
+        return -EBUSY;
     return status == STATUS_INVALID_OPCODE || status == STATUS_INVALID_FIELD ? -EOPNOTSUPP : -EIO;
 }
 
@@ -31,7 +42,7 @@ static int result_of(int answer, bool may_be_translated)
 static int ask(int path, unsigned long request, void *argument)
 {
     int result = -EIO;
-    for (unsigned i = 0; i < TRIES && result == -EIO; i++)
+    for (unsigned i = 0; i < TRIES && (result == -EIO || result == -ENOLINK); i++)
         result = result_of(ioctl(path, request, argument), request != NVME_IOCTL_IO_CMD);
     return result;
 }

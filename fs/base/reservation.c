@@ -14,6 +14,7 @@ struct job {
     uint64_t key;
     uint64_t paths[RESERVATION_PATHS_MAX];
     int path_count;
+    int reader;                       // index of the path that is asked first for a report
     struct reservation_report report; // the latest
 };
 
@@ -31,17 +32,23 @@ static int job_init(struct job *job, const struct reservation_commands *commands
     job->commands = commands;
     job->context = commands->context;
     job->key = key;
+    job->reader = 0;
     job->path_count = commands->list_paths(commands->context, job->paths);
     return job->path_count > 0 ? 0 : job->path_count == 0 ? -ENOLINK : job->path_count;
 }
 
 // --- reading -------------------------------------------------------------------------------------
 
+// Stays with a path that has answered, because a silent one costs a command timeout.
 static int read_report(struct job *job)
 {
     int result = -ENOLINK;
-    for (int i = 0; i < job->path_count && result != 0; i++)
-        result = job->commands->report(job->context, job->paths[i], &job->report);
+    for (int i = 0; i < job->path_count; i++) {
+        result = job->commands->report(job->context, job->paths[job->reader], &job->report);
+        if (result == 0)
+            break;
+        job->reader = (job->reader + 1) % job->path_count;
+    }
     return result;
 }
 
@@ -87,28 +94,48 @@ static int register_paths(struct job *job, uint64_t old_key, uint64_t key, bool 
     return best;
 }
 
+// Replacing the key with itself succeeds exactly on the paths that have it. -EBADE on the others.
+static int probe(struct job *job, uint64_t path)
+{
+    return job->commands->register_key(job->context, path, job->key, job->key, false);
+}
+
+static bool is_on_another_path(struct job *job, uint64_t path)
+{
+    if (read_report(job) == 0 && count_of(job, job->key) >= 2)
+        return true;
+    for (int i = 0; i < job->path_count; i++) {
+        if (job->paths[i] != path && probe(job, job->paths[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+// Removes a registration that could not be verified; `registered` is its result. A command that
+// failed may have taken effect, unless the path now shows that it has no key.
+static int undo(struct job *job, uint64_t path, int registered)
+{
+    int result = job->commands->register_key(job->context, path, job->key, 0, false);
+    return registered != 0 && result == -EBADE ? registered : RESERVATION_UNVERIFIED;
+}
+
 // Rule 51. No command registers a path on the condition that the key still exists:
 //
 //   this host   key is listed ───────────── registers path B ── key is listed once: unregisters B
 //   a peer                     preempts it
 //
 // A preempt removes the key from all paths at once, so a second entry proves that none came in
-// between. The path carries no I/O until that is known.
+// between. The caller holds its writes back until that is known.
 static int register_and_verify(struct job *job, uint64_t path)
 {
     int result = find_own_key(job);
     if (result != 0)
         return result;
     result = job->commands->register_key(job->context, path, 0, job->key, true);
-    if (result == 0)
-        result = read_report(job);
-    if (result == 0 && count_of(job, job->key) < 2)
-        result = -EBADE;
-    if (result != 0)
-        job->commands->register_key(job->context, path, job->key, 0, false);
-    return result;
+    return is_on_another_path(job, path) ? result : undo(job, path, result);
 }
 
+// The heartbeat is not held back. Failing the path keeps it away until multipathd's next check.
 static int add_path(struct job *job, uint64_t path)
 {
     int result = job->commands->set_path_idle(job->context, path, true);
@@ -119,43 +146,61 @@ static int add_path(struct job *job, uint64_t path)
     return result;
 }
 
-// Replacing the key with itself succeeds exactly on the paths that have it. A path that does not
-// answer is left for the next check.
+static bool is_key_lost(int result)
+{
+    return result == -EBADE || result == -ENOKEY || result == RESERVATION_UNVERIFIED;
+}
+
+// A path that does not answer is left for the next check.
 static int add_missing_paths(struct job *job)
 {
+    int result = find_own_key(job);
+    if (result != 0)
+        return result;
     for (int i = 0; i < job->path_count; i++) {
-        uint64_t path = job->paths[i];
-        if (job->commands->register_key(job->context, path, job->key, job->key, false) != -EBADE)
-            continue;
-        if (add_path(job, path) == -EBADE)
-            return -EBADE;
+        int added = probe(job, job->paths[i]) == -EBADE ? add_path(job, job->paths[i]) : 0;
+        if (is_key_lost(added))
+            return added;
+        result = result != 0 ? result : added;
     }
-    return 0;
+    return job->report.type == RESERVATION_TYPE_NONE ? -ENOLCK : result;
 }
 
 static int check(struct job *job, bool asks_each_path)
 {
     int result = find_own_key(job);
-    if (result == 0 && (asks_each_path || count_of(job, job->key) < job->path_count))
-        result = add_missing_paths(job);
-    return result == 0 && job->report.type == RESERVATION_TYPE_NONE ? -ENOLCK : result;
+    if (result != 0)
+        return result;
+    bool probes = asks_each_path || count_of(job, job->key) < job->path_count;
+    for (int i = 0; probes && i < job->path_count; i++) {
+        int answer = probe(job, job->paths[i]);
+        if (answer == -EBADE)
+            return RESERVATION_PATH_LACKS_KEY;
+        if (asks_each_path && result == 0 && answer != -ENOLINK)
+            result = answer;
+    }
+    return job->report.type == RESERVATION_TYPE_NONE ? -ENOLCK : result;
 }
 
 // Rule 52. A key grants nothing while the LUN is not reserved. If a reservation has appeared by the
-// time that the key is registered, it may be that of a fence against this node.
+// time that the key is registered, it may be that of a fence against this node. Peers reserve soon
+// after they see the key, so no other path is asked between registering and verifying.
 static int restore(struct job *job)
 {
     int result = find_own_key(job);
     if (result != -ENOKEY)
         return result;
-    result = register_paths(job, 0, job->key, true);
-    if (result == 0)
-        result = read_report(job);
-    if (result == 0 && job->report.type != RESERVATION_TYPE_NONE)
-        result = -EBADE;
-    if (result != 0)
-        register_paths(job, job->key, 0, false);
-    return result;
+    int first = job->reader;
+    for (int i = 0; i < job->path_count; i++) {
+        job->reader = (first + i) % job->path_count;
+        uint64_t path = job->paths[job->reader];
+        result = job->commands->register_key(job->context, path, 0, job->key, true);
+        if (read_report(job) != 0 || job->report.type != RESERVATION_TYPE_NONE)
+            return undo(job, path, result);
+        if (count_of(job, job->key) > 0)
+            return 0;
+    }
+    return result != 0 ? result : -ENOKEY;
 }
 
 static int try_reserve(struct job *job, uint64_t *path)
@@ -171,17 +216,15 @@ static int try_reserve(struct job *job, uint64_t *path)
 }
 
 // Reserves the LUN and finds a path that has our key. A conflict on the paths that answer does not
-// show that the key is gone: it may be on a path that is down.
+// show that the key is gone: -EAGAIN if it is on a path that is down. No path is registered here,
+// because the caller's writes are not held back.
 static int reserve(struct job *job, uint64_t *path)
 {
     int result = try_reserve(job, path);
     if (result != -EBADE)
         return result;
-    result = check(job, true);
-    if (result != 0 && result != -ENOLCK)
-        return result;
-    result = try_reserve(job, path);
-    return result == -EBADE ? -EAGAIN : result;
+    result = find_own_key(job);
+    return result == 0 ? -EAGAIN : result;
 }
 
 // --- other keys ----------------------------------------------------------------------------------
@@ -207,13 +250,13 @@ static int preempt_matching(struct job *job, uint64_t path, uint64_t mask)
             continue;
         result = job->commands->preempt(job->context, path, job->key, other);
         if (result == -EBADE) // it has just gone, or ours has
-            result = job->commands->register_key(job->context, path, job->key, job->key, false);
+            result = probe(job, path);
     }
     return result;
 }
 
-// A path that comes back with an earlier key would carry our writes under a key that no fence
-// removes.
+// Paths that are down still have the key of this node's previous incarnation. If one returned, the
+// LUN would accept our writes under that key, and a fence preempts only the current one.
 static int renew(struct job *job)
 {
     int result = register_paths(job, 0, job->key, true);
@@ -229,11 +272,19 @@ static int clear(struct job *job)
 {
     uint64_t path;
     int result = reserve(job, &path);
+    if (result == -EAGAIN) {
+        result = add_missing_paths(job);
+        result = is_key_lost(result) ? result : reserve(job, &path);
+    }
     if (result == 0)
         result = preempt_matching(job, path, 0);
-    if (result == 0)
-        result = job->commands->drain(job->context, path, true);
-    return result == 0 ? reserve(job, &path) : result;
+    if (result != 0)
+        return result;
+    int drained = job->commands->drain(job->context, path, true);
+    if (drained != 0 && drained != -EOPNOTSUPP && drained != -EIO)
+        return drained;
+    result = reserve(job, &path);
+    return result == 0 && drained != 0 ? RESERVATION_UNDRAINED : result;
 }
 
 // The victim may have been in the middle of add_path or restore.
@@ -300,8 +351,42 @@ int reservation_act(const struct reservation_commands *commands, enum reservatio
         return find_key(&job, victim);
     case RESERVATION_RESERVE:
         return reserve(&job, &path);
+    case RESERVATION_ADD_PATHS:
+        return add_missing_paths(&job);
     }
     return -EINVAL;
+}
+
+// Which of two LUNs' answers the caller must act on first. A path comes before a lost key, because
+// restoring a key waits for a heartbeat, which that path may refuse.
+static int urgency(int result)
+{
+    switch (result) {
+    case 0:
+        return 0;
+    default:
+        return 1;
+    case -ENOLCK:
+        return 2;
+    case -ENOKEY:
+        return 3;
+    case RESERVATION_PATH_LACKS_KEY:
+        return 4;
+    case -EBADE:
+    case RESERVATION_UNVERIFIED:
+        return 5;
+    }
+}
+
+bool reservation_merge(enum reservation_action action, int answer, int *result)
+{
+    bool is_upkeep = action == RESERVATION_CHECK || action == RESERVATION_REPAIR ||
+                     action == RESERVATION_RESTORE || action == RESERVATION_ADD_PATHS;
+    if (is_upkeep ? urgency(answer) > urgency(*result) : answer != 0)
+        *result = answer;
+    if (is_upkeep)
+        return urgency(answer) < urgency(-EBADE);
+    return answer == 0 || answer == -ENOENT || answer == RESERVATION_UNDRAINED;
 }
 
 int reservation_read(const struct reservation_commands *commands, struct reservation_report *report)

@@ -14,6 +14,7 @@
 // Pure: the commands are a table; fs/base/reservation_device.h has the kernel's.
 #pragma once
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -24,13 +25,23 @@ enum reservation_use {
     RESERVATIONS_OFF,
 };
 
+// Results of actions. They are errno values because a helper process returns them as its exit code.
+enum {
+    RESERVATION_PATH_LACKS_KEY = -EKEYREJECTED,
+    // The key was registered, possibly after a fence. The incarnation must not write again.
+    RESERVATION_UNVERIFIED = -EKEYREVOKED,
+    // The other keys are gone, but writes that the LUN accepted under them may still land.
+    RESERVATION_UNDRAINED = -EINPROGRESS,
+};
+
 // Each returns 0 or a negative errno. Besides the errors listed, -EBADE means that `key` has been
 // preempted or that other software holds a reservation, and -ENOKEY that the LUN has neither `key`
 // nor a reservation. After any other error the action may or may not be done and can be repeated.
 enum reservation_action {
     // Puts `key` on each path that answers, in place of any earlier key. One path is enough.
     RESERVATION_REGISTER = 1,
-    // Reserves the LUN, preempts all other keys and drains the LUN.
+    // Reserves the LUN, preempts all other keys and drains the LUN. RESERVATION_UNDRAINED: the LUN
+    // rejects the drain. The caller must have no write in flight.
     RESERVATION_CLEAR,
     // Preempts `victim` and drains the LUN. -ENOENT: no such key, and nothing has been drained.
     RESERVATION_SHUT_OUT,
@@ -41,16 +52,20 @@ enum reservation_action {
     RESERVATION_RENEW,
     // Drains the LUN after `victim` was found missing. -EOPNOTSUPP: the LUN has no means for that.
     RESERVATION_DRAIN,
-    // Gives `key` to the paths that lack it, if the LUN lists it less often than there are paths.
-    // -ENOLCK: the key is there, but the LUN is not reserved.
+    // Changes nothing. If the LUN lists `key` less often than there are paths, it asks each path
+    // and may return RESERVATION_PATH_LACKS_KEY. -ENOLCK: the key is there, but no reservation.
     RESERVATION_CHECK,
-    // The same, but asks each path. For use after a write was refused.
+    // The same, but always asks each path. For use after a write was refused.
     RESERVATION_REPAIR,
-    // Registers `key` again on a LUN that has lost its reservation (rule 52).
+    // Registers `key` on one path of a LUN that has lost its reservation (rule 52). The caller must
+    // have no write in flight, and none may follow RESERVATION_UNVERIFIED.
     RESERVATION_RESTORE,
     // Whether the LUN lists `victim`. -ENOENT: it does not.
     RESERVATION_FIND,
     RESERVATION_RESERVE,
+    // Gives `key` to the paths that lack it (rule 51), on the same conditions as RESTORE. Returns
+    // -ENOLCK as CHECK does, or else the error of a path that could not be registered.
+    RESERVATION_ADD_PATHS,
 };
 
 enum { RESERVATION_PATHS_MAX = 64, RESERVATION_KEYS_MAX = 2048 };
@@ -93,6 +108,10 @@ uint64_t reservation_key(uint32_t node_id, uint64_t incarnation);
 // Carries out `action` for the incarnation that `key` names.
 int reservation_act(const struct reservation_commands *commands, enum reservation_action action,
                     uint64_t key, uint64_t victim);
+
+// For a volume with several LUNs: merges one LUN's `answer` into *result, which starts at 0.
+// Returns whether the action continues with the next LUN.
+bool reservation_merge(enum reservation_action action, int answer, int *result);
 
 // Reads the LUN's keys and reservation, and changes nothing. 0 or a negative errno.
 int reservation_read(const struct reservation_commands *commands,

@@ -81,6 +81,8 @@ void cluster_claim_keep(struct cluster *cluster)
         cluster->claim.is_held = false;
         return;
     }
+    if (atomic_load(&cluster->config.volume->gate->is_held))
+        return;
     if (cluster->keeps_claim || now < cluster->last_claim_beat_ns + cluster->config.lease.beat_ns)
         return;
     cluster->keeps_claim = true;

@@ -2,10 +2,15 @@
 // Keeps this node's key on all paths of the LUN, and the LUN reserved (rules 51 and 52).
 //
 //   CHECK ─ all is well ─► again in 5 s, or REPAIR at once after a refused write
+//     ├─ a path lacks the key ─► ADD_PATHS
 //     ├─ the LUN has lost key and reservation ─► a clean mailbox ─► RESTORE
 //     └─ the LUN has the key, but no reservation ─► FIND each member's key ─► RESERVE
 //
 // Reserving earlier would fence the members that have not restored their keys yet.
+//
+// ADD_PATHS and RESTORE register the key, and a fence may come just before their command arrives.
+// So they run with the gate closed and no I/O in flight. The gate opens again only if the result
+// shows that the key has not come back after a fence.
 //
 // One request is under way at a time. Nothing waits for it, so it cannot delay an unmount.
 #include <errno.h>
@@ -13,6 +18,7 @@
 #include "fs/base/error.h"
 #include "fs/base/text.h"
 #include "fs/cluster/cluster_state.h"
+#include "fs/volume/gated_device.h"
 
 #define CHECK_NS ((uint64_t)5000 * 1000 * 1000)
 #define SOON_NS  ((uint64_t)1000 * 1000 * 1000)
@@ -35,6 +41,27 @@ static void plan(struct cluster *cluster, enum reservation_action action, uint64
     cluster->keys.next_ns = now_ns(cluster) + in_ns;
 }
 
+static void set_held(struct cluster *cluster, bool is_held)
+{
+    atomic_store(&cluster->config.volume->gate->is_held, is_held);
+    gated_device_gate_moved(cluster->config.gated_device);
+    gated_device_gate_moved(cluster->config.volume->recovery_device);
+}
+
+static bool has_io_in_flight(const struct cluster *cluster)
+{
+    const struct volume *volume = cluster->config.volume;
+    return gated_device_in_flight(cluster->config.gated_device) > 0 ||
+           gated_device_in_flight(volume->recovery_device) > 0 || cluster->keeps_claim ||
+           volume_has_lane_io(volume);
+}
+
+static void postpone(struct cluster *cluster)
+{
+    plan(cluster, RESERVATION_CHECK, SOON_NS);
+    set_held(cluster, false);
+}
+
 static void ask(struct cluster *cluster, enum reservation_action action, uint64_t other_key)
 {
     struct guard_message request = {
@@ -49,11 +76,13 @@ static void ask(struct cluster *cluster, enum reservation_action action, uint64_
     };
     if (guard_message_send(cluster->config.guard_socket, &request) == 0)
         cluster->keys.asked = action;
-    else if (action == RESERVATION_REPAIR) // nothing can tell the conflict from a fence
+    else if (action == RESERVATION_REPAIR) // without the helper, assume that the write was fenced
         cluster_shut_out(cluster);
+    else if (atomic_load(&cluster->config.volume->gate->is_held))
+        postpone(cluster);
 }
 
-// Peers reserve one period after they have seen the last key: its owner is still verifying it.
+// The reservation waits a second after the last key was found, so that its owner can verify it.
 static void find_next_member(struct cluster *cluster)
 {
     const struct membership_view *view = membership_view_get(cluster->membership);
@@ -81,6 +110,27 @@ static void note_state(struct cluster *cluster, int result)
     keys->is_unreserved = result != 0;
 }
 
+static void log_failure(struct cluster *cluster, int result)
+{
+    if (result != cluster->keys.logged_error)
+        log_warning(cluster->config.log,
+                    "%s: cannot register this node's key on a path to the LUN: %s: retrying",
+                    cluster->config.device->name, error_text(result));
+    cluster->keys.logged_error = result;
+    cluster->keys.repair_ns = now_ns(cluster) + SOON_NS;
+}
+
+static void log_success(struct cluster *cluster)
+{
+    if (cluster->keys.was_refused)
+        log_notice(cluster->config.log,
+                   "%s: a write was refused, but this node is not fenced: all paths that answer "
+                   "have its key now",
+                   cluster->config.device->name);
+    cluster->keys.was_refused = false;
+    cluster->keys.logged_error = 0;
+}
+
 // A missing key is final only after a refused write. A periodic check may also meet a LUN that is
 // just joining or leaving the volume, and the next heartbeat finds out about a fence anyway.
 // -EPIPE: the helper is gone, so no path will get a key any more.
@@ -91,18 +141,40 @@ static void checked(struct cluster *cluster, enum reservation_action action, int
     plan(cluster, RESERVATION_CHECK, result == 0 ? CHECK_NS : SOON_NS);
     if (action == RESERVATION_REPAIR && (result == -EBADE || result == -EPIPE)) {
         cluster_shut_out(cluster);
+    } else if (result == RESERVATION_PATH_LACKS_KEY) {
+        plan(cluster, RESERVATION_ADD_PATHS, 0);
+        set_held(cluster, true);
     } else if (result == -ENOKEY) {
         cluster->keys.round_wanted = mailbox_rounds(cluster) + 2;
         plan(cluster, RESERVATION_RESTORE, 0);
     } else if (result == -ENOLCK) {
         cluster->keys.member_index = 0;
         find_next_member(cluster);
-    } else if (result == 0 && action == RESERVATION_REPAIR) {
-        log_notice(cluster->config.log,
-                   "%s: a write was refused, but this node is not fenced: all paths that answer "
-                   "have its key now",
-                   cluster->config.device->name);
+    } else if (result == 0) {
+        log_success(cluster);
+    } else if (action != RESERVATION_CHECK && result != -EBADE) {
+        if (action == RESERVATION_ADD_PATHS && result != -ENOLINK) // -ENOLCK would have come first
+            note_state(cluster, 0);
+        log_failure(cluster, result);
+        plan(cluster, RESERVATION_CHECK, CHECK_NS); // each try pauses the I/O
     }
+}
+
+// -ETIMEDOUT and -EPIPE: the process that asked the LUN was killed, at an unknown step.
+static void registered(struct cluster *cluster, enum reservation_action action, int result)
+{
+    if (result == RESERVATION_UNVERIFIED || result == -ETIMEDOUT || result == -EPIPE) {
+        cluster_fail(cluster, -ERROR_SHUT_OUT, "verifying this node's key on a path");
+        return;
+    }
+    set_held(cluster, false);
+    if (action == RESERVATION_ADD_PATHS) {
+        checked(cluster, action, result);
+        return;
+    }
+    if (result != 0 && result != -EBADE)
+        log_failure(cluster, result);
+    plan(cluster, RESERVATION_CHECK, result == 0 ? 0 : SOON_NS);
 }
 
 static bool is_kept(const struct cluster *cluster)
@@ -118,6 +190,8 @@ void cluster_keys_answered(struct cluster *cluster, int result)
         return;
     if (action == RESERVATION_CHECK || action == RESERVATION_REPAIR)
         checked(cluster, action, result);
+    else if (action == RESERVATION_ADD_PATHS || action == RESERVATION_RESTORE)
+        registered(cluster, action, result);
     else if (action == RESERVATION_FIND && result == 0)
         find_next_member(cluster);
     else
@@ -140,8 +214,14 @@ void cluster_keys_tick(struct cluster *cluster)
     struct gate *gate = cluster->config.volume->gate;
     if (!is_kept(cluster) || keys->asked != 0)
         return;
-    if (atomic_exchange(&gate->has_conflict, false)) {
+    if (atomic_load(&gate->is_held)) {
+        if (!has_io_in_flight(cluster))
+            ask(cluster, keys->next, 0);
+    } else if (now_ns(cluster) >= keys->repair_ns && atomic_exchange(&gate->has_conflict, false)) {
+        keys->was_refused = true;
         ask(cluster, RESERVATION_REPAIR, 0);
+    } else if (is_due(cluster) && keys->next == RESERVATION_RESTORE) {
+        set_held(cluster, true);
     } else if (is_due(cluster)) {
         ask(cluster, keys->next != 0 ? keys->next : RESERVATION_CHECK, 0);
     }

@@ -52,6 +52,9 @@ struct cluster_keys {
     uint64_t next_ns;
     uint64_t round_wanted; // of the mailbox, before a key is restored
     uint32_t member_index; // whose key is looked for next
+    uint64_t repair_ns;    // a refused write is not looked into before this
+    int logged_error;      // of a path; 0: none since the last success
+    bool was_refused;      // a write, and the log has not reported the outcome yet
     bool is_unreserved;
 };
 #define CLUSTER_KEYS_REQUEST UINT32_MAX // the id of its requests to the guard
@@ -84,6 +87,7 @@ struct cluster {
     bool reservation_is_asked;
     int reservation_result;
     int reservation_refusal; // why there is no key although the LUN was asked
+    int reservation_delay;   // the transient error that the mount is waiting out; 0: none
     struct cluster_keys keys;
     struct cluster_further_luns further_luns;
     struct slot_survey survey;
@@ -210,6 +214,8 @@ int cluster_reservation_renew(struct cluster *cluster); // a joiner with its slo
 int cluster_reservation_clear(struct cluster *cluster); // with the claim just taken
 // After that: returns when no write sent under a key that is gone can land. Keeps the claim.
 int cluster_reservation_drain(struct cluster *cluster);
+// A line if the mount is waiting for the LUN to accept a reservation command.
+void cluster_reservation_wait_to_text(const struct cluster *cluster, struct text *text);
 // The view's features may have changed.
 void cluster_reservation_follow(struct cluster *cluster);
 bool cluster_reservations_are_on(const struct cluster *cluster);

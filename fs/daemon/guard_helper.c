@@ -165,12 +165,12 @@ static _Noreturn void ask_luns(const struct helper *helper, const struct guard_m
 {
     if (request->lun > 0)
         _exit(-ask_lun(helper, request, request->lun));
-    int result = ask_lun(helper, request, 0);
+    enum reservation_action action = (enum reservation_action)request->status;
+    int result = 0;
+    bool continues = reservation_merge(action, ask_lun(helper, request, 0), &result);
     uint32_t count = helper->config->luns != NULL ? helper->config->luns->count : 0;
-    for (uint32_t i = 1; i <= count && (result == 0 || result == -ENOENT); i++) {
-        int answer = ask_lun(helper, request, i);
-        result = answer != 0 ? answer : result;
-    }
+    for (uint32_t i = 1; i <= count && continues; i++)
+        continues = reservation_merge(action, ask_lun(helper, request, i), &result);
     _exit(-result);
 }
 

@@ -147,6 +147,16 @@ bool inode_table_is_drained(const struct inode_table *table)
     return true;
 }
 
+bool inode_table_has_lane_io(const struct inode_table *table)
+{
+    for (const struct open_inode *open = table->by_number; open != NULL;
+         open = open->by_number.next) {
+        if (pass_has_lanes(&open->pass))
+            return true;
+    }
+    return false;
+}
+
 void inode_table_wait_drained(struct inode_table *table)
 {
     wait_queue_wait(table->volume->scheduler, &table->drained);

@@ -36,6 +36,8 @@ void inode_table_drained(struct inode_table *table);
 // Whether no lane is in the middle of an I/O. Once the gate has ended it stays so: who counts
 // itself afterwards finds the gate shut.
 bool inode_table_is_drained(const struct inode_table *table);
+// Whether a lane may have I/O in flight. Writes of the core do not count.
+bool inode_table_has_lane_io(const struct inode_table *table);
 
 // Waits until each lane has been out once; new ones go on.
 void inode_table_drain(struct inode_table *table);

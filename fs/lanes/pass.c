@@ -86,6 +86,11 @@ bool pass_is_idle(const struct pass *pass)
     return (atomic_load(&pass->word) & COUNT_MASK) == 0;
 }
 
+bool pass_has_lanes(const struct pass *pass)
+{
+    return (atomic_load(&pass->word) & COUNT_MASK) > pass->core_count;
+}
+
 unsigned pass_kinds(const struct pass *pass)
 {
     return (unsigned)((atomic_load(&pass->word) & KINDS_MASK) >> KINDS_SHIFT);
@@ -179,6 +184,7 @@ void pass_init(struct pass *pass, void (*drained)(struct pass *pass), void *cont
     atomic_init(&pass->modified_ns, 0);
     atomic_init(&pass->accessed_ns, 0);
     atomic_init(&pass->is_unsettled, false);
+    pass->core_count = 0;
     pass->drained = drained;
     pass->context = context;
     pass->retired = NULL;

@@ -42,6 +42,7 @@ struct pass {
     void *context;
     struct pass_map *retired; // replaced maps, freed once nobody can look at them
     bool is_resting;          // the core's, see pass_rest
+    unsigned core_count;      // how much of the count is the core's own
 };
 
 enum {
@@ -102,6 +103,8 @@ bool pass_is_published(const struct pass *pass);
 // Clears `kinds`. The caller then waits until pass_is_idle (it is told through `drained`).
 void pass_revoke(struct pass *pass, unsigned kinds);
 bool pass_is_idle(const struct pass *pass);
+// Whether a lane is counted. Unlike a lane, the core stays counted while it waits at the gate.
+bool pass_has_lanes(const struct pass *pass);
 // Clears `kinds`, for who does not wait.
 void pass_withdraw(struct pass *pass, unsigned kinds);
 // The kinds now allowed.

@@ -81,7 +81,9 @@ static ssize_t write_as_lane(struct open_inode *open, uint64_t offset, const uin
         return 0;
     ssize_t result = is_in_place(&open->pass, offset, length) ? (ssize_t)length : 0;
     if (result > 0) {
+        open->pass.core_count++;
         int error = write_in_place(open, offset, data, length);
+        open->pass.core_count--;
         open_inode_note_write(open);
         result = error != 0 ? error : result;
     }

@@ -423,7 +423,8 @@ static int check_hold(const struct volume *volume)
     if (volume_check(volume) != 0)
         return volume_check(volume);
     uint64_t now = environment_boot_ns(volume->environment);
-    return gate_is_open_to_recovery(volume->gate, now) ? 0 : -ERROR_LEASE_LOST;
+    return !gate_has_ended(volume->gate) && gate_has_lease(volume->gate, now) ? 0
+                                                                              : -ERROR_LEASE_LOST;
 }
 
 // With reservations a lease proves nothing once the machine has stood still:

@@ -27,6 +27,7 @@ struct gate {
         barrier_until_ns; // the guard may rely on the barrier until then; 0: no barrier
     // For fs/cluster/cluster_keys.c.
     _Atomic bool retries_conflicts, has_conflict;
+    _Atomic bool is_held; // closed while a key is being registered (rule 51)
 };
 
 static inline void gate_init(struct gate *gate)
@@ -38,6 +39,7 @@ static inline void gate_init(struct gate *gate)
     atomic_init(&gate->barrier_until_ns, 0);
     atomic_init(&gate->retries_conflicts, false);
     atomic_init(&gate->has_conflict, false);
+    atomic_init(&gate->is_held, false);
 }
 
 // Rule 51: on a multipath map a reservation conflict may only mean that one path has no key yet.
@@ -62,7 +64,7 @@ static inline bool gate_has_lease(struct gate *gate, uint64_t now_ns)
 static inline bool gate_is_open(struct gate *gate, uint64_t now_ns)
 {
     return atomic_load_explicit(&gate->state, memory_order_seq_cst) == GATE_RUNNING &&
-           gate_has_lease(gate, now_ns);
+           !atomic_load(&gate->is_held) && gate_has_lease(gate, now_ns);
 }
 
 // Whether recovery may touch the LUN: also while suspended, when a quorate view waits for the dead
@@ -70,7 +72,7 @@ static inline bool gate_is_open(struct gate *gate, uint64_t now_ns)
 static inline bool gate_is_open_to_recovery(struct gate *gate, uint64_t now_ns)
 {
     return atomic_load_explicit(&gate->state, memory_order_seq_cst) != GATE_ENDED &&
-           gate_has_lease(gate, now_ns);
+           !atomic_load(&gate->is_held) && gate_has_lease(gate, now_ns);
 }
 
 // Whether the LUN has taken a beat that was sent after `since_ns`: then nobody had fenced this node

@@ -292,3 +292,8 @@ void volume_fail(struct volume *volume, int error, const char *where)
     if (volume->failed != NULL)
         volume->failed(volume->context, error);
 }
+
+bool volume_has_lane_io(const struct volume *volume)
+{
+    return volume->inodes != NULL && inode_table_has_lane_io(volume->inodes);
+}

@@ -138,6 +138,8 @@ void volume_abandon(struct volume *volume);
 // Ends the mount because of `error` (logged once, with `where`): no further write, all waiters get
 // the error, the mount answers EIO. Idempotent.
 void volume_fail(struct volume *volume, int error, const char *where);
+// Whether a lane may have I/O in flight. Lanes do not use `device`.
+bool volume_has_lane_io(const struct volume *volume);
 // 0, or the error that ended the mount.
 static inline int volume_check(const struct volume *volume)
 {

@@ -20,8 +20,9 @@ static void settle(struct sim_reservations *reservations)
     reservations->is_reserved = false;
 }
 
-static bool is_down(const struct sim_host *host, uint64_t path)
+static bool is_down(struct sim_host *host, uint64_t path)
 {
+    host->timeouts += host->down >> path & 1;
     return (host->down >> path & 1) != 0;
 }
 
@@ -39,6 +40,8 @@ static int register_key(void *context, uint64_t path, uint64_t old_key, uint64_t
     uint64_t *mine = &host->reservations->keys[path];
     if (is_down(host, path))
         return -ENOLINK;
+    if (replaces && (host->rejects >> path & 1) != 0)
+        return -EIO;
     if (replaces && host->registers != NULL)
         host->registers(host->context, (unsigned)path);
     if (!replaces && *mine != old_key)
@@ -83,7 +86,7 @@ static int preempt(void *context, uint64_t path, uint64_t key, uint64_t victim)
 
 static int report(void *context, uint64_t path, struct reservation_report *found)
 {
-    const struct sim_host *host = context;
+    struct sim_host *host = context;
     const struct sim_reservations *reservations = host->reservations;
     if (is_down(host, path))
         return -ENOLINK;
@@ -100,7 +103,7 @@ static int report(void *context, uint64_t path, struct reservation_report *found
 
 static int drain(void *context, uint64_t path, bool follows_preempt)
 {
-    const struct sim_host *host = context;
+    struct sim_host *host = context;
     if (is_down(host, path))
         return -ENOLINK;
     return host->drain != NULL ? host->drain(host->context, follows_preempt) : 0;

@@ -18,15 +18,17 @@
 // All members must have keys, or the reservation would shut some out: that is a feature of the view
 // (dlm/membership.h), which the founder switches on and a joiner must have.
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "fs/base/error.h"
 #include "fs/base/sabotage.h"
+#include "fs/base/text.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/daemon/guard.h"
 
 enum { OWN_REQUEST = 0, EARLIER_LOOK_NS = 100 * 1000 * 1000 }; // fences' requests count from 1
-enum { TRIES = 5, TRY_AGAIN_NS = 500 * 1000 * 1000 };
+enum { TRIES = 10, REGISTER_TRIES = 60, TRY_AGAIN_NS = 500 * 1000 * 1000 };
 #define EARLIER_PATIENCE_NS ((uint64_t)60 * 1000 * 1000 * 1000)
 
 static int send_request(struct cluster *cluster, enum reservation_action action, uint64_t key,
@@ -66,14 +68,52 @@ static bool is_transient(int result)
            result == -EIO;
 }
 
-static int ask(struct cluster *cluster, enum reservation_action action, uint64_t key)
+static bool serves_reads(struct cluster *cluster)
 {
+    void *block = block_buffer_new(BLOCK_BYTES);
+    int result = block_device_read(cluster->config.device, cluster->config.environment->scheduler,
+                                   0, block, BLOCK_BYTES);
+    free(block);
+    return result == 0;
+}
+
+// Waits out transient errors, and returns -ETIMEDOUT after the stall timeout. Some targets and
+// adapters reject a command with the same errors for good. They are told from a fail-over by
+// serving reads meanwhile: after `tries` such failures in a row the error is returned.
+static int ask(struct cluster *cluster, enum reservation_action action, unsigned tries,
+               uint64_t key)
+{
+    struct environment *environment = cluster->config.environment;
+    uint64_t timeout_ns = cluster->config.lease.stall_timeout_ns;
+    uint64_t until_ns =
+        timeout_ns != 0 ? environment_boot_ns(environment) + timeout_ns : UINT64_MAX;
+    unsigned rejections = 0;
     int result = ask_lun(cluster, action, key, 0);
-    for (unsigned i = 1; i < TRIES && is_transient(result) && cluster->failure == 0; i++) {
-        environment_sleep(cluster->config.environment, TRY_AGAIN_NS);
+    while (is_transient(result) && cluster->failure == 0 && !cluster->is_closing) {
+        if (cluster->reservation_delay == 0)
+            log_notice(cluster->config.log, "%s: a reservation command failed: %s: retrying",
+                       cluster->config.device->name, error_text(result));
+        cluster->reservation_delay = result;
+        rejections = serves_reads(cluster) ? rejections + 1 : 0;
+        if (rejections >= tries)
+            break;
+        if ((rejections == 0 || result == -ETIMEDOUT) &&
+            environment_boot_ns(environment) >= until_ns) {
+            result = -ETIMEDOUT;
+            break;
+        }
+        environment_sleep(environment, TRY_AGAIN_NS);
         result = ask_lun(cluster, action, key, 0);
     }
+    cluster->reservation_delay = 0;
     return result;
+}
+
+void cluster_reservation_wait_to_text(const struct cluster *cluster, struct text *text)
+{
+    if (cluster->reservation_delay != 0)
+        text_add(text, "waiting for the LUN to accept a reservation command (%s)\n",
+                 error_text(cluster->reservation_delay));
 }
 
 void cluster_guard_answered(struct cluster *cluster, const struct guard_message *message)
@@ -148,7 +188,7 @@ int cluster_reservation_register(struct cluster *cluster)
     int result = wait_for_earlier(cluster);
     if (result != 0)
         return result;
-    result = ask(cluster, RESERVATION_REGISTER, key);
+    result = ask(cluster, RESERVATION_REGISTER, REGISTER_TRIES, key);
     if (cluster->failure != 0)
         return cluster->failure;
     if (result != 0)
@@ -177,36 +217,18 @@ int cluster_reservation_renew(struct cluster *cluster)
 {
     if (cluster->reservation_key == 0)
         return 0;
-    int result = ask(cluster, renewal(cluster), cluster->reservation_key);
+    int result = ask(cluster, renewal(cluster), TRIES, cluster->reservation_key);
     if (result != 0 && cluster->failure == 0)
         log_error(cluster->config.log, 0, "%s: no persistent reservation: %s",
                   cluster->config.device->name, error_text(result));
     return result;
 }
 
-int cluster_reservation_clear(struct cluster *cluster)
-{
-    if (cluster->reservation_key == 0)
-        return 0;
-    int result = ask(cluster, RESERVATION_CLEAR, cluster->reservation_key);
-    if (result != 0)
-        log_error(cluster->config.log, 0,
-                  "%s: clearing what others had reserved: %s (reservations=off does without)",
-                  cluster->config.device->name, error_text(result));
-    return result == 0 ? claim_confirm(&cluster->claim) : result;
-}
-
-// As a fence does for a key that was gone already (dlm/fence_reservation.c).
-int cluster_reservation_drain(struct cluster *cluster)
+// Keeps the claim meanwhile.
+static int wait_for_writes(struct cluster *cluster, uint64_t until_ns)
 {
     struct environment *environment = cluster->config.environment;
-    if (cluster->reservation_key == 0)
-        return 0;
-    int result = ask(cluster, RESERVATION_DRAIN, cluster->reservation_key);
-    if (result != -EOPNOTSUPP && result != -EIO)
-        return result;
-    // Clearing has drained the other hosts' writes. This host's were sent before it booted.
-    uint64_t until_ns = cluster->config.command_ns;
+    int result;
     cluster->claim.wait =
         (struct claim_wait){"the LUN cannot confirm that earlier writes have ended", until_ns};
     do {
@@ -215,6 +237,46 @@ int cluster_reservation_drain(struct cluster *cluster)
     } while (result == 0 && environment_boot_ns(environment) < until_ns);
     cluster->claim.wait = (struct claim_wait){0};
     return result;
+}
+
+// Rule 50. A volume that was unmounted cleanly has no writes to wait for.
+int cluster_reservation_clear(struct cluster *cluster)
+{
+    if (cluster->reservation_key == 0)
+        return 0;
+    int result = RESERVATION_UNDRAINED;
+    for (unsigned i = 0; i < TRIES && result == RESERVATION_UNDRAINED; i++) {
+        result = ask(cluster, RESERVATION_CLEAR, TRIES, cluster->reservation_key);
+        if (result == RESERVATION_UNDRAINED && cluster->claim.was_cleanly_left)
+            result = 0;
+    }
+    if (result != 0 && result != RESERVATION_UNDRAINED) {
+        log_error(cluster->config.log, 0,
+                  "%s: clearing what others had reserved: %s (reservations=off does without)",
+                  cluster->config.device->name, error_text(result));
+        return result;
+    }
+    int confirmed = claim_confirm(&cluster->claim);
+    if (confirmed != 0 || result == 0)
+        return confirmed;
+    uint64_t command_ns = cluster->config.command_ns;
+    log_warning(cluster->config.log,
+                "%s: the LUN rejects a reset, so it cannot confirm that other hosts' writes have "
+                "ended: waiting %llu s for the command timeout",
+                cluster->config.device->name, (unsigned long long)(command_ns / 1000000000));
+    return wait_for_writes(cluster, environment_boot_ns(cluster->config.environment) + command_ns);
+}
+
+// As a fence does for a key that was gone already (dlm/fence_reservation.c).
+int cluster_reservation_drain(struct cluster *cluster)
+{
+    if (cluster->reservation_key == 0)
+        return 0;
+    int result = ask(cluster, RESERVATION_DRAIN, TRIES, cluster->reservation_key);
+    if (result != -EOPNOTSUPP && result != -EIO)
+        return result;
+    // Clearing has drained the other hosts' writes. This host's were sent before it booted.
+    return wait_for_writes(cluster, cluster->config.command_ns);
 }
 
 // --- LUNs that join a mounted volume ---------------------------------------------------------
@@ -231,6 +293,8 @@ int cluster_lun_joins(struct cluster *cluster, uint32_t number, int descriptor, 
     result = ask_lun(cluster, RESERVATION_REGISTER, cluster->reservation_key, number);
     if (result == 0 && is_new)
         result = ask_lun(cluster, RESERVATION_CLEAR, cluster->reservation_key, number);
+    if (result == RESERVATION_UNDRAINED) // no member has written to a new LUN
+        result = 0;
     if (result != 0)
         cluster_lun_leaves(cluster, number);
     return result;
@@ -246,7 +310,7 @@ void cluster_lun_leaves(struct cluster *cluster, uint32_t number)
 static void register_again(void *argument)
 {
     struct cluster *cluster = argument;
-    ask(cluster, RESERVATION_REGISTER, cluster->reservation_key);
+    ask(cluster, RESERVATION_REGISTER, TRIES, cluster->reservation_key);
     cluster_helper_ended(cluster);
 }
 

@@ -86,7 +86,10 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
 {
     *status = (struct cluster_status){.is_running = false};
     if (cluster->membership == NULL) {
-        text_copy(status->why, sizeof(status->why), "connecting to corosync\n");
+        TEXT(wait, CLUSTER_WHY_BYTES);
+        cluster_reservation_wait_to_text(cluster, &wait);
+        text_copy(status->why, sizeof(status->why),
+                  wait.length > 0 ? wait.bytes : "connecting to corosync\n");
         return;
     }
     const struct membership_view *view = membership_view_get(cluster->membership);
@@ -103,6 +106,7 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
     text_init(&why, status->why, sizeof(status->why));
     const struct membership_words words = {name_of, add_fencing, cluster};
     claim_wait_to_text(&cluster->claim, &why);
+    cluster_reservation_wait_to_text(cluster, &why);
     membership_status_to_text(cluster->membership, &words, &why);
     cluster_stall_to_text(cluster, &why);
     if (gated_device_waits_for_space(cluster->config.gated_device))

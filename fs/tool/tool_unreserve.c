@@ -94,6 +94,8 @@ static int clear(int descriptor)
     if (result != 0)
         return result;
     result = reservation_act(&commands, RESERVATION_CLEAR, key, 0);
+    if (result == RESERVATION_UNDRAINED) // without a reservation any host can write anyway
+        result = 0;
     int last = reservation_act(&commands, RESERVATION_UNREGISTER, key, 0);
     if (result != 0 || last != 0)
         return result != 0 ? result : last;

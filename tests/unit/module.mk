@@ -356,7 +356,13 @@ tests/unit/test_io_buffers_LDLIBS    := -lcmocka
 UNIT_TESTS += tests/unit/test_reservation
 tests/unit/test_reservation_SOURCES   := tests/unit/test_reservation.c tests/sim/reservations.c
 tests/unit/test_reservation_LIBRARIES := base
-tests/unit/test_reservation_LDLIBS    := -lcmocka
+tests/unit/test_reservation_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
+
+UNIT_TESTS += tests/unit/test_cluster_keys
+tests/unit/test_cluster_keys_SOURCES   := tests/unit/test_cluster_keys.c fs/cluster/cluster_keys.c \
+                                         fs/cluster/cluster_reservation.c tests/sim/reservations.c
+tests/unit/test_cluster_keys_LIBRARIES := base
+tests/unit/test_cluster_keys_LDLIBS    := -lcmocka -Wl,--wrap=environment_sleep,--wrap=block_device_read
 
 UNIT_TESTS += tests/unit/test_fence
 tests/unit/test_fence_SOURCES   := tests/unit/test_fence.c dlm/fence.c dlm/fence_command.c dlm/fence_lease.c \

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "fs/base/reservation.h"
+#include "fs/base/reservation_path.h"
 #include "tests/sim/reservations.h"
 
 enum { N1_PATH = 1, N1_OTHER_PATH, N2_PATH, N3_PATH };
@@ -18,6 +19,7 @@ static struct world {
     struct sim_reservations lun;
     struct sim_host n1, n2, n3;
     unsigned drain_count;
+    int nvme_answer;
 } world;
 
 static int setup(void **state)
@@ -147,7 +149,10 @@ static void test_path_that_was_down_gets_the_key(void **state)
     assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), 0);
     assert_false(sim_reservations_admit(&world.lun, N1_PATH));
     world.n1.down = 0;
-    assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), 0);
+    assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), RESERVATION_PATH_LACKS_KEY);
+    assert_int_equal(act(&world.n1, RESERVATION_REPAIR, 11, 0), RESERVATION_PATH_LACKS_KEY);
+    assert_int_equal(world.lun.keys[N1_PATH], 0);
+    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), 0);
     assert_int_equal(world.lun.keys[N1_PATH], 11);
     assert_int_equal(world.n1.idle, 0);
 }
@@ -158,6 +163,9 @@ static void test_fence_over_a_path_without_the_key(void **state)
     world.n1.down = 1 << N1_OTHER_PATH;
     form_cluster();
     world.n1.down = 1 << N1_PATH;
+    assert_int_equal(act(&world.n1, RESERVATION_SHUT_OUT, 11, 22), -EAGAIN);
+    assert_int_equal(world.lun.keys[N1_OTHER_PATH], 0);
+    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), 0);
     assert_int_equal(act(&world.n1, RESERVATION_SHUT_OUT, 11, 22), 0);
     assert_false(sim_reservations_admit(&world.lun, N2_PATH));
 }
@@ -165,7 +173,8 @@ static void test_fence_over_a_path_without_the_key(void **state)
 static void test_fenced_key_is_not_registered_again(void **state)
 {
     static const enum reservation_action actions[] = {RESERVATION_CHECK, RESERVATION_REPAIR,
-                                                      RESERVATION_RESTORE, RESERVATION_RESERVE};
+                                                      RESERVATION_RESTORE, RESERVATION_RESERVE,
+                                                      RESERVATION_ADD_PATHS};
     (void)state;
     form_cluster();
     assert_int_equal(act(&world.n2, RESERVATION_SHUT_OUT, 22, 11), 0);
@@ -188,8 +197,25 @@ static void test_fence_while_a_path_is_added(void **state)
     form_cluster();
     world.n1.down = 0;
     world.n1.registers = fence_n1_now;
-    assert_int_equal(act(&world.n1, RESERVATION_REPAIR, 11, 0), -EBADE);
+    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), RESERVATION_UNVERIFIED);
     assert_int_equal(world.lun.keys[N1_PATH] | world.lun.keys[N1_OTHER_PATH], 0);
+}
+
+static void lose_path(void *context, unsigned nexus)
+{
+    (void)context;
+    world.n1.down |= 1u << nexus;
+}
+
+static void test_path_that_fails_after_its_registration(void **state)
+{
+    (void)state;
+    form_cluster();
+    world.lun.keys[N1_OTHER_PATH] = 0;
+    world.n1.registers = lose_path;
+    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), 0);
+    world.lun.keys[N1_PATH] = 0;
+    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), RESERVATION_UNVERIFIED);
 }
 
 static void test_earlier_key_leaves_a_path_that_is_down(void **state)
@@ -214,6 +240,7 @@ static void test_keys_are_restored_before_the_reservation(void **state)
     assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), -ENOKEY);
     assert_int_equal(act(&world.n1, RESERVATION_SHUT_OUT, 11, 22), -ENOKEY);
     assert_int_equal(act(&world.n1, RESERVATION_RESTORE, 11, 0), 0);
+    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), -ENOLCK);
     assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), -ENOLCK);
     assert_int_equal(act(&world.n1, RESERVATION_FIND, 11, 22), -ENOENT);
     assert_int_equal(act(&world.n2, RESERVATION_RESTORE, 22, 0), 0);
@@ -234,8 +261,81 @@ static void test_fence_while_a_key_is_restored(void **state)
     (void)state;
     assert_int_equal(act(&world.n1, RESERVATION_RESTORE, 11, 0), 0);
     world.n2.registers = fence_n2_now;
-    assert_int_equal(act(&world.n2, RESERVATION_RESTORE, 22, 0), -EBADE);
+    assert_int_equal(act(&world.n2, RESERVATION_RESTORE, 22, 0), RESERVATION_UNVERIFIED);
     assert_false(sim_reservations_admit(&world.lun, N2_PATH));
+}
+
+// A peer reserves while this host waits for a silent path.
+static void test_key_is_restored_without_asking_other_paths(void **state)
+{
+    (void)state;
+    world.n1.down = 1 << N1_OTHER_PATH;
+    assert_int_equal(act(&world.n1, RESERVATION_RESTORE, 11, 0), 0);
+    assert_int_equal(world.n1.timeouts, 0);
+    world.lun = (struct sim_reservations){0};
+    world.n1.down = 1 << N1_PATH;
+    assert_int_equal(act(&world.n1, RESERVATION_RESTORE, 11, 0), 0);
+    assert_int_equal(world.n1.timeouts, 1); // before the registration
+    world.lun = (struct sim_reservations){0};
+    world.n1.down = 0;
+    world.n1.rejects = 1 << N1_PATH;
+    assert_int_equal(act(&world.n1, RESERVATION_RESTORE, 11, 0), 0);
+    assert_int_equal(world.lun.keys[N1_OTHER_PATH], 11);
+}
+
+// --- several LUNs --------------------------------------------------------------------------------
+
+static int merged(enum reservation_action action, int first, int second)
+{
+    int result = 0;
+    if (reservation_merge(action, first, &result))
+        reservation_merge(action, second, &result);
+    return result;
+}
+
+static void test_one_lun_does_not_hide_the_next(void **state)
+{
+    (void)state;
+    assert_int_equal(merged(RESERVATION_CHECK, -ENOLCK, -ENOKEY), -ENOKEY);
+    assert_int_equal(merged(RESERVATION_CHECK, -ENOKEY, -ENOLCK), -ENOKEY);
+    assert_int_equal(merged(RESERVATION_CHECK, -ENOLCK, 0), -ENOLCK);
+    assert_int_equal(merged(RESERVATION_REPAIR, -ENOLINK, -EBADE), -EBADE);
+    assert_int_equal(merged(RESERVATION_ADD_PATHS, -EIO, RESERVATION_UNVERIFIED),
+                     RESERVATION_UNVERIFIED);
+    assert_int_equal(merged(RESERVATION_RESTORE, RESERVATION_UNVERIFIED, -EBADE),
+                     RESERVATION_UNVERIFIED);
+    assert_int_equal(merged(RESERVATION_CLEAR, RESERVATION_UNDRAINED, -EBADE), -EBADE);
+    assert_int_equal(merged(RESERVATION_CLEAR, RESERVATION_UNDRAINED, 0), RESERVATION_UNDRAINED);
+    assert_int_equal(merged(RESERVATION_SHUT_OUT, -ENOENT, 0), -ENOENT);
+    assert_int_equal(merged(RESERVATION_SHUT_OUT, -EIO, -ENOENT), -EIO);
+}
+
+// --- NVMe status codes ---------------------------------------------------------------------------
+
+// The linker sends the library's calls here.
+int __wrap_ioctl(int descriptor, unsigned long request, ...); // NOLINT
+int __wrap_ioctl(int descriptor, unsigned long request, ...)  // NOLINT
+{
+    (void)descriptor, (void)request;
+    return world.nvme_answer;
+}
+
+static int nvme_result(int answer)
+{
+    world.nvme_answer = answer;
+    return reservation_protocol_nvme()->register_key(-1, 0, 11, false);
+}
+
+static void test_nvme_path_errors_are_not_refusals(void **state)
+{
+    (void)state;
+    assert_int_equal(nvme_result(0x2), -EIO);           // PR_STS_IOERR
+    assert_int_equal(nvme_result(0x10000), -ENOLINK);   // PR_STS_PATH_FAILED
+    assert_int_equal(nvme_result(0x303), -ENOLINK);     // ANA transition
+    assert_int_equal(nvme_result(0x82), -EBUSY);        // namespace not ready
+    assert_int_equal(nvme_result(0x4002), -EOPNOTSUPP); // invalid field, do not retry
+    assert_int_equal(nvme_result(0x4083), -EBADE);
+    assert_int_equal(nvme_result(0x18), -EBADE);
 }
 
 int main(void)
@@ -255,6 +355,10 @@ int main(void)
         cmocka_unit_test_setup(test_earlier_key_leaves_a_path_that_is_down, setup),
         cmocka_unit_test_setup(test_keys_are_restored_before_the_reservation, setup),
         cmocka_unit_test_setup(test_fence_while_a_key_is_restored, setup),
+        cmocka_unit_test_setup(test_path_that_fails_after_its_registration, setup),
+        cmocka_unit_test_setup(test_key_is_restored_without_asking_other_paths, setup),
+        cmocka_unit_test_setup(test_one_lun_does_not_hide_the_next, setup),
+        cmocka_unit_test_setup(test_nvme_path_errors_are_not_refusals, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,9 +4,9 @@
 //   n1   preempts n2's key ─ drains the LUN ─ writes a heartbeat ─ fenced ─ replay ...
 //   n2   frozen, with its clocks ··············· wakes, its lease looks valid, writes ─► refused
 //
-// If the key was gone already (another survivor preempted it and died, or n2's host has registered
-// its next incarnation), the LUN is drained by itself. Where it has no means for that, the fence
-// waits for as long as this host lets the LUN work on one command.
+// The key may be gone already: another survivor preempted it and died, or n2's host has registered
+// its next incarnation. The fence then drains the LUN without a preempt. If the LUN cannot be
+// drained, the fence waits for this host's command timeout.
 //
 // The heartbeat covers writes that a target has lost track of, such as those of a session that it
 // is closing: they entered the back end before it.
@@ -113,7 +113,7 @@ static void wait_for_landing(struct fence_attempt *attempt, int why)
 static void try_again(struct fence_attempt *attempt, int why)
 {
     if (attempt->reservation_failures++ == 0)
-        log_warning(attempt->config->log, "the LUN does not shut %s out yet: %s",
+        log_warning(attempt->config->log, "fencing %s by reservation failed: %s: retrying",
                     attempt->victim.name, strerror(-why));
     attempt->is_key_gone = false; // it may be back
     arm(attempt, RESERVATION_DELAYED, RESERVATION_RETRY_NS);

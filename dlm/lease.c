@@ -173,8 +173,8 @@ static uint64_t fence_over_ns(const struct lease_config *own, const struct lease
     const struct lease_sighting *seen = &watch->last_valid;
     struct lease_config victim = lease_config_of_peer(own, seen);
     uint64_t silence_ns = lease_silence_ns(&victim), after_note_ns = 0;
-    // The block still shows the life before: the victim has not beaten yet. Its first look into the
-    // mailbox (before its first beat) finds the note, or began before it.
+    // The block shows the slot's previous user, so the victim has written no heartbeat yet. It
+    // reads its mailbox first. If that read missed the note, it may still start a whole lease.
     if (seen->is_valid && seen->incarnation != incarnation)
         after_note_ns = silence_ns;
     else if ((!seen->is_valid || seen->io_max_ms != 0) && !SABOTAGE(fence_ignores_probe))

@@ -11,10 +11,12 @@
 //   any, key already gone                        LOGICAL UNIT RESET, SYNCHRONIZE CACHE
 //
 // LIO tags each command with the key of the reservation holder, not with the sender's, so its abort
-// misses the victim or hits every host. It also runs in the connection's receive thread, where it
-// can wait for data that only this thread would read. A reset waits for the commands of all hosts
-// and keeps the reservation. With TAS=1 (task aborted status) the other hosts retry at once; with
-// TAS=0 they would wait for their command timeout, so there the abort has to do.
+// misses the victim or hits every host. The abort also runs in the connection's receive thread, and
+// can deadlock waiting for data that only this thread reads.
+//
+// A reset ends the commands of all hosts and keeps the reservation. With TAS=1 (task aborted
+// status) the other hosts are told and retry at once. With TAS=0 they are not told and would wait
+// for their command timeout, so such a target gets no reset after PREEMPT AND ABORT.
 #include <endian.h>
 #include <errno.h>
 #include <scsi/sg.h>

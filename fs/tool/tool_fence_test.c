@@ -245,7 +245,7 @@ static int run(struct test *test, const char *method, int (*fence)(const struct 
     }
     if (wait_until_fenced(test) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
-    printf("fence test passed: no write of %s's test writer reached the LUN in the %u ms after "
+    printf("fence test passed: no write of %s's heartbeat reached the LUN in the %u ms after "
            "the fence, and the cluster has fenced the node\n",
            name, test->watch_ms);
     return TOOL_EXIT_OK;

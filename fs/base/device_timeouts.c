@@ -8,10 +8,12 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -344,16 +346,31 @@ void device_timeouts_read_in(const char *sys, dev_t device, device_queues *queue
     timeouts->is_bounded = walk.is_bounded && seconds < FOR_EVER_S;
 }
 
+// A client of a file server retries a write until the server answers.
+static bool is_remote(uint32_t file_system_type)
+{
+    return file_system_type == NFS_SUPER_MAGIC || file_system_type == CIFS_SUPER_MAGIC ||
+           file_system_type == SMB2_SUPER_MAGIC || file_system_type == CEPH_SUPER_MAGIC;
+}
+
+void device_timeouts_of_file(uint32_t file_system_type, struct device_timeouts *timeouts,
+                             struct text *layers)
+{
+    text_add(layers, "a file%s", is_remote(file_system_type) ? " on a network file system" : "");
+    *timeouts = (struct device_timeouts){.is_bounded = !is_remote(file_system_type),
+                                         .io_max_ms = FILE_IO_MS,
+                                         .command_ms = FILE_IO_MS,
+                                         .try_ms = FILE_IO_MS};
+}
+
 void device_timeouts_read(int descriptor, struct device_timeouts *timeouts, struct text *layers)
 {
     struct stat found;
+    struct statfs file_system;
     if (fstat(descriptor, &found) == 0 && S_ISBLK(found.st_mode)) {
         device_timeouts_read_in("/sys", found.st_rdev, device_multipath_queues, timeouts, layers);
         return;
     }
-    text_add(layers, "a file");
-    *timeouts = (struct device_timeouts){.is_bounded = true,
-                                         .io_max_ms = FILE_IO_MS,
-                                         .command_ms = FILE_IO_MS,
-                                         .try_ms = FILE_IO_MS};
+    bool is_known = fstatfs(descriptor, &file_system) == 0;
+    device_timeouts_of_file(is_known ? (uint32_t)file_system.f_type : 0, timeouts, layers);
 }

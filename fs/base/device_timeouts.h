@@ -31,3 +31,7 @@ typedef bool device_queues(dev_t device);
 // The same of a block device below another root than /sys, for tests.
 void device_timeouts_read_in(const char *sys, dev_t device, device_queues *queues,
                              struct device_timeouts *timeouts, struct text *layers);
+// The same of a regular file on a file system of that type (statfs(2)). It is bounded, at one
+// second, unless it is on NFS, SMB or CephFS.
+void device_timeouts_of_file(uint32_t file_system_type, struct device_timeouts *timeouts,
+                             struct text *layers);

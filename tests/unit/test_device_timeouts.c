@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // How long I/O may be on its way: canned tables of multipath, and trees that look like /sys.
 #include <limits.h>
+#include <linux/magic.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -203,6 +204,17 @@ static void test_native_nvme_multipath(void **state)
 }
 
 // No such device: nothing can be read, and that counts as queueing.
+static void test_file_on_nfs_is_not_bounded(void **state)
+{
+    struct device_timeouts timeouts;
+    TEXT(layers, 128);
+    (void)state;
+    device_timeouts_of_file(NFS_SUPER_MAGIC, &timeouts, &layers);
+    assert_false(timeouts.is_bounded);
+    device_timeouts_of_file(EXT4_SUPER_MAGIC, &timeouts, &layers);
+    assert_true(timeouts.is_bounded);
+}
+
 static void test_unreadable_queues(void **state)
 {
     (void)state;
@@ -221,6 +233,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_retries_and_write_same_count, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unknown_device_is_not_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_native_nvme_multipath, setup, teardown),
+        cmocka_unit_test(test_file_on_nfs_is_not_bounded),
         cmocka_unit_test(test_unreadable_queues),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,12 +21,12 @@ static uint32_t count_that_proves_life(const struct cluster *cluster, uint32_t s
 
 // After an outage of this node's LUN, a silent member is probably still in the same outage. One
 // that has beaten since it left the group did not leave by dying, and may be slow or without a
-// path.
+// path. One that reports a stall over the lock links is alive too.
 static bool silence_is_excused(const struct cluster *cluster, const struct cluster_peer *peer,
                                uint32_t change_count)
 {
     bool is_awaited = (cluster->awaited_slots >> peer->node.slot & 1) != 0;
-    return change_count < peer->count_after_outage ||
+    return change_count < peer->count_after_outage || cluster_stall_is_reported(cluster, peer) ||
            (is_awaited && change_count >= peer->count_after_leaving);
 }
 

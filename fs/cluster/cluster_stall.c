@@ -112,6 +112,12 @@ bool cluster_stall_take_report(struct cluster *cluster, struct dlm_node from, co
     return true;
 }
 
+bool cluster_stall_is_reported(const struct cluster *cluster, const struct cluster_peer *peer)
+{
+    return peer->stall_reported_ns != 0 && environment_boot_ns(cluster->config.environment) <=
+                                               peer->stall_reported_ns + report_gap_ns;
+}
+
 static const char *peer_name(const struct cluster *cluster, const struct cluster_peer *peer)
 {
     const struct transport_node *node =
@@ -150,13 +156,13 @@ bool cluster_stall_may_judge(struct cluster *cluster, uint64_t now_ns)
 }
 
 const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *peer,
-                                const struct heartbeat_slot_info *info, uint64_t now_ns)
+                                const struct heartbeat_slot_info *info)
 {
     uint64_t lease_ns = info->lease.lease_ns;
     // The heartbeat of a stalled member moves if only a further LUN is stalled, or if its path is
     // so slow that single beats land while its lease is never valid.
-    bool still_reports = (peer->is_stalled || peer->lacks_further_lun) &&
-                         now_ns <= peer->stall_reported_ns + report_gap_ns;
+    bool still_reports =
+        (peer->is_stalled || peer->lacks_further_lun) && cluster_stall_is_reported(cluster, peer);
     if (info->silent_ns <= lease_ns && !still_reports) {
         set_stalled(cluster, peer, false);
         peer->blocking_since_ns = 0;
@@ -186,7 +192,9 @@ bool cluster_stall_is_stalled(struct cluster *cluster, uint32_t node_id, uint64_
     if (node_id == cluster_node_id(cluster))
         return presence_is_stalled(cluster->presence) || lacks_further_lun(cluster);
     const struct cluster_peer *peer = cluster_peer_find(cluster, node_id, incarnation);
-    return peer != NULL && peer->is_stalled;
+    // A node that is stalled itself reads no heartbeats, and knows only what the others report.
+    return peer != NULL && (peer->is_stalled || (presence_is_stalled(cluster->presence) &&
+                                                 cluster_stall_is_reported(cluster, peer)));
 }
 
 void cluster_stall_to_text(const struct cluster *cluster, struct text *text)
@@ -197,6 +205,8 @@ void cluster_stall_to_text(const struct cluster *cluster, struct text *text)
     if (lacks_further_lun(cluster))
         text_add(text, "waiting for the volume's LUN %016llx, which does not respond\n",
                  (unsigned long long)cluster->further_luns.stalled_id);
+    if (now_ns <= later(cluster->cannot_judge_ns, cluster->lacked_lun_ns) + report_gap_ns)
+        return; // no grace period runs on this node
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
         const struct cluster_peer *peer = &cluster->peers[i];
         if (!peer->is_in_view || !peer->is_stalled || peer->blocking_since_ns == 0)

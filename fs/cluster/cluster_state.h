@@ -169,11 +169,13 @@ void cluster_stall_tick(struct cluster *cluster); // reports this node's stall, 
 // False: the payload is not a stall report.
 bool cluster_stall_take_report(struct cluster *cluster, struct dlm_node from, const uint8_t *bytes,
                                size_t length);
+// Whether the member has reported a stall within the last second.
+bool cluster_stall_is_reported(const struct cluster *cluster, const struct cluster_peer *peer);
 // Whether this node can tell anything from the silence of others now. To be called at every tick.
 bool cluster_stall_may_judge(struct cluster *cluster, uint64_t now_ns);
 // Why the member must be expelled; NULL if it stays.
 const char *cluster_stall_judge(struct cluster *cluster, struct cluster_peer *peer,
-                                const struct heartbeat_slot_info *info, uint64_t now_ns);
+                                const struct heartbeat_slot_info *info);
 bool cluster_stall_is_stalled(struct cluster *cluster, uint32_t node_id, uint64_t incarnation);
 void cluster_stall_to_text(const struct cluster *cluster, struct text *text); // lines
 

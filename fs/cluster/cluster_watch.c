@@ -152,11 +152,11 @@ static void look_at_joiner(struct cluster *cluster, struct cluster_peer *peer,
 }
 
 static void look_at_member(struct cluster *cluster, struct cluster_peer *peer,
-                           const struct heartbeat_slot_info *info, uint64_t now)
+                           const struct heartbeat_slot_info *info)
 {
     if (peer->was_expelled || info->changed_ns == 0)
         return;
-    const char *reason = cluster_stall_judge(cluster, peer, info, now);
+    const char *reason = cluster_stall_judge(cluster, peer, info);
     if (reason == NULL)
         return;
     peer->was_expelled = true;
@@ -177,7 +177,7 @@ static void look_at_peers(struct cluster *cluster)
             look_at_joiner(cluster, peer, &info);
         else if (peer->is_in_view && cluster->runs) {
             if (may_judge)
-                look_at_member(cluster, peer, &info, now);
+                look_at_member(cluster, peer, &info);
             look_at_link(cluster, peer, now);
         }
     }

@@ -22,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <time.h>
 #include <unistd.h>
 #include <zlib.h>
@@ -166,7 +167,8 @@ int main(int argc, char **argv)
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
     int file = open(argv[2], (writes ? O_RDWR | O_CREAT : O_RDONLY) | O_DIRECT | O_CLOEXEC, 0644);
-    if (file < 0) {
+    // A writer locks its file as a hypervisor does. Only then do its writes outlive a rejoin.
+    if (file < 0 || (writes && flock(file, LOCK_EX) != 0)) {
         printf("error opening %s: %s\n", argv[2], strerror(errno));
         return 1;
     }

@@ -345,8 +345,8 @@ static void flocks_exclude(void **state)
     MUST(flock(a, LOCK_SH | LOCK_NB));
     MUST(flock(b, LOCK_SH | LOCK_NB));
     MUST_FAIL(flock(b, LOCK_EX | LOCK_NB), EWOULDBLOCK);
-    close(a);
-    MUST(flock(b, LOCK_EX | LOCK_NB));
+    close(a); // returns before the daemon hears of it: the kernel sends RELEASE in the background
+    MUST(flock(b, LOCK_EX));
     close(b);
     MUST(unlinkat(v->b, "flock", 0));
 }

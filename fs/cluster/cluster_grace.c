@@ -26,6 +26,8 @@ static bool silence_is_excused(const struct cluster *cluster, const struct clust
                                uint32_t change_count)
 {
     bool is_awaited = (cluster->awaited_slots >> peer->node.slot & 1) != 0;
+    if (SABOTAGE(stall_ends_network_grace))
+        return false;
     return change_count < peer->count_after_outage || cluster_stall_is_reported(cluster, peer) ||
            (is_awaited && change_count >= peer->count_after_leaving);
 }
@@ -76,7 +78,7 @@ void cluster_grace_note_progress(struct cluster *cluster)
     uint64_t now_ns = environment_boot_ns(cluster->config.environment);
     uint64_t limit_ns = silence_limit_ns(cluster->config.lease.beat_ns);
     if (cluster->has_view && cluster->presence != NULL &&
-        now_ns > cluster->lun_answered_ns + limit_ns && !SABOTAGE(stall_ends_network_grace))
+        now_ns > cluster->lun_answered_ns + limit_ns)
         note_outage(cluster);
     cluster->lun_answered_ns = now_ns;
 }

@@ -29,7 +29,7 @@ lun_is_chosen_and_held() {
 clean_volume_mounts_again() {
     local host path
     load_stop
-    for host in "${HOSTS[@]}"; do on "$host" systemctl stop vm.mount; done
+    for host in "${HOSTS[@]}"; do on "$host" systemctl stop load-probe vm.mount; done
     if [ "$TRANSPORT" = iscsi ]; then
         path=$(on h1 lsblk --inverse --list --noheadings --output PATH "${LUN_DEVICE[iscsi]}" | tail -n 1)
         _says 'path of the multipath map' mount -t lunfs "$path" "$VOLUME"

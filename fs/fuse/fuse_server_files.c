@@ -179,6 +179,8 @@ static int run_read(struct fuse_request *request)
             : operation_read(server->volume, file, offset, request->buffer, length);
     if (result < 0)
         return (int)result;
+    if (result == 0 && request->in.data.is_page && offset > 0)
+        fuse_request_wait_for_earlier_reads(request);
     request->out.bytes = (size_t)result;
     return 0;
 }

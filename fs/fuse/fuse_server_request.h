@@ -177,6 +177,13 @@ struct fuse_reader {
     bool may_be_old_page;                 // of that request
     _Atomic bool is_reading, has_ended;
     _Atomic uint32_t read_count;
+    _Atomic uint32_t round_count; // a round is one read(2) and the dispatch of its request
+};
+
+// The round that each reader was in at one moment.
+struct fuse_reader_rounds {
+    uint32_t reader_count;
+    uint32_t round_counts[FUSE_SERVER_LANES_MAX];
 };
 
 struct fuse_server {
@@ -292,6 +299,9 @@ void fuse_request_gate_timer(struct environment_timer *timer);
 void fuse_request_patrol_timer(struct environment_timer *timer);
 // Core thread: lets the waiters at the gate look again.
 void fuse_request_wake_gate(struct fuse_server *server);
+// Core, in the coroutine of a page read that found no data and holds no lock: waits until the page
+// reads of lower offsets in that file are answered.
+void fuse_request_wait_for_earlier_reads(struct fuse_request *request);
 
 static inline struct fuse_server *fuse_server_of(fuse_req_t fuse)
 {
@@ -326,6 +336,12 @@ struct lane *fuse_server_lane(struct fuse_server *server);
 // thread) is called, and returns when no lane runs any more.
 void fuse_server_run_readers(struct fuse_server *server);
 void fuse_server_stop_readers(struct fuse_server *server);
+// Any thread. Once the noted rounds have ended, every request that the kernel had handed out by
+// then is answered or forwarded. The second call ends the wait of idle readers, and does not wait
+// itself.
+void fuse_server_note_rounds(struct fuse_server *server, struct fuse_reader_rounds *rounds);
+bool fuse_server_rounds_have_ended(struct fuse_server *server,
+                                   const struct fuse_reader_rounds *rounds);
 // Lane thread: the slot that keeps the request being dispatched, the caller's to free after the
 // answer. NULL if the mount ends with this worker.
 struct fuse_slot *fuse_server_keep_request(struct fuse_server *server);

@@ -229,6 +229,34 @@ static void note_marker(struct fuse_server *server, uint64_t unique)
     atomic_store(&server->old_pages_are_gone, true);
 }
 
+void fuse_server_note_rounds(struct fuse_server *server, struct fuse_reader_rounds *rounds)
+{
+    pthread_mutex_lock(&server->readers_mutex);
+    rounds->reader_count = atomic_load(&server->reader_count);
+    pthread_mutex_unlock(&server->readers_mutex);
+    for (uint32_t i = 0; i < rounds->reader_count; i++)
+        rounds->round_counts[i] = atomic_load(&server->readers[i].round_count);
+}
+
+// The mutex keeps a reader from being joined between the look at it and the signal.
+bool fuse_server_rounds_have_ended(struct fuse_server *server,
+                                   const struct fuse_reader_rounds *rounds)
+{
+    bool have_ended = true;
+    pthread_mutex_lock(&server->readers_mutex);
+    for (uint32_t i = 0; i < rounds->reader_count; i++) {
+        struct fuse_reader *reader = &server->readers[i];
+        if (atomic_load(&reader->has_ended) ||
+            atomic_load(&reader->round_count) != rounds->round_counts[i])
+            continue;
+        have_ended = false;
+        if (atomic_load(&reader->is_reading))
+            pthread_kill(reader->thread, SIGURG);
+    }
+    pthread_mutex_unlock(&server->readers_mutex);
+    return have_ended;
+}
+
 // False when the mount is gone.
 static bool serve_next(struct fuse_reader *reader, struct fuse_in_header *buffer)
 {
@@ -270,7 +298,9 @@ static void *reader_body(void *argument)
     if (index == 0)
         repeat_all(reader);
     while (!atomic_load(&server->readers_stop)) {
-        if (serve_next(reader, buffer))
+        bool is_mounted = serve_next(reader, buffer);
+        atomic_fetch_add_explicit(&reader->round_count, 1, memory_order_release);
+        if (is_mounted)
             continue;
         fuse_session_exit(server->session);
         fuse_server_stop_readers(server);
@@ -306,8 +336,10 @@ static void join_readers(struct fuse_server *server)
         if (running > 0)
             pause_briefly();
     }
+    pthread_mutex_lock(&server->readers_mutex);
     for (uint32_t i = 0; i < count; i++)
         pthread_join(server->readers[i].thread, NULL);
+    pthread_mutex_unlock(&server->readers_mutex);
 }
 
 void fuse_server_run_readers(struct fuse_server *server)

@@ -51,6 +51,13 @@ static bool fills_pages(const struct fuse_file_info *info)
     return info->lock_owner == 0;
 }
 
+// A page read behind the end must not overtake the one that tells the kernel the size
+// (fuse_server_read_order.c).
+static bool needs_order(bool is_page, ssize_t result)
+{
+    return is_page && result == 0;
+}
+
 static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t offset,
                         struct fuse_file_info *info)
 {
@@ -63,7 +70,7 @@ static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t o
     if (has_pass(handle) && lane != NULL &&
         lane_read(lane, handle->pass, kind, (info->flags & O_NOATIME) == 0, (uint64_t)offset,
                   length, &data, &result) &&
-        !is_for_successor(fuse_server_of(fuse), result))
+        !is_for_successor(fuse_server_of(fuse), result) && !needs_order(is_page, result))
         answer_data(fuse, data, result);
     else
         fuse_files_forward_read(fuse, node, (uint64_t)offset, length, info, is_page);

@@ -424,8 +424,12 @@ static int run_daemon(struct invocation *invocation, int parent)
 static int serve(struct invocation *invocation, int run_lock)
 {
     struct supervisor_handover *own = &invocation->inherited;
-    *own = (struct supervisor_handover){
-        .run_lock = run_lock, .channel = -1, .state = -1, .client = -1, .holder = -1};
+    *own = (struct supervisor_handover){.run_lock = run_lock,
+                                        .channel = -1,
+                                        .state = -1,
+                                        .client = -1,
+                                        .holder = -1,
+                                        .depot = {-1, -1}};
     supervisor_forget_wait(invocation->geometry.uuid); // of a supervisor that was killed
     memcpy(own->volume_id, invocation->geometry.uuid, sizeof(own->volume_id));
     memcpy(own->format_id, invocation->geometry.format_id, sizeof(own->format_id));

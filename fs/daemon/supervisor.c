@@ -42,6 +42,7 @@ enum {
     BACK_OFF_MS_MIN = 100,
     BACK_OFF_MS_MAX = 5000,
     FIRST_ATTEMPTS_MAX = 5, // to make the mount
+    DEPOT_MS_MAX = 3000,
 };
 
 struct supervisor {
@@ -67,6 +68,8 @@ struct supervisor {
     // `lunfs restart`
     int client;
     bool has_request, wants_exec;
+    int depot[2];           // as in the handover
+    uint64_t depot_used_ms; // since when front ends wait in it; 0: it is empty
 };
 
 static uint64_t now_ms(void)
@@ -187,7 +190,8 @@ static void adopt_remount(const struct supervisor *supervisor)
 static _Noreturn void become_guard(struct supervisor *supervisor, int socket, int lock)
 {
     const struct supervisor_config *config = supervisor->config;
-    struct supervision supervision = {&supervisor->map, socket, supervisor->was_live};
+    struct supervision supervision = {&supervisor->map, socket, supervisor->was_live,
+                                      supervisor->depot[0], supervisor->depot[1]};
     int exit_code = config->run_guard(config->context, &supervision, supervisor->parent, lock);
     fflush(NULL);
     sanitizer_check_leaks();
@@ -479,6 +483,7 @@ static void execute(struct supervisor *supervisor)
     handover.channel = supervisor->standby.channel;
     handover.state = supervisor->map.descriptor;
     handover.client = supervisor->client;
+    memcpy(handover.depot, supervisor->depot, sizeof(handover.depot));
     log_notice(supervisor->log, "restarting with %s", supervisor->config->program);
     int result = supervisor_restart(supervisor->config, &handover);
     text_add(&why, "cannot execute %s: %s; the previous daemon continues",
@@ -503,6 +508,21 @@ static void hear_kernel(struct supervisor *supervisor)
         kill(supervisor->guard, SIGTERM);
 }
 
+// QEMU blocks its main loop while it waits for a reply, so front ends do not wait long for the next
+// worker. Reading a message without its descriptors closes them.
+static void patrol_depot(struct supervisor *supervisor, uint64_t now)
+{
+    char byte;
+    if (poll(&(struct pollfd){.fd = supervisor->depot[1], .events = POLLIN}, 1, 0) <= 0)
+        supervisor->depot_used_ms = 0;
+    else if (supervisor->depot_used_ms == 0)
+        supervisor->depot_used_ms = now;
+    if (supervisor->depot_used_ms == 0 || now < supervisor->depot_used_ms + DEPOT_MS_MAX)
+        return;
+    while (recv(supervisor->depot[1], &byte, 1, MSG_DONTWAIT) > 0) {
+    }
+}
+
 static void patrol(struct supervisor *supervisor)
 {
     uint32_t patience_ms = supervisor->config->options->stall_timeout_ms;
@@ -514,6 +534,7 @@ static void patrol(struct supervisor *supervisor)
         return;
     supervisor->patrol_at_ms = now + PATROL_MS;
     check_worker(supervisor);
+    patrol_depot(supervisor, now);
     if (!stands_in(supervisor))
         return;
     waited_ms = now_ms() - supervisor->unserved_since_ms;
@@ -591,6 +612,10 @@ static int prepare(struct supervisor *supervisor, const char *socket_path)
     supervisor->signals = startup_open_signals();
     if (supervisor->signals < 0)
         return supervisor->signals;
+    memcpy(supervisor->depot, inherited->depot, sizeof(supervisor->depot));
+    if (supervisor->depot[0] < 0 &&
+        socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, supervisor->depot) != 0)
+        return -errno;
     supervisor->listener = local_socket_listen(socket_path, 4);
     if (supervisor->listener < 0)
         log_warning(supervisor->log, "`lunfs restart` will not work: %s: %s", socket_path,

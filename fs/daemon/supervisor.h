@@ -26,8 +26,9 @@ struct supervisor_handover {
     int32_t client;             // `lunfs restart`, which waits for its answer
     int32_t holder, holder_pid; // of lun_holder.h: a pidfd, or -1, and the process
     uint8_t volume_id[16], format_id[16];
+    int32_t depot[2]; // the entrance and the exit of fs/export/vhost_handover.h's
 };
-enum { SUPERVISOR_HANDOVER_VERSION = 1 };
+enum { SUPERVISOR_HANDOVER_VERSION = 2 };
 
 struct supervisor_config {
     struct mount_options *options;  // what a remount changed is put here for the next incarnation
@@ -36,7 +37,7 @@ struct supervisor_config {
     bool is_foreground;
     struct log *log;
     int parent_descriptor; // who waits for the first report, or -1; closed here
-    // The descriptors and ids; for a new mount channel, state and client are -1.
+    // The descriptors and ids; for a new mount channel, state, client and depot are -1.
     struct supervisor_handover inherited;
     // Runs in a new process until the incarnation is over: the exit code of lunfsd.
     // `incarnation_lock` must stay open in every process that can still reach the LUN.

@@ -11,8 +11,9 @@ struct fuse_state_map;
 // What the processes of one incarnation get from the supervisor.
 struct supervision {
     const struct fuse_state_map *state;
-    int socket;      // the worker's end; all other processes close it
-    bool is_mounted; // an earlier incarnation made the mount
+    int socket;                     // the worker's end; all other processes close it
+    bool is_mounted;                // an earlier incarnation made the mount
+    int depot_entrance, depot_exit; // of fs/export/vhost_handover.h
 };
 
 enum supervisor_message_type {

@@ -21,7 +21,8 @@ enum { CHECK_SECONDS_MAX = 10 };
 static void set_flags(const struct supervisor_handover *handover, int flags)
 {
     const int descriptors[] = {handover->run_lock, handover->channel, handover->state,
-                               handover->client, handover->holder};
+                               handover->client,   handover->holder,  handover->depot[0],
+                               handover->depot[1]};
     for (size_t i = 0; i < sizeof(descriptors) / sizeof(descriptors[0]); i++) {
         if (descriptors[i] >= 0)
             fcntl(descriptors[i], F_SETFD, flags);
@@ -55,6 +56,7 @@ static _Noreturn void run_check(const struct supervisor_config *config, int stat
         .state = state,
         .client = -1,
         .holder = -1,
+        .depot = {-1, -1},
     };
     dup2(output, STDERR_FILENO);
     alarm(CHECK_SECONDS_MAX);

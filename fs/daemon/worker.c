@@ -646,7 +646,7 @@ static void end_exports(struct worker *worker)
     if (worker->exports == NULL)
         return;
     if (worker->mount.is_restarting)
-        exports_keep_all(worker->exports);
+        exports_keep_all(worker->exports, worker->context->supervision->depot_entrance);
     exports_stop(worker->exports);
     exports_free(worker->exports);
     worker->exports = NULL;
@@ -723,7 +723,8 @@ static void live(void *argument)
     else
         result = start(worker);
     if (result == 0) {
-        exports_restore(worker->exports);
+        const struct supervision *supervision = worker->context->supervision;
+        exports_restore(worker->exports, supervision != NULL ? supervision->depot_exit : -1);
         wait_for_fuse(worker);
     } else {
         report_failure(worker, result);

@@ -18,6 +18,7 @@
 #include "fs/export/export_queue.h"
 #include "fs/export/export_state.h"
 #include "fs/export/guest_fault.h"
+#include "fs/export/vhost_handover.h"
 #include "fs/export/vhost_server.h"
 #include "fs/files/open_file.h"
 #include "fs/lanes/io_buffers.h"
@@ -162,7 +163,16 @@ static void make_disk(struct export *export)
             export_queue_new(disk, exports->lanes[exports->next_lane++ % exports->lane_count]);
 }
 
-static int start_server(struct export *export)
+static struct vhost_handover *find_inherited(const struct exports *exports, uint64_t inode)
+{
+    for (size_t i = 0; i < exports->inherited_count; i++) {
+        if (exports->inherited[i].inode == inode)
+            return &exports->inherited[i];
+    }
+    return NULL;
+}
+
+static int start_server(struct export *export, bool resumes)
 {
     struct vhost_server_config config = {
         .disk = &export->served.disk,
@@ -171,6 +181,7 @@ static int start_server(struct export *export)
         .path = export->options.path,
         .lock = export->options.lock,
         .log = export->exports->volume->log,
+        .inherited = resumes ? find_inherited(export->exports, export->options.inode) : NULL,
         .ended = server_ended,
         .context = export,
     };
@@ -276,7 +287,7 @@ static int create(struct exports *exports, const struct export_options *options,
         result = export_state_save(exports->run_id, &export->options, &export->claim);
     }
     if (result == 0)
-        result = start_server(export);
+        result = start_server(export, resumed != NULL);
     if (result == 0) {
         status_of(export, status);
         return 0;
@@ -334,9 +345,19 @@ static void restore(void *context, const struct export_options *options,
         unlink(options->path);
 }
 
-void exports_restore(struct exports *exports)
+void exports_restore(struct exports *exports, int depot)
 {
+    struct vhost_handover taken;
+    while (depot >= 0 && vhost_handover_take(depot, &taken)) {
+        exports->inherited =
+            memory_resize(exports->inherited, exports->inherited_count + 1, sizeof(taken));
+        exports->inherited[exports->inherited_count++] = taken;
+    }
     export_state_visit(exports->run_id, restore, exports);
+    while (exports->inherited_count > 0)
+        vhost_handover_close(&exports->inherited[--exports->inherited_count]);
+    free(exports->inherited);
+    exports->inherited = NULL;
 }
 
 static int end(struct export *export)
@@ -443,8 +464,9 @@ void exports_fail(struct exports *exports)
     }
 }
 
-void exports_keep_all(struct exports *exports)
+void exports_keep_all(struct exports *exports, int depot)
 {
+    exports->depot = depot;
     exports->keeps_all = true;
 }
 
@@ -458,6 +480,8 @@ void exports_stop(struct exports *exports)
         }
         export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||
                         volume_check(exports->volume) != 0;
+        if (exports->keeps_all && volume_check(exports->volume) == 0)
+            vhost_server_plan_handover(export->server, exports->depot, export->options.inode);
         end(export);
     }
 }

@@ -93,16 +93,17 @@ void exports_expect(struct exports *exports, uint64_t inode);
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes);
 // Goes on with what an earlier process of this node served, if the claims are still ours: guests
 // that have waited come back to their sockets. What is not ours any more is gone for good, and
-// logged. Waits.
-void exports_restore(struct exports *exports);
+// logged. Front ends that wait in `depot` (vhost_handover.h; -1: none) stay connected. Waits.
+void exports_restore(struct exports *exports, int depot);
 // The volume has failed: every front end is hung up on, and what it asked for is not answered
 // (rule 36). Does not wait.
 void exports_fail(struct exports *exports);
 // Ends all of them, before the volume stops; those that a guest uses are restored by the next
 // mount. Waits.
 void exports_stop(struct exports *exports);
-// Before exports_stop, for a restart: the next worker also serves those that nobody is using.
-void exports_keep_all(struct exports *exports);
+// Before exports_stop, for a restart: the next worker also serves those that nobody is using,
+// and finds the connected front ends in `depot`.
+void exports_keep_all(struct exports *exports, int depot);
 
 // Whether a disk on the volume is exported for writing, or about to be.
 bool exports_may_write(const struct exports *exports);

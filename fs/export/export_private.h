@@ -9,6 +9,8 @@
 #include "fs/export/export_core.h"
 #include "fs/operations/operation.h"
 
+struct vhost_handover;
+
 enum { EXPORT_LANES_MAX = 8 };
 
 struct export
@@ -31,6 +33,10 @@ struct export
 
 struct exports {
     bool keeps_all;
+    int depot; // if keeps_all: where front ends wait for the next worker; -1: nowhere
+    // While exports are restored: the front ends that the previous worker left.
+    struct vhost_handover *inherited;
+    size_t inherited_count;
     struct exports_config config;
     struct volume *volume;
     uint8_t run_id[16]; // in names below RUN_DIRECTORY: the UUID, as it was at the start

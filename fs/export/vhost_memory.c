@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/export/vhost_memory.h"
 
+#include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include "fs/export/guest_fault.h"
 
@@ -37,14 +39,17 @@ const char *vhost_mapping_make(struct vhost_mapping *mapping, int descriptor, ui
                       (off_t)(offset - before));
     if (base == MAP_FAILED)
         return "shared memory cannot be mapped";
-    if (!guest_fault_note(base, whole, page)) {
+    int copy = fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
+    if (copy < 0 || !guest_fault_note(base, whole, page)) {
+        if (copy >= 0)
+            close(copy);
         munmap(base, whole);
         return "there are too many pieces of shared memory";
     }
     munlock(base, whole);
     // The worker never forks (rule 17), and a dump of it must not hold a guest's memory.
     madvise(base, whole, MADV_DONTDUMP);
-    *mapping = (struct vhost_mapping){base, whole, (uint8_t *)base + before};
+    *mapping = (struct vhost_mapping){base, whole, (uint8_t *)base + before, copy, offset, length};
     return NULL;
 }
 
@@ -53,6 +58,7 @@ void vhost_mapping_end(struct vhost_mapping *mapping)
     if (mapping->base != NULL) {
         guest_fault_forget(mapping->base);
         munmap(mapping->base, mapping->length);
+        close(mapping->descriptor);
     }
     *mapping = (struct vhost_mapping){0};
 }

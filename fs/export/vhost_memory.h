@@ -14,6 +14,10 @@ struct vhost_mapping {
     void *base; // NULL: nothing is mapped
     size_t length;
     uint8_t *bytes; // what was asked for, within
+    // For the next worker (vhost_handover.h): a copy of the descriptor, and the part that is
+    // shared.
+    int descriptor;
+    uint64_t offset, shared_bytes;
 };
 
 struct vhost_mappings {

@@ -18,6 +18,7 @@
 #include "fs/base/cleanup.h"
 #include "fs/base/local_socket.h"
 #include "fs/base/log.h"
+#include "fs/export/vhost_handover.h"
 #include "fs/export/vhost_session.h"
 
 // A front end that begins a message and does not end it keeps nobody but itself waiting.
@@ -32,6 +33,9 @@ struct vhost_server {
     atomic_bool must_end, has_changed, is_connected;
     _Atomic(const char *) cut; // why the front end must go; NULL: it may stay
     struct vhost_session session;
+    struct vhost_handover inherited; // its socket is -1 if there is none
+    _Atomic int depot;               // for the front end when the server ends; -1: hang up
+    uint64_t inode;                  // set before the depot
 };
 
 // --- messages ----------------------------------------------------------------------------------
@@ -164,7 +168,45 @@ static const char *serve_messages(struct vhost_server *server, int socket)
     return why;
 }
 
-static void serve(struct vhost_server *server, int socket)
+// NULL, or why the front end must be cut off.
+static const char *restore_session(struct vhost_server *server, int messages)
+{
+    const char *why = NULL;
+    bool has_message = true;
+    while (why == NULL && has_message) {
+        struct vhost_message message = {.answer_descriptor = -1};
+        has_message = receive(messages, &message.header, sizeof(message.header), &message) &&
+                      message.header.size <= sizeof(message.bytes) &&
+                      receive(messages, message.bytes, message.header.size, NULL);
+        if (has_message)
+            why = vhost_session_handle(&server->session, &message);
+        close_descriptors(&message);
+    }
+    vhost_session_tell_change(&server->session); // it may believe that requests wait for space
+    return why;
+}
+
+static bool has_hung_up(int socket)
+{
+    struct pollfd polled = {.fd = socket, .events = POLLRDHUP};
+    return poll(&polled, 1, 0) != 0;
+}
+
+static bool hand_over(struct vhost_server *server, int socket)
+{
+    int depot = atomic_load(&server->depot);
+    if (depot < 0 || !atomic_load(&server->must_end) || has_hung_up(socket))
+        return false;
+    vhost_session_abandon(&server->session);
+    int result = vhost_handover_put(depot, server->inode, socket, &server->session);
+    if (result != 0 && result != -EOPNOTSUPP)
+        log_warning(server->config.log, "export %s: the front end has to reconnect: %s",
+                    server->path, strerror(-result));
+    return result == 0;
+}
+
+// `messages`: -1, or those that restore the session of the previous worker.
+static void serve(struct vhost_server *server, int socket, int messages)
 {
     const struct vhost_server_config *config = &server->config;
     struct timeval patience = {.tv_sec = MESSAGE_PATIENCE_S};
@@ -173,14 +215,19 @@ static void serve(struct vhost_server *server, int socket)
     atomic_store(&server->cut, NULL);
     vhost_session_init(&server->session, config->disk, config->queues, config->queue_count);
     atomic_store(&server->is_connected, true);
-    log_notice(config->log, "export %s: a front end has connected", server->path);
-    const char *why = serve_messages(server, socket);
+    log_notice(config->log, "export %s: %s", server->path,
+               messages >= 0 ? "the front end has stayed connected" : "a front end has connected");
+    const char *why = messages >= 0 ? restore_session(server, messages) : NULL;
+    vhost_replace_descriptor(&messages, -1);
+    if (why == NULL)
+        why = serve_messages(server, socket);
+    bool is_kept = why == NULL && hand_over(server, socket);
     vhost_session_deinit(&server->session);
     close(socket);
     atomic_store(&server->is_connected, false);
     if (why != NULL)
         log_error(config->log, 0, "export %s: the front end was cut off: %s", server->path, why);
-    else
+    else if (!is_kept)
         log_notice(config->log, "export %s: the front end has gone", server->path);
 }
 
@@ -196,6 +243,10 @@ static void *run(void *argument)
     struct vhost_server *server = argument;
     bool is_abandoned = false;
     pthread_setname_np(pthread_self(), "lunfs-export");
+    if (server->inherited.socket >= 0 && !has_hung_up(server->inherited.socket))
+        serve(server, server->inherited.socket, server->inherited.messages);
+    else
+        vhost_handover_close(&server->inherited);
     while (!atomic_load(&server->must_end) && !is_abandoned) {
         struct pollfd polled[] = {{.fd = server->listener, .events = POLLIN},
                                   {.fd = server->wake, .events = POLLIN}};
@@ -210,7 +261,7 @@ static void *run(void *argument)
             continue;
         int socket = accept4(server->listener, NULL, NULL, SOCK_CLOEXEC);
         if (socket >= 0)
-            serve(server, socket);
+            serve(server, socket, -1);
     }
     close(server->listener);
     server->config.ended(server->config.context, is_abandoned);
@@ -244,6 +295,12 @@ bool vhost_server_is_connected(const struct vhost_server *server)
     return atomic_load(&server->is_connected);
 }
 
+void vhost_server_plan_handover(struct vhost_server *server, int depot, uint64_t inode)
+{
+    server->inode = inode;
+    atomic_store(&server->depot, depot);
+}
+
 void vhost_server_end(struct vhost_server *server)
 {
     unlink(server->path);
@@ -266,6 +323,10 @@ int vhost_server_start(const struct vhost_server_config *config, struct vhost_se
     if (server == NULL)
         return -ENOMEM;
     server->config = *config;
+    server->depot = -1;
+    server->inherited = (struct vhost_handover){.socket = -1, .messages = -1};
+    if (config->inherited != NULL)
+        server->inherited = *config->inherited;
     server->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     server->listener = local_socket_listen(config->path, 1);
     int result = server->wake < 0 ? -errno : server->listener < 0 ? server->listener : 0;
@@ -275,6 +336,8 @@ int vhost_server_start(const struct vhost_server_config *config, struct vhost_se
         result = -pthread_create(&server->thread, NULL, run, server);
         if (result != 0)
             unlink(server->path);
+        else if (config->inherited != NULL)
+            config->inherited->socket = config->inherited->messages = -1;
     }
     if (result != 0) {
         if (server->listener >= 0)

@@ -4,10 +4,12 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct export_disk;
 struct export_queue;
 struct log;
+struct vhost_handover;
 struct vhost_server;
 
 struct vhost_server_config {
@@ -18,6 +20,9 @@ struct vhost_server_config {
     // Not "": it ends by itself when there is no front end, and nobody has this file's flock(2).
     const char *lock;
     struct log *log;
+    // The front end that the previous worker left, or NULL. A server that starts takes its
+    // descriptors and puts -1 in their place.
+    struct vhost_handover *inherited;
     // On the server's thread, its last word: no front end, no request. vhost_server_free may come.
     void (*ended)(void *context, bool is_abandoned);
     void *context;
@@ -35,6 +40,8 @@ void vhost_server_tell_change(struct vhost_server *server);
 bool vhost_server_is_connected(const struct vhost_server *server);
 // Hangs up, takes the socket away, and ends.
 void vhost_server_end(struct vhost_server *server);
+// Before vhost_server_end: it then puts the front end into the depot (vhost_handover.h) if it can.
+void vhost_server_plan_handover(struct vhost_server *server, int depot, uint64_t inode);
 
 // After `ended`.
 void vhost_server_free(struct vhost_server *server);

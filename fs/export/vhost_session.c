@@ -113,10 +113,16 @@ void vhost_session_init(struct vhost_session *session, struct export_disk *disk,
         session->rings[i].kick = session->rings[i].call = -1;
 }
 
+void vhost_session_abandon(struct vhost_session *session)
+{
+    for (unsigned i = 0; i < session->queue_count; i++)
+        stop(session, i, EXPORT_STOP_GONE);
+}
+
 void vhost_session_deinit(struct vhost_session *session)
 {
+    vhost_session_abandon(session);
     for (unsigned i = 0; i < session->queue_count; i++) {
-        stop(session, i, EXPORT_STOP_GONE);
         vhost_replace_descriptor(&session->rings[i].kick, -1);
         vhost_replace_descriptor(&session->rings[i].call, -1);
     }

@@ -60,6 +60,8 @@ void vhost_session_init(struct vhost_session *session, struct export_disk *disk,
 // The front end has gone. Requests under way are waited for, and answered to nobody: whoever goes
 // on with the rings finds them in the inflight region.
 void vhost_session_deinit(struct vhost_session *session);
+// Stops the rings in the same way, and keeps all that the front end has sent.
+void vhost_session_abandon(struct vhost_session *session);
 
 // Does what the message asks. NULL, or why the front end must be cut off: a constant sentence.
 const char *vhost_session_handle(struct vhost_session *session, struct vhost_message *message);

@@ -257,7 +257,8 @@ struct membership_config {
     uint8_t volume_id[16]; // messages about another volume are not ours
     uint64_t patience_ns;  // a process that does not answer a round for so long is expelled: L
     uint64_t grace_ns;     // for a member that left the group and still beats (rule 57); 0: none
-    bool is_two_node;      // corosync's two_node (rule 26)
+    uint64_t two_node_grace_ns;        // replaces it if is_two_node; 0: it does not
+    bool is_two_node;                  // corosync's two_node (rule 26)
     uint16_t version_min, version_max; // of the protocol that this program speaks
     uint64_t features;                 // that this program knows
 };
@@ -294,6 +295,8 @@ bool membership_knows(const struct membership *membership, uint32_t node_id, uin
 // Whether this incarnation is a member. Unlike the view, a joiner can ask this too.
 bool membership_has_member(const struct membership *membership, uint32_t node_id,
                            uint64_t incarnation);
+// The configured grace period that applies now.
+uint64_t membership_grace_ns(const struct membership *membership);
 // Bit N: this node is waiting out the grace period of the member in slot N.
 uint64_t membership_awaited_slots(const struct membership *membership);
 uint64_t membership_changed_ns(const struct membership *membership);

@@ -51,12 +51,19 @@ static uint64_t absent_slots(const struct membership *self)
     return slots;
 }
 
+uint64_t membership_grace_ns(const struct membership *membership)
+{
+    const struct membership_config *config = &membership->config;
+    return config->is_two_node && config->two_node_grace_ns != 0 ? config->two_node_grace_ns
+                                                                 : config->grace_ns;
+}
+
 // Both halves of a two-node cluster wait for each other. The lower node id must fence first
 // (rule 26), also when the two notice the cut at different times and their clocks drift.
 static uint64_t grace_length_ns(const struct membership *self)
 {
     const struct membership_member *leader = membership_state_leader(self->state);
-    uint64_t grace_ns = self->config.grace_ns;
+    uint64_t grace_ns = membership_grace_ns(self);
     if (self->config.is_two_node && leader != NULL && leader->node_id < self->config.self.node_id)
         return grace_ns + grace_ns / 4;
     return grace_ns;

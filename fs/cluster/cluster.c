@@ -297,6 +297,7 @@ static void make_membership(struct cluster *cluster)
         .self = corosync_self(cluster->corosync),
         .patience_ns = cluster->config.lease.lease_ns,
         .grace_ns = cluster->config.network_grace_ns,
+        .two_node_grace_ns = cluster->config.two_node_grace_ns,
         .is_two_node = cluster->corosync_config->is_two_node,
         .version_min = CLUSTER_PROTOCOL_VERSION,
         .version_max = CLUSTER_PROTOCOL_VERSION_STALLS,

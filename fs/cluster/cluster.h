@@ -35,6 +35,7 @@ struct cluster_config {
     uint16_t port;                     // of the lock traffic; 0: any
     uint16_t spare_ports;              // how many ports after `port` to try if it is in use
     uint64_t network_grace_ns;         // rule 57; 0: none
+    uint64_t two_node_grace_ns;        // replaces it while corosync has two_node; 0: it does not
     bool has_fence_command;
     bool allows_lease; // lease fencing is safe on this device, or the administrator said so
     enum reservation_use reservations;

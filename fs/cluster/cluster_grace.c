@@ -105,7 +105,8 @@ void cluster_grace_follow(struct cluster *cluster)
             log_notice(cluster->config.log,
                        "%s has left the corosync group but its heartbeat is recent: waiting for "
                        "it to return (network-grace=%llums)",
-                       name, (unsigned long long)cluster->config.network_grace_ns / 1000000);
+                       name,
+                       (unsigned long long)membership_grace_ns(cluster->membership) / 1000000);
         else
             log_notice(cluster->config.log, "no longer waiting for %s", name);
     }

@@ -63,6 +63,7 @@ static bool set_port(struct mount_options *options, const char *value)
 
 static bool set_network_grace(struct mount_options *options, const char *value)
 {
+    options->has_network_grace = true;
     if (strcmp(value, "0") != 0)
         return parse_duration_ms(value, &options->network_grace_ms);
     options->network_grace_ms = 0;
@@ -480,7 +481,7 @@ void mount_options_to_text(const struct mount_options *options, struct text *tex
         text_add(text, ",port=%u", options->port);
     if (options->network_grace_ms == 0)
         add_option(text, "network-grace=0");
-    else if (options->network_grace_ms != MOUNT_NETWORK_GRACE_MS_DEFAULT)
+    else if (options->has_network_grace)
         text_add(text, ",network-grace=%ums", options->network_grace_ms);
     text_add(text, ",lease=%ums,beat=%ums", options->lease_ms, options->beat_ms);
     if (options->stall_timeout_ms == 0)

@@ -34,6 +34,7 @@ struct mount_options {
     uint16_t port;                     // of the lock traffic
     bool has_port;                     // port= was given: no other port is tried
     uint32_t network_grace_ms;         // for a node that left corosync and still beats; 0: none
+    bool has_network_grace;            // it was given, and holds for two_node too
     uint32_t lease_ms;         // how long a node may write after its last acknowledged heartbeat
     uint32_t beat_ms;          // how often it beats
     uint32_t stall_timeout_ms; // how long I/O waits for a stalled LUN; 0: without limit
@@ -51,6 +52,8 @@ enum {
     MOUNT_PORT_DEFAULT = 7713,
     MOUNT_PORT_DEFAULT_LAST = 7776,
     MOUNT_NETWORK_GRACE_MS_DEFAULT = 30000,
+    // Both nodes keep quorum, so the period runs during a switch's reboot and has to outlast it.
+    MOUNT_NETWORK_GRACE_MS_TWO_NODE = 300000,
     MOUNT_BEAT_MS_DEFAULT = 1000,
     MOUNT_LEASE_MS_DEFAULT = 5000,
     MOUNT_STALL_TIMEOUT_MS_DEFAULT = 600000,

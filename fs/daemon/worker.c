@@ -342,6 +342,9 @@ static int join_cluster(struct worker *worker)
         .spare_ports =
             worker->context->options->has_port ? 0 : MOUNT_PORT_DEFAULT_LAST - MOUNT_PORT_DEFAULT,
         .network_grace_ns = (uint64_t)worker->context->options->network_grace_ms * 1000000,
+        .two_node_grace_ns = worker->context->options->has_network_grace
+                                 ? 0
+                                 : (uint64_t)MOUNT_NETWORK_GRACE_MS_TWO_NODE * 1000000,
         .has_fence_command = worker->context->options->fence[0] != '\0',
         .allows_lease = worker->allows_lease,
         .reservations =

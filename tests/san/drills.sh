@@ -163,7 +163,7 @@ corosync_restarts() { on "$1" systemctl restart corosync; }
 # switch_reboots SECONDS: the cluster network is away for all hosts.
 switch_reboots() {
     # Two hosts both keep quorum, so network-grace runs out.
-    [ "$HOST_COUNT" -ne 2 ] || [ "$1" -lt 30 ] || _may_be_fenced h2
+    [ "$HOST_COUNT" -ne 2 ] || [ "$1" -lt 300 ] || _may_be_fenced h2
     switch_off main
     sleep "$1"
     switch_on main

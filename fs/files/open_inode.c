@@ -301,15 +301,16 @@ static int look_aside(struct open_inode *open, struct inode *inode)
 static int publish(struct open_inode *open, struct inode *inode, unsigned kinds)
 {
     struct collection collection = {0};
-    if (pass_resume(&open->pass, kinds))
+    if (open->pass.wait_count > 0 || pass_resume(&open->pass, kinds))
         return 0;
     int result = collect_from(open, inode, 0, &collection);
     open->is_partly_shown = result == IS_FULL;
     if (result >= 0)
         result = (kinds & PASS_WRITE) != 0 ? look_aside(open, inode) : 0;
+    // Reading the map may have waited: pages may be lent by now, or a freeze have begun.
     if (result == 0)
-        pass_publish(&open->pass, kinds, open_inode_size(open, inode), collection.extents,
-                     collection.count);
+        pass_publish(&open->pass, kinds & kinds_covered(open), open_inode_size(open, inode),
+                     collection.extents, collection.count);
     free(collection.extents);
     return result;
 }
@@ -368,8 +369,10 @@ void open_inode_drain(struct open_inode *open)
     pass_revoke(&open->pass, PASS_ALL);
     if (SABOTAGE(pass_skip_drain))
         return;
+    pass_begin_wait(&open->pass);
     while (!pass_is_idle(&open->pass) || open->writes_in_flight > 0)
         inode_table_wait_drained(open->table);
+    pass_end_wait(&open->pass);
 }
 
 void open_inode_begin_part_write(struct open_inode *open)
@@ -378,8 +381,10 @@ void open_inode_begin_part_write(struct open_inode *open)
     if (SABOTAGE(part_write_beside_lanes))
         return;
     pass_rest(&open->pass);
+    pass_begin_wait(&open->pass);
     while (!pass_is_idle(&open->pass))
         inode_table_wait_drained(open->table);
+    pass_end_wait(&open->pass);
 }
 
 void open_inode_end_part_write(struct open_inode *open)

@@ -67,6 +67,9 @@ bool pass_enter(struct pass *pass, unsigned kind)
     if (SABOTAGE(pass_test_before_count))
         return enter_testing_first(pass, flag);
 #endif
+    // Lanes that are turned away must not keep the count of a draining pass above 0.
+    if ((atomic_load(&pass->word) & flag) == 0)
+        return false;
     if ((atomic_fetch_add(&pass->word, 1) & flag) != 0)
         return true;
     pass_leave(pass);
@@ -104,7 +107,9 @@ static void forbid(struct pass *pass, unsigned kinds)
 
 static void allow(struct pass *pass, unsigned kinds)
 {
+    CHECK(pass->wait_count == 0);
     pass->is_resting = false;
+    pass->had_writers |= (kinds & PASS_WRITE) != 0;
     atomic_fetch_or(&pass->word, (uint64_t)kinds << KINDS_SHIFT);
     atomic_fetch_and(&pass->word, ~TELL);
 }
@@ -113,6 +118,24 @@ void pass_revoke(struct pass *pass, unsigned kinds)
 {
     pass->is_resting = false;
     forbid(pass, kinds);
+}
+
+void pass_begin_wait(struct pass *pass)
+{
+    forbid(pass, PASS_ALL);
+    pass->wait_count++;
+}
+
+void pass_end_wait(struct pass *pass)
+{
+    CHECK(pass->wait_count > 0 && pass_kinds(pass) == 0);
+    pass->wait_count--;
+    pass->had_writers = false;
+}
+
+bool pass_may_have_writers(const struct pass *pass)
+{
+    return pass->had_writers;
 }
 
 void pass_withdraw(struct pass *pass, unsigned kinds)
@@ -172,7 +195,7 @@ bool pass_resume(struct pass *pass, unsigned kinds)
 {
     if (!pass->is_resting)
         return false;
-    if (free_retired(pass) == 0)
+    if (pass->wait_count == 0 && free_retired(pass) == 0)
         allow(pass, kinds);
     return true;
 }
@@ -184,7 +207,8 @@ void pass_init(struct pass *pass, void (*drained)(struct pass *pass), void *cont
     atomic_init(&pass->modified_ns, 0);
     atomic_init(&pass->accessed_ns, 0);
     atomic_init(&pass->is_unsettled, false);
-    pass->core_count = 0;
+    pass->core_count = pass->wait_count = 0;
+    pass->had_writers = false;
     pass->drained = drained;
     pass->context = context;
     pass->retired = NULL;
@@ -203,6 +227,8 @@ void pass_deinit(struct pass *pass)
 void pass_publish(struct pass *pass, unsigned kinds, uint64_t size,
                   const struct pass_extent *extents, size_t count)
 {
+    if (pass->wait_count > 0)
+        return;
     // Nobody looks at the new map under kinds that only the old one was good for.
     pass_revoke(pass, ~kinds & PASS_ALL);
     struct pass_map *old = atomic_load(&pass->map);

@@ -43,6 +43,8 @@ struct pass {
     struct pass_map *retired; // replaced maps, freed once nobody can look at them
     bool is_resting;          // the core's, see pass_rest
     unsigned core_count;      // how much of the count is the core's own
+    unsigned wait_count;      // the core's, see pass_begin_wait
+    bool had_writers;         // the core's, see pass_may_have_writers
 };
 
 enum {
@@ -75,7 +77,7 @@ void pass_init(struct pass *pass, void (*drained)(struct pass *pass), void *cont
 // No I/O may be in flight.
 void pass_deinit(struct pass *pass);
 // Replaces the map (copied in) and sets the allowed kinds. Never with kinds that the held cluster
-// lock does not cover.
+// lock does not cover. Does nothing while somebody waits.
 void pass_publish(struct pass *pass, unsigned kinds, uint64_t size,
                   const struct pass_extent *extents, size_t count);
 // Adds an extent that overlaps none of the map, and sets the size, which does not shrink; the kinds
@@ -96,13 +98,22 @@ void pass_grow(struct pass *pass, uint64_t size);
 // extended) until pass_resume; the caller waits for pass_is_idle as after a revoke. The pass also
 // comes to rest by itself when lanes are so busy that too many replaced maps had to be kept.
 void pass_rest(struct pass *pass);
-// If the pass rests: true, and `kinds` are allowed again, unless maps still have to be kept.
+// If the pass rests: true, and `kinds` are allowed again, unless maps still have to be kept or
+// somebody waits.
 bool pass_resume(struct pass *pass, unsigned kinds);
 // Whether the map is good: kinds are allowed, or the pass rests.
 bool pass_is_published(const struct pass *pass);
 // Clears `kinds`. The caller then waits until pass_is_idle (it is told through `drained`).
 void pass_revoke(struct pass *pass, unsigned kinds);
 bool pass_is_idle(const struct pass *pass);
+// Around each wait for pass_is_idle, after the revoke or rest. Several may wait at once. Until the
+// last of them has ended nothing is allowed again, so the count falls to 0 and `drained` is called
+// (tests/model/pass.pml).
+void pass_begin_wait(struct pass *pass);
+void pass_end_wait(struct pass *pass);
+// Whether a lane may be writing: writes have been allowed since the last wait ended. The kinds do
+// not tell, because they are cleared when a wait begins.
+bool pass_may_have_writers(const struct pass *pass);
 // Whether a lane is counted. Unlike a lane, the core stays counted while it waits at the gate.
 bool pass_has_lanes(const struct pass *pass);
 // Clears `kinds`, for who does not wait.

@@ -18,7 +18,7 @@ static void lend(struct open_inode *open, struct cluster_lock *lock, uint64_t no
 {
     if (!open->volume->options.keep_pages)
         return;
-    if ((pass_kinds(&open->pass) & PASS_WRITE) != 0)
+    if (pass_may_have_writers(&open->pass))
         open_inode_drain(open);
     page_loans_lend(&open->pages, lock, node);
 }

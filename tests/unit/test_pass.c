@@ -202,6 +202,36 @@ static void test_kinds_and_drain(void **state)
     pass_deinit(&pass);
 }
 
+// A lane writes; two cached reads drain the pass; a direct read would publish it again.
+static void test_nothing_is_allowed_during_a_wait(void **state)
+{
+    const struct pass_extent extent = {.volume_block = 100, .block_count = 1};
+    _Atomic int drained = 0;
+    struct pass pass;
+    (void)state;
+    pass_init(&pass, count_drained, &drained);
+    pass_publish(&pass, PASS_ALL, BLOCK_BYTES, &extent, 1);
+    assert_true(pass_enter(&pass, PASS_WRITE));
+    for (int i = 0; i < 2; i++) {
+        assert_true(pass_may_have_writers(&pass));
+        pass_revoke(&pass, PASS_ALL);
+        pass_begin_wait(&pass);
+    }
+    pass_publish(&pass, PASS_ALL, BLOCK_BYTES, &extent, 1);
+    assert_false(pass_enter(&pass, PASS_WRITE));
+    pass_leave(&pass);
+    assert_int_equal(drained, 1);
+    pass_end_wait(&pass);
+    assert_false(pass_may_have_writers(&pass));
+    pass_publish(&pass, PASS_READ, BLOCK_BYTES, &extent, 1);
+    assert_int_equal(pass_kinds(&pass), 0);
+    pass_end_wait(&pass);
+    pass_publish(&pass, PASS_READ, BLOCK_BYTES, &extent, 1);
+    assert_int_equal(pass_kinds(&pass), PASS_READ);
+    assert_false(pass_may_have_writers(&pass));
+    pass_deinit(&pass);
+}
+
 static void test_a_rest_keeps_the_map(void **state)
 {
     (void)state;
@@ -380,6 +410,7 @@ int main(void)
         cmocka_unit_test(test_maps_against_an_array),
         cmocka_unit_test(test_a_run_ends_at_the_size),
         cmocka_unit_test(test_kinds_and_drain),
+        cmocka_unit_test(test_nothing_is_allowed_during_a_wait),
         cmocka_unit_test(test_a_rest_keeps_the_map),
         cmocka_unit_test(test_busy_lanes_make_it_rest),
         cmocka_unit_test(test_nobody_is_inside_a_revoked_pass),

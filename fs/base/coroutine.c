@@ -326,6 +326,11 @@ struct coroutine *coroutine_current(const struct scheduler *scheduler)
     return scheduler->current;
 }
 
+const char *coroutine_name(const struct coroutine *coroutine)
+{
+    return coroutine->name;
+}
+
 void coroutine_set_local(struct scheduler *scheduler, const void *local)
 {
     CHECK(scheduler->current != NULL);

@@ -36,6 +36,9 @@ struct coroutine *coroutine_start(struct scheduler *scheduler, const char *name,
 // The running coroutine, NULL outside of one.
 struct coroutine *coroutine_current(const struct scheduler *scheduler);
 
+// The name that it was started with.
+const char *coroutine_name(const struct coroutine *coroutine);
+
 // A pointer of the running coroutine's own, NULL when it starts: for what all that it calls must
 // know and none of it hands on.
 void coroutine_set_local(struct scheduler *scheduler, const void *local);

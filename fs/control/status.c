@@ -13,6 +13,7 @@
 #include "fs/base/text.h"
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/solo.h"
+#include "fs/control/long_waits.h"
 #include "fs/control/status_change.h"
 #include "fs/control/status_devices.h"
 #include "fs/control/status_export.h"
@@ -308,9 +309,14 @@ static void add_file(void *context, uint64_t inode, int flags)
 static int handle_locks(struct status_source *source, struct json_object *arguments,
                         struct json_object *result, const char **why)
 {
-    struct json_object *all;
-    struct lock_list list = {.rows = json_object_new_array()};
+    struct json_object *all, *waiters;
     (void)why;
+    if (json_object_object_get_ex(arguments, "waiters", &waiters) &&
+        json_object_get_boolean(waiters)) {
+        long_waits_to_json(source, result);
+        return 0;
+    }
+    struct lock_list list = {.rows = json_object_new_array()};
     list.with_cached =
         json_object_object_get_ex(arguments, "all", &all) && json_object_get_boolean(all);
     if (source->locks != NULL)

@@ -23,6 +23,7 @@
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/solo.h"
 #include "fs/control/control_server.h"
+#include "fs/control/long_waits.h"
 #include "fs/control/status.h"
 #include "fs/daemon/guard.h"
 #include "fs/daemon/log_daemon.h"
@@ -710,6 +711,7 @@ static void report_failure(struct worker *worker, int result)
 static void live(void *argument)
 {
     struct worker *worker = argument;
+    struct long_waits *long_waits = NULL;
     int result = open_device(worker);
     if (result == 0)
         result = make_volume(worker);
@@ -727,11 +729,13 @@ static void live(void *argument)
         result = start(worker);
     if (result == 0) {
         const struct supervision *supervision = worker->context->supervision;
+        long_waits = long_waits_new(&worker->status);
         exports_restore(worker->exports, supervision != NULL ? supervision->depot_exit : -1);
         wait_for_fuse(worker);
     } else {
         report_failure(worker, result);
     }
+    long_waits_free(long_waits);
     control_server_free(worker->control);
     if (worker->volume != NULL) {
         leave(worker);

@@ -210,9 +210,10 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     open_inode_drain(open);
     if (cluster_lock_is_cached(lock, LOCK_EXCLUSIVE)) {
         flush_or_discard(open);
-        open->ahead_first = open->ahead_end = 0; // others may allocate there
-        open->has_aside = false;                 // whoever writes next finds them
+        open->has_aside = false; // whoever writes next finds them
     }
+    if (keep == RIGHT_NONE)
+        open->ahead_first = open->ahead_end = 0; // others may allocate there
     open->has_late_time = atomic_load(&open->pass.modified_ns) != 0;
     open_inode_note_rivals(open);
     if (keep != RIGHT_NONE && was_published)

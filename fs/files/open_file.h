@@ -11,6 +11,7 @@ struct open_file {
     struct open_inode *inode;
     int flags;         // open(2)'s
     bool is_impatient; // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
+    bool writes_whole; // a write of up to 1 MiB fails rather than being short
 };
 
 // Takes over a handle of `inode` (open_inode.handles counts it).

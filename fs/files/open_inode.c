@@ -32,6 +32,7 @@
 
 enum {
     WRITTEN_RANGES_MAX = 4096, // then they are flushed
+    HOLE_BLOCKS_MIN = 16,      // a shorter hole is not worth a transaction and a gap on the LUN
 };
 
 // Longer than between two flushes of times, for which each node needs the file alone for a moment.
@@ -62,6 +63,7 @@ struct open_inode *open_inode_new(struct volume *volume, const struct inode *ino
         open->ticket = open->owed_ticket = journal_block_ticket(&inode->block->journal);
     atomic_store(&open->pass.is_unsettled, open->ticket != 0);
     written_ranges_init(&open->written);
+    TAILQ_INIT(&open->recent_writes);
     block_ranges_init(&open->block_ranges, volume->scheduler);
     inode_table_enter(volume->inodes, open);
     return open;
@@ -116,6 +118,22 @@ void open_inode_trim_ahead(struct open_inode *open)
         return;
     trim_ahead(open, &inode);
     inode_unload(&inode);
+}
+
+void open_inode_trim_hole(struct open_inode *open, struct inode *inode, uint64_t hole_end)
+{
+    if (open == NULL)
+        return;
+    uint64_t size_blocks = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    uint64_t first = open->ahead_first > size_blocks ? open->ahead_first : size_blocks;
+    uint64_t end =
+        hole_end / BLOCK_BYTES < open->ahead_end ? hole_end / BLOCK_BYTES : open->ahead_end;
+    if (first + HOLE_BLOCKS_MIN > end)
+        return;
+    open->ahead_first = end;
+    open->ahead_blocks = 0;
+    open_inode_drain(open);
+    file_blocks_remove(inode, first, end - first);
 }
 
 // With the lock held EXCLUSIVE if anything is to be changed.

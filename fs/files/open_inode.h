@@ -19,6 +19,7 @@
 
 #include "fs/files/block_ranges.h"
 #include "fs/files/page_loans.h"
+#include "fs/files/recent_writes.h"
 #include "fs/files/written_ranges.h"
 #include "fs/lanes/pass.h"
 
@@ -49,6 +50,7 @@ struct open_inode {
     struct pass pass;
     bool is_partly_shown; // the pass has not all of the map
     struct page_loans pages;
+    struct recent_writes recent_writes;
     unsigned cached_handles, writing_handles; // open files of the kernel that are so
 
     struct written_ranges written; // on the device, in the map still unwritten
@@ -70,8 +72,9 @@ struct open_inode {
     unsigned writes_in_flight;        // of these, the ones that hold no lock
     unsigned part_writers;            // writes of parts of blocks: lanes do not write
 
-    uint64_t next_offset;            // where the last write ended
-    uint64_t ahead_blocks;           // how much the last first-write allocated ahead
+    uint64_t next_offset;   // where the last write ended
+    uint64_t stream_offset; // where the writes began that have followed each other up to there
+    uint64_t ahead_blocks;  // how much the last first-write allocated ahead
     uint64_t ahead_first, ahead_end; // blocks allocated ahead behind the size, by this node
     uint64_t rivals_until_ns;        // boot clock: other nodes use the file until then, supposedly
     bool has_aside;       // spare or past blocks (fs/files/copy_on_write.h), as far as known
@@ -89,6 +92,9 @@ void open_inode_put(struct open_inode *open);
 // Gives back what was allocated ahead behind the end. LOCK_INODE is held EXCLUSIVE. If that fails
 // it stays with the file, as after a crash. Waits.
 void open_inode_trim_ahead(struct open_inode *open);
+// The file is about to grow over a hole that ends at byte `hole_end`: gives back what was allocated
+// ahead in it, unless that is little. As above; the inode is loaded, and `open` may be NULL.
+void open_inode_trim_hole(struct open_inode *open, struct inode *inode, uint64_t hole_end);
 // Ends a handle; at the last one everything in memory goes to the inode, what was allocated ahead
 // is given back, and an unlinked file is handed to the reaper. 0, or the first error of a write
 // that was acknowledged and got lost. Waits.

@@ -13,6 +13,7 @@ enum {
     OPCODE_TMPFILE = FUSE_TMPFILE,
     OPCODE_STATX = 52,
     DIRECT_IO_MAPS = 1 << 4, // of the upper 32 feature bits; also 7.39
+    HAS_SYNCFS = 1 << 11,    // likewise; 7.47
 };
 
 // Its first 16 bytes are those of fuse_getattr_in.
@@ -68,6 +69,16 @@ static void translate_readdir(struct fuse_in_header *header, size_t bytes)
         in->fh = FUSE_DIALECT_NO_ATIME;
 }
 
+// No request that libfuse answers without a body is as short.
+static void translate_syncfs(struct fuse_in_header *header, size_t bytes)
+{
+    struct fuse_open_in *in = (struct fuse_open_in *)(header + 1);
+    if (bytes < sizeof(*header) + sizeof(*in))
+        return;
+    header->opcode = FUSE_OPENDIR;
+    in->flags = FUSE_DIALECT_SYNCFS;
+}
+
 static size_t translate_setxattr(struct fuse_in_header *header, size_t bytes)
 {
     struct fuse_setxattr_in *in = (struct fuse_setxattr_in *)(header + 1);
@@ -101,6 +112,9 @@ size_t fuse_dialect_translate(struct fuse_dialect *dialect, void *request, size_
     case FUSE_READDIR:
         translate_readdir(header, bytes);
         return bytes;
+    case FUSE_SYNCFS:
+        translate_syncfs(header, bytes);
+        return bytes;
     case FUSE_SETXATTR:
         return atomic_load(&dialect->has_long_setxattr) ? translate_setxattr(header, bytes) : bytes;
     default:
@@ -128,6 +142,10 @@ void fuse_dialect_amend(struct fuse_dialect *dialect, const void *header, size_t
     if (dialect->maps_direct && (dialect->init_flags_more & DIRECT_IO_MAPS) != 0) {
         init->flags |= FUSE_INIT_EXT;
         init->flags2 |= DIRECT_IO_MAPS;
+    }
+    if ((dialect->init_flags_more & HAS_SYNCFS) != 0) {
+        init->flags |= FUSE_INIT_EXT;
+        init->flags2 |= HAS_SYNCFS;
     }
 }
 

@@ -8,10 +8,11 @@
 //   STATX                      GETATTR of a handle   the handle FUSE_DIALECT_STATX
 //   SETXATTR with more flags   SETXATTR              FUSE_DIALECT_KILL_SGID among its flags
 //   READDIR with O_NOATIME     READDIR               the handle FUSE_DIALECT_NO_ATIME
+//   SYNCFS                     OPENDIR               the flags FUSE_DIALECT_SYNCFS
 //
 // The long SETXATTR comes only if the answer to INIT asks for it, which libfuse cannot; so it is
-// added to the answer on its way out, as is leave to map files that are opened for direct I/O. A
-// kernel that knows none of this sends none of it. Pure.
+// added to the answer on its way out, as are SYNCFS and leave to map files that are opened for
+// direct I/O. A kernel that knows none of this sends none of it. Pure.
 #pragma once
 
 #include <stdatomic.h>
@@ -26,6 +27,7 @@ struct attributes;
 #define FUSE_DIALECT_NO_ATIME ((uint64_t)2)
 
 enum { FUSE_DIALECT_KILL_SGID = 1 << 16 }; // beside XATTR_CREATE and XATTR_REPLACE
+enum { FUSE_DIALECT_SYNCFS = 1 };          // O_WRONLY, with which no directory is opened
 
 // One a connection; zeroed at first. INIT is read and answered before any other request is sent.
 struct fuse_dialect {

@@ -161,7 +161,7 @@ static void wind_down(void *argument)
     fuse_request_wake_gate(server);
     fuse_server_cancel_locks(server);
     while (atomic_load(&server->alive_count) > 0 || !fuse_server_locks_are_idle(server) ||
-           server->recalls_waiting > 0)
+           server->recalls_waiting > 0 || server->is_committing)
         wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
     if (server->keeps_mount) {
         server->config.released(server->config.context);
@@ -392,5 +392,18 @@ void fuse_server_visit_files(const struct fuse_server *server,
     LIST_FOREACH (handle, &server->handles, link) {
         if (handle->file != NULL)
             visit(context, handle->inode, handle->flags);
+    }
+}
+
+void fuse_server_visit_waits(const struct fuse_server *server,
+                             void (*visit)(void *context, const struct fuse_wait *wait),
+                             void *context)
+{
+    struct fuse_request *request;
+    LIST_FOREACH (request, &server->alive, alive) {
+        if (!request->may_take_long)
+            visit(context, &(struct fuse_wait){request->type->name, fuse_request_inode(request),
+                                               request->pid, request->is_at_gate,
+                                               request->coroutine, &request->mark});
     }
 }

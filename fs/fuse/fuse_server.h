@@ -19,10 +19,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct coroutine;
 struct fuse_server;
 struct fuse_state_map;
 struct range_locks;
 struct volume;
+struct wait_mark;
 
 enum { FUSE_SERVER_LANES_MAX = 64 };
 
@@ -92,4 +94,19 @@ void fuse_server_drop_pages(struct fuse_server *server);
 // Core thread: each open file of the mount.
 void fuse_server_visit_files(const struct fuse_server *server,
                              void (*visit)(void *context, uint64_t inode, int flags),
+                             void *context);
+
+// A request that the core has not answered yet.
+struct fuse_wait {
+    const char *operation;
+    uint64_t inode; // of the file, or of the directory with the name
+    uint32_t pid;
+    bool is_at_gate;
+    const struct coroutine *coroutine;
+    struct wait_mark *mark; // fs/locks/lock_waits.h
+};
+
+// Core thread: each of them, but for those that are long by nature.
+void fuse_server_visit_waits(const struct fuse_server *server,
+                             void (*visit)(void *context, const struct fuse_wait *wait),
                              void *context);

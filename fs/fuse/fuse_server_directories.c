@@ -65,11 +65,20 @@ static const struct fuse_request_type read_type = {"readdir", run_read, fuse_rep
                                                    false, NULL};
 static const struct fuse_request_type sync_type = {"fsyncdir", run_sync, NULL, false, NULL};
 
+static void forward_sync(fuse_req_t fuse, fuse_ino_t node)
+{
+    struct fuse_request *request = fuse_request_new(fuse, &sync_type, node, NULL, NULL);
+    if (request != NULL)
+        fuse_request_forward(request);
+}
+
 static void handle_opendir(fuse_req_t fuse, fuse_ino_t node, struct fuse_file_info *info)
 {
-    (void)node;
     info->fh = 0;
-    fuse_reply_open(fuse, info);
+    if (info->flags == FUSE_DIALECT_SYNCFS)
+        forward_sync(fuse, node);
+    else
+        fuse_reply_open(fuse, info);
 }
 
 static void handle_releasedir(fuse_req_t fuse, fuse_ino_t node, struct fuse_file_info *info)
@@ -96,9 +105,7 @@ static void handle_fsyncdir(fuse_req_t fuse, fuse_ino_t node, int data_only,
                             struct fuse_file_info *info)
 {
     (void)data_only, (void)info;
-    struct fuse_request *request = fuse_request_new(fuse, &sync_type, node, NULL, NULL);
-    if (request != NULL)
-        fuse_request_forward(request);
+    forward_sync(fuse, node);
 }
 
 void fuse_server_add_directories(struct fuse_lowlevel_ops *operations)

@@ -254,6 +254,7 @@ static int run_write(struct fuse_request *request)
     open_file_set_flags(file, request->in.data.flags);
     // QEMU locks the images that it uses: a VM's write waits for a full pool, and a copy's fails.
     file->is_impatient = !request->handle->took_locks;
+    file->writes_whole = true; // the kernel turns a short asynchronous write into EIO
     int result = fuse_request_drop_privileges(request);
     if (result != 0)
         return result;

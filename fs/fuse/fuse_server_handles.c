@@ -281,7 +281,12 @@ int fuse_handle_release(struct fuse_server *server, struct fuse_handle *handle)
     // Write-intent records that could not be committed are the next worker's, with this RELEASE.
     if (!handle->has_receipts || volume_check(server->volume) == 0)
         free_record(server, handle->record);
+    bool may_have_written = handle->file != NULL && is_writable(handle);
+    if (may_have_written)
+        operation_flush_for_last_writer(server->volume, handle->file);
     int result = close_file(server, handle);
+    if (may_have_written)
+        fuse_server_commit_soon(server);
     free(handle);
     return result;
 }

@@ -73,7 +73,11 @@ static int drop_set_id(struct fuse_request *request, struct attributes *now)
 
 static int drop_capability(struct fuse_request *request, uint64_t inode)
 {
-    int result = operation_remove_xattr(request->server->volume, inode, FUSE_CAPABILITY_NAME);
+    struct volume *volume = request->server->volume;
+    // An append-only file refuses the removal even of an attribute that it does not have.
+    int result = (int)operation_get_xattr(volume, inode, FUSE_CAPABILITY_NAME, NULL, 0);
+    if (result >= 0)
+        result = operation_remove_xattr(volume, inode, FUSE_CAPABILITY_NAME);
     if (result == -ENODATA)
         result = 0;
     if (result == 0)

@@ -182,6 +182,8 @@ static void handle_ioctl(fuse_req_t fuse, fuse_ino_t node, unsigned command, voi
         forward_set(fuse, node, flags, false, 0);
     } else if (command == FS_IOC_FSSETXATTR && in_bytes >= sizeof(struct fsxattr)) {
         forward_set_extended(fuse, node, in);
+    } else if (command == FITRIM && in_bytes >= sizeof(struct fstrim_range)) {
+        fuse_server_handle_trim(fuse, node, in);
     } else if (!fuse_server_handle_clone(fuse, node, command, info, in, in_bytes)) {
         fuse_reply_err(fuse, ENOTTY);
     }

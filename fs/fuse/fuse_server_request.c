@@ -90,6 +90,7 @@ struct fuse_request *fuse_request_new(fuse_req_t fuse, const struct fuse_request
     request->type = type;
     request->node = node;
     request->who = (struct credentials){who->uid, who->gid, who->umask};
+    request->pid = (uint32_t)who->pid;
     request->name = append(&end, name);
     request->second_name = append(&end, second_name);
     fuse_request_mean(request, node);
@@ -340,10 +341,12 @@ static struct fuse_request *take_in_order(struct fuse_server *server)
 void fuse_request_drain(struct fuse_server *server)
 {
     struct fuse_request *next = take_in_order(server);
+    uint64_t now_ns = environment_boot_ns(server->volume->environment);
     atomic_fetch_add_explicit(&server->core_wakeups, 1, memory_order_relaxed);
     while (next != NULL) {
         struct fuse_request *request = next;
         next = request->next;
+        request->mark.since_ns = now_ns;
         LIST_INSERT_HEAD(&server->alive, request, alive);
         atomic_fetch_add_explicit(&server->alive_count, 1, memory_order_relaxed);
         atomic_fetch_add_explicit(&server->core_requests, 1, memory_order_relaxed);

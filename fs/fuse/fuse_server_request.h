@@ -26,6 +26,7 @@
 #include "fs/fuse/fuse_state.h"
 #include "fs/lanes/lane.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/lock_waits.h"
 #include "fs/locks/range_locks.h"
 #include "fs/operations/operation.h"
 
@@ -89,6 +90,9 @@ struct fuse_request {
     bool is_at_gate;
     bool was_patrolled; // it has been here for a while
     bool is_killed;     // nobody waits for the answer any more
+    bool may_take_long; // and is not reported for it
+    uint32_t pid;
+    struct wait_mark mark;
     const struct fuse_request_type *type;
     fuse_ino_t node;                // of the file or the parent directory
     struct live_inodes_meant meant; // whose lives the nodes of this request are
@@ -236,6 +240,8 @@ struct fuse_server {
     struct wait_queue idle_waiters; // the end, for the last request
     bool is_stopping;
     struct lock_waiters *lock_waiters;
+    bool needs_commit, is_committing; // fuse_server_commit.c
+    uint64_t next_commit_ns;
 
     // Loans (fuse_server_recall.c). Lists: last in, first out.
     bool keeps_pages;   // data may be lent; from the start on
@@ -377,6 +383,8 @@ void fuse_handles_sweep_timer(struct environment_timer *timer);
 void fuse_handle_leave_open(struct fuse_server *server, struct fuse_handle *handle);
 // Core, in a coroutine: ends a handle, whether the kernel asked or the mount is gone.
 int fuse_handle_release(struct fuse_server *server, struct fuse_handle *handle);
+// Core: a file that may have been written was closed. Does not wait.
+void fuse_server_commit_soon(struct fuse_server *server);
 // Core: a file's mode is `mode` now; its handles here take note of set-id bits.
 void fuse_handles_note_mode(struct fuse_server *server, uint64_t inode, mode_t mode);
 // The same for the capabilities of a program, which are this attribute.
@@ -435,3 +443,5 @@ void fuse_server_add_lanes(struct fuse_lowlevel_ops *operations);
 // An ioctl that is about clones: false if it is not.
 bool fuse_server_handle_clone(fuse_req_t fuse, fuse_ino_t node, unsigned command,
                               struct fuse_file_info *info, const void *in, size_t in_bytes);
+// FITRIM; `in` is a struct fstrim_range.
+void fuse_server_handle_trim(fuse_req_t fuse, fuse_ino_t node, const void *in);

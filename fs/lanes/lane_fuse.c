@@ -58,6 +58,15 @@ static bool needs_order(bool is_page, ssize_t result)
     return is_page && result == 0;
 }
 
+// QEMU finds the alignment of O_DIRECT by ever longer reads at offset 0, and assumes 4096 if one
+// byte works. Only these are refused: programs may rely on other unaligned direct I/O.
+static bool is_misaligned_probe(const struct fuse_server *server, const struct fuse_file_info *info,
+                                off_t offset, size_t length)
+{
+    return offset == 0 && length < server->lane_volume.sector_bytes &&
+           (info->flags & O_DIRECT) != 0 && !fills_pages(info);
+}
+
 static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t offset,
                         struct fuse_file_info *info)
 {
@@ -67,10 +76,12 @@ static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t o
     ssize_t result;
     bool is_page = fills_pages(info);
     unsigned kind = is_page && fuse_server_of(fuse)->keeps_pages ? PASS_FILL : PASS_READ;
-    if (has_pass(handle) && lane != NULL &&
-        lane_read(lane, handle->pass, kind, (info->flags & O_NOATIME) == 0, (uint64_t)offset,
-                  length, &data, &result) &&
-        !is_for_successor(fuse_server_of(fuse), result) && !needs_order(is_page, result))
+    if (is_misaligned_probe(fuse_server_of(fuse), info, offset, length))
+        fuse_reply_err(fuse, EINVAL);
+    else if (has_pass(handle) && lane != NULL &&
+             lane_read(lane, handle->pass, kind, (info->flags & O_NOATIME) == 0, (uint64_t)offset,
+                       length, &data, &result) &&
+             !is_for_successor(fuse_server_of(fuse), result) && !needs_order(is_page, result))
         answer_data(fuse, data, result);
     else
         fuse_files_forward_read(fuse, node, (uint64_t)offset, length, info, is_page);

@@ -30,6 +30,7 @@ static int wait_for_turn(struct cluster_lock *lock, struct lock_waiter *waiter)
     if (waiter->is_interruptible)
         TAILQ_INSERT_TAIL(&lock->table->interruptible, waiter, interruptible_link);
     lock->waiter_count++;
+    cluster_lock_note_wait(lock, &waiter->mark);
     cluster_lock_pump(lock); // may serve us at once
     if (!waiter->is_done) {
         waiter->is_asleep = true;

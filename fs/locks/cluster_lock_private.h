@@ -11,6 +11,7 @@
 
 #include "fs/base/coroutine.h"
 #include "fs/locks/lock_service.h"
+#include "fs/locks/lock_waits.h"
 #include "fs/volume/volume.h"
 
 struct demotion_round;
@@ -28,6 +29,7 @@ struct lock_waiter {
     bool is_kernel_read, is_kernel_write;
     bool is_asleep; // else it is still on its way into the wait
     bool is_done;
+    struct wait_mark mark;
 };
 
 struct lock_key {
@@ -65,6 +67,11 @@ struct cluster_lock {
     bool was_read_behind;  // some did: what they read may be kept by the kernel after all
     unsigned recall_holds; // shared holds of those who call in, or wait to
     void *object;
+    // For lock_waits.c.
+    LIST_ENTRY(cluster_lock) contended_link;
+    bool is_contended;
+    struct wait_mark callback_mark; // while is_called_back
+    const char *last_holder;
 };
 
 struct idle_locks {
@@ -80,6 +87,7 @@ struct lock_table {
     struct cluster_lock *by_cookie;
     struct idle_locks idle, idle_opens; // LOCK_OPEN apart: it is to push no inode out of the cache
     TAILQ_HEAD(interruptible_list, lock_waiter) interruptible;
+    LIST_HEAD(, cluster_lock) contended; // those that have had a wait since the last report
     uint64_t next_cookie;
     unsigned demoting_count;
     struct demotion_round *round; // still takes locks (lock_demotion.c)
@@ -115,6 +123,8 @@ void cluster_lock_ask(struct cluster_lock *lock, enum lock_right right, bool no_
 void cluster_lock_fail_waiters(struct cluster_lock *lock, int error);
 // Something changed that lock_table_wait_change waits for.
 void lock_table_note_change(struct lock_table *table);
+// A wait for the lock begins, here or on another node.
+void cluster_lock_note_wait(struct cluster_lock *lock, struct wait_mark *mark);
 // 0: the lock has none any more.
 void cluster_lock_set_cookie(struct cluster_lock *lock, uint64_t cookie);
 

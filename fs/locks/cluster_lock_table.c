@@ -57,6 +57,8 @@ static void lock_free(struct cluster_lock *lock)
     }
     if (lock->cookie != 0)
         HASH_DELETE(by_cookie, table->by_cookie, lock);
+    if (lock->is_contended)
+        LIST_REMOVE(lock, contended_link);
     HASH_DELETE(by_key, table->by_key, lock);
     free(lock);
 }

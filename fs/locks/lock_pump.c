@@ -71,6 +71,7 @@ static void on_denied(struct lock_service_client *client, uint64_t cookie, int e
     if (error == -EAGAIN)
         fail_tries(lock);
     else if (error == -EDEADLK && !lock->is_blocking && lock->right != RIGHT_NONE) {
+        cluster_lock_note_wait(lock, &lock->callback_mark);
         lock->is_blocking = lock->is_called_back =
             true; // the other upgrader waits for what we keep
         lock->keep = RIGHT_NONE;
@@ -86,6 +87,8 @@ static void on_blocking(struct lock_service_client *client, uint64_t cookie, enu
     if (!lock_type_of((uint32_t)lock->key.type)->yields)
         return;
     lock->keep = lock_right_kept(lock->is_blocking ? lock->keep : lock->right, keep);
+    if (!lock->is_blocking || !lock->is_called_back)
+        cluster_lock_note_wait(lock, &lock->callback_mark);
     lock->is_blocking = lock->is_called_back = true;
     if (lock->wanted != RIGHT_NONE && !lock->is_cancelled) {
         lock->is_cancelled = true;
@@ -98,9 +101,12 @@ const struct lock_service_client cluster_lock_client = {on_granted, on_denied, o
 
 // --- the pump --------------------------------------------------------------------------------
 
-static void hold(struct cluster_lock *lock, enum lock_mode mode)
+static void hold(struct cluster_lock *lock, const struct lock_waiter *waiter)
 {
-    if (mode == LOCK_SHARED)
+    const struct coroutine *holder =
+        waiter->coroutine != NULL ? waiter->coroutine : coroutine_current(scheduler_of(lock));
+    lock->last_holder = holder != NULL ? coroutine_name(holder) : "the daemon";
+    if (waiter->mode == LOCK_SHARED)
         lock->shared_holders++;
     else
         lock->has_exclusive_holder = true;
@@ -132,7 +138,7 @@ bool cluster_lock_take(struct cluster_lock *lock, const struct lock_waiter *wait
     if (!suffices(lock, waiter) || lock->is_demoting || lock->wanted != RIGHT_NONE ||
         is_in_the_way || !is_compatible_locally(lock, mode))
         return false;
-    hold(lock, mode);
+    hold(lock, waiter);
     return true;
 }
 
@@ -189,7 +195,7 @@ void cluster_lock_let_in(struct cluster_lock *lock)
             continue;
         if (waiter->is_kernel_read)
             lock->was_read_behind = lock->is_recalling_pages = true;
-        hold(lock, waiter->mode);
+        hold(lock, waiter);
         cluster_lock_finish_waiter(lock, waiter, 0);
     }
 }

@@ -138,10 +138,16 @@ int operation_release(struct volume *volume, struct open_file *file);
 void operation_note_opened(struct volume *volume, struct open_file *file, bool is_cached);
 void operation_note_closed(struct volume *volume, struct open_file *file, bool is_cached);
 
+// Before operation_note_closed of a writable file: if only readers keep it open, what was written
+// goes into the journal now, as at the last close. After an error it is still in memory.
+void operation_flush_for_last_writer(struct volume *volume, struct open_file *file);
+// Makes all files durable that no writer has open, and leaves open files alone.
+int operation_sync_closed_files(struct volume *volume);
+
 // The slow paths of data: holes, unwritten extents, inline files, no lock held, partial blocks.
 // Buffers are aligned for I/O and have room for whole blocks around the range; see fs/lanes/pass.h
 // for the path that needs none of this. Return bytes, short only at the end of file (read) or on a
-// full volume (write).
+// full volume (write, unless the file's `writes_whole`).
 ssize_t operation_read(struct volume *volume, struct open_file *file, uint64_t offset, void *buffer,
                        size_t length);
 // The same for pages that the kernel fills: on a mount that lends them it keeps them until they are

@@ -350,9 +350,15 @@ int operation_allocate(struct volume *volume, struct open_file *file, int mode, 
         return result;
     written_ranges_init(&a.given);
     result = open_inode_is_shut_out(a.open, &inode) ? -EBUSY : check_protection(&inode, mode);
+    struct recent_write zeros = {.is_added = false};
+    if (result == 0 && takes_away(mode) && a.open->pages.mappers > 0)
+        recent_writes_add(&a.open->recent_writes, &zeros, offset, NULL, length);
     if (result == 0)
         result = allocate_loaded(&a, mode);
     written_ranges_deinit(&a.given);
     live_inode_release(&inode, &set);
+    if (result == 0 && zeros.is_added)
+        result = page_loans_written(&a.open->pages, volume->locks, a.open->number, offset, length);
+    recent_writes_remove(&a.open->recent_writes, &zeros);
     return result;
 }

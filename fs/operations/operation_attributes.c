@@ -227,6 +227,13 @@ static int check_disk(const struct inode *inode, const struct open_inode *open, 
     return is_cut || open_inode_is_shut_out(open, inode) ? -EBUSY : 0;
 }
 
+static int set_size(struct inode *inode, struct open_inode *open, uint64_t size)
+{
+    if (size <= FORMAT_FILE_BYTES_MAX)
+        open_inode_trim_hole(open, inode, size);
+    return file_size_set(inode, open, size);
+}
+
 static int set_attributes(struct inode *inode, const struct attributes *wanted, unsigned fields)
 {
     struct attribute_change change = {.inode = inode, .wanted = wanted, .fields = fields};
@@ -238,7 +245,7 @@ static int set_attributes(struct inode *inode, const struct attributes *wanted, 
     if (result == 0 && (fields & SET_PROTECTION) != 0 && !SABOTAGE(protect_skip_drain))
         open_inode_drain(open); // lanes write no more before they are let in anew
     if (result == 0 && (fields & SET_SIZE) != 0)
-        result = file_size_set(inode, open, (uint64_t)wanted->stat.st_size);
+        result = set_size(inode, open, (uint64_t)wanted->stat.st_size);
     // No field at all is chown(-1, -1), which moves the time of the last change.
     bool is_size_alone = fields != 0 && (fields & ~(unsigned)(SET_SIZE | SET_SIZE_OF_IMAGE)) == 0;
     if (result != 0 || is_size_alone)

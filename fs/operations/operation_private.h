@@ -74,3 +74,7 @@ ssize_t operation_read_locked(struct open_file *file, struct inode *inode, uint6
 // Before a look into the directory, with no lock held: gets its next files if that is due
 // (fs/files/look_ahead.h). Waits.
 void operation_look_ahead(struct volume *volume, uint64_t number);
+
+// Whether a name of this file may be removed or replaced: 0, or -EBUSY, which is logged, while it
+// is the disk of a VM (rule 12).
+int operation_check_removable(const struct inode *inode);

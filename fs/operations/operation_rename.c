@@ -275,7 +275,7 @@ static int check_replaced(struct renaming *r)
     if (is_directory(&r->from) != is_directory(&r->to))
         return is_directory(&r->to) ? -EISDIR : -ENOTDIR;
     if (!is_directory(&r->to))
-        return 0;
+        return operation_check_removable(&r->to.inode);
     int is_empty = directory_is_empty(&r->to.inode);
     if (is_empty < 0)
         return is_empty;

@@ -110,6 +110,20 @@ int operation_sync_file(struct volume *volume, struct open_file *file, bool data
     return result;
 }
 
+void operation_flush_for_last_writer(struct volume *volume, struct open_file *file)
+{
+    struct open_inode *open = file->inode;
+    if (open->writing_handles == 1 && open->handles > 1 && needs_flush(open, true) &&
+        transaction_check_writable(volume) == 0)
+        open_inode_flush_unlocked(open);
+}
+
+int operation_sync_closed_files(struct volume *volume)
+{
+    return transaction_check_writable(volume) != 0 ? volume_check(volume)
+                                                   : journal_sync(volume->journal);
+}
+
 int operation_sync_volume(struct volume *volume)
 {
     if (transaction_check_writable(volume) != 0)

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fs/base/log.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/reaper.h"
@@ -53,6 +54,17 @@ static int run_unlink(struct unlinking *u)
 
 // --- checks ----------------------------------------------------------------------------------
 
+int operation_check_removable(const struct inode *inode)
+{
+    struct disk_claim claim;
+    if (!inode_is_regular(inode) || !inode_is_claimed(inode))
+        return 0;
+    inode_get_claim(inode, &claim);
+    log_notice(inode->volume->log, "inode %llu is the disk of a VM on node %u: not removed",
+               (unsigned long long)inode->number, claim.node_id);
+    return -EBUSY;
+}
+
 static int check_child(struct unlinking *u)
 {
     bool is_directory = inode_is_directory(&u->child);
@@ -61,7 +73,7 @@ static int check_child(struct unlinking *u)
     if (is_directory != u->is_directory)
         return is_directory ? -EISDIR : -ENOTDIR;
     if (!is_directory)
-        return 0;
+        return operation_check_removable(&u->child);
     int is_empty = directory_is_empty(&u->child);
     if (is_empty < 0)
         return is_empty;

@@ -38,6 +38,7 @@ enum {
     AHEAD_BLOCKS_MIN = 256,   // 1 MiB
     AHEAD_BLOCKS_MAX = 16384, // 64 MiB
     AHEAD_GROWTH = 4,
+    AHEAD_INSIDE_SHARE = 10, // of the stream so far
 };
 
 // One round of a write, at most PIECE_BYTES_MAX long.
@@ -51,11 +52,11 @@ struct writing {
     uint64_t first_block, end_block;
     uint64_t size; // of the file before it
     struct block_range range;
-    bool is_impatient; // as its open_file
-    bool is_page;      // written back by the kernel
-    bool is_part;      // of blocks: lanes are kept out
-    bool is_growing;   // the file
-    bool is_unlocked;  // the lock went before the data
+    bool is_impatient, is_whole; // as its open_file
+    bool is_page;                // written back by the kernel
+    bool is_part;                // of blocks: lanes are kept out
+    bool is_growing;             // the file
+    bool is_unlocked;            // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;
     uint8_t *bounce; // whole blocks, if the data are not
@@ -77,6 +78,14 @@ static uint64_t next_ahead(struct open_inode *open)
     wanted = wanted < most ? wanted : most;
     open->ahead_blocks = wanted > AHEAD_BLOCKS_MIN ? wanted : AHEAD_BLOCKS_MIN;
     return open->ahead_blocks;
+}
+
+// Blocks inside the file are never given back, so a stream there gets only a share of its length.
+static uint64_t ahead_inside(const struct writing *w)
+{
+    uint64_t share = (w->offset - w->open->stream_offset) / BLOCK_BYTES / AHEAD_INSIDE_SHARE;
+    share -= share < AHEAD_BLOCKS_MIN ? share : AHEAD_BLOCKS_MIN; // the caller rounds up
+    return share < AHEAD_BLOCKS_MAX ? share : AHEAD_BLOCKS_MAX;
 }
 
 // Inside a machine's disk blocks come from spare ones: it waits for one commit when many of these
@@ -116,12 +125,14 @@ static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed,
     uint64_t wanted = needed;
     if (allocator_is_short(open->volume))
         return needed;
-    if (w->offset == open->next_offset && w->offset > 0 && !takes_spare(w)) {
+    bool goes_on = w->offset == open->next_offset && w->offset > 0 && !takes_spare(w);
+    if (goes_on && w->is_growing) {
         wanted = next_ahead(open);
     } else if (!w->is_growing) {
         // Inside the file, up to a multiple: what is written next to it later finds its place.
         uint64_t size_blocks = w->size / BLOCK_BYTES;
-        uint64_t end = (block / AHEAD_BLOCKS_MIN + 1) * AHEAD_BLOCKS_MIN;
+        uint64_t last = goes_on ? block + needed - 1 + ahead_inside(w) : block;
+        uint64_t end = (last / AHEAD_BLOCKS_MIN + 1) * AHEAD_BLOCKS_MIN;
         wanted = (end < size_blocks ? end : size_blocks) - block;
     }
     if (wanted < needed || wanted > FORMAT_BLOCK_COUNT_MAX)
@@ -132,7 +143,7 @@ static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed,
 static void note_ahead(struct writing *w, uint64_t first, uint64_t end)
 {
     struct open_inode *open = w->open;
-    if (end <= w->end_block)
+    if (end <= w->end_block && !(w->is_whole && w->is_growing)) // such a write may still fail
         return;
     if (open->ahead_end == 0 || first < open->ahead_first)
         open->ahead_first = first;
@@ -190,7 +201,7 @@ static void take_run(struct writing *w, const struct extent *run)
 // The volume is full behind the runs so far, or a quota used up.
 static int shorten(struct writing *w, uint64_t end_block, int error)
 {
-    if (end_block * BLOCK_BYTES <= w->offset)
+    if (end_block * BLOCK_BYTES <= w->offset || (error != 0 && w->is_whole))
         return error;
     w->end_block = end_block;
     w->length = end_block * BLOCK_BYTES - w->offset;
@@ -364,6 +375,8 @@ static void note_written(struct writing *w)
     }
     open_inode_note_write(open);
     note_mtime(w, atomic_load(&open->pass.modified_ns));
+    if (w->offset != open->next_offset)
+        open->stream_offset = w->offset;
     open->next_offset = end_of(w);
 }
 
@@ -466,6 +479,7 @@ static int write_blocks(struct writing *w)
     w->end_block = (end_of(w) + BLOCK_BYTES - 1) / BLOCK_BYTES;
     w->size = open_inode_size(w->open, &w->inode);
     w->is_growing = end_of(w) > w->size;
+    open_inode_trim_hole(w->open, &w->inode, w->offset);
     int result = open_inode_publish(w->open, &w->inode, w->first_block, w->end_block);
     if (result != 0)
         return result;
@@ -483,6 +497,7 @@ static int write_inline(struct writing *w)
         return result;
     note_mtime(w, resume_time_ns(inode_time(&w->inode, INODE_MODIFIED)));
     pass_grow(&w->open->pass, inode_size(&w->inode));
+    w->open->stream_offset = 0;
     w->open->next_offset = end_of(w);
     return 0;
 }
@@ -522,7 +537,7 @@ static int place(struct writing *w, const struct open_file *file, uint64_t offse
     if (appends && progress != NULL && progress->append_offset == 0)
         progress->append_offset = offset + 1;
     w->offset = offset;
-    uint64_t room = PIECE_BYTES_MAX - w->offset % BLOCK_BYTES;
+    uint64_t room = PIECE_BYTES_MAX - (w->is_whole ? 0 : w->offset % BLOCK_BYTES);
     uint64_t to_size = w->offset < size ? size - w->offset : 0;
     if (w->is_page && room > to_size)
         room = to_size;
@@ -532,13 +547,31 @@ static int place(struct writing *w, const struct open_file *file, uint64_t offse
     return check_protection(w, appends);
 }
 
-// Bytes written; the rest is for the next round.
-static ssize_t write_round(struct open_file *file, bool is_page, uint64_t *offset,
+// A write and a page that is written back both take their place in the order under the lock.
+static int write_in_order(struct writing *w, struct recent_write *recent)
+{
+    struct recent_writes *writes = &w->open->recent_writes;
+    uint8_t *merged = NULL;
+    if (w->is_page)
+        merged = recent_writes_apply(writes, w->offset, w->data, w->length);
+    else
+        recent_writes_add(writes, recent, w->offset, w->data, w->length);
+    w->data = merged != NULL ? merged : w->data;
+    int result = write_locked(w);
+    free(merged);
+    return result;
+}
+
+// Bytes written; the rest is for the next round. `recent` is the caller's to remove; NULL: these
+// are pages that the kernel writes back.
+static ssize_t write_round(struct open_file *file, struct recent_write *recent, uint64_t *offset,
                            const uint8_t *data, size_t length)
 {
+    bool is_page = recent == NULL;
     struct writing *w = calloc(1, sizeof(*w));
     CHECK(w != NULL);
     w->is_impatient = file->is_impatient;
+    w->is_whole = file->writes_whole && !is_page;
     w->open = file->inode;
     w->data = data;
     w->is_page = is_page;
@@ -548,7 +581,7 @@ static ssize_t write_round(struct open_file *file, bool is_page, uint64_t *offse
     if (result == 0) {
         result = place(w, file, *offset, length);
         if (result == 0 && w->length > 0)
-            result = write_locked(w);
+            result = write_in_order(w, recent);
         if (!w->is_unlocked)
             live_inode_release(&w->inode, &w->set);
     }
@@ -567,7 +600,7 @@ ssize_t operation_write_pages(struct volume *volume, struct open_file *file, uin
         return result;
     while (done < length) {
         ssize_t written =
-            write_round(file, true, &offset, (const uint8_t *)buffer + done, length - done);
+            write_round(file, NULL, &offset, (const uint8_t *)buffer + done, length - done);
         if (written < 0)
             return written;
         if (written == 0)
@@ -582,11 +615,12 @@ static ssize_t write_and_tell(struct open_file *file, uint64_t *offset, const ui
                               size_t length)
 {
     struct open_inode *open = file->inode;
-    ssize_t written = write_round(file, false, offset, data, length);
-    if (written <= 0)
-        return written;
-    int result = page_loans_written(&open->pages, open->volume->locks, open->number,
-                                    *offset - (uint64_t)written, (uint64_t)written);
+    struct recent_write recent = {.is_added = false};
+    ssize_t written = write_round(file, &recent, offset, data, length);
+    int result = written <= 0 ? 0
+                              : page_loans_written(&open->pages, open->volume->locks, open->number,
+                                                   *offset - (uint64_t)written, (uint64_t)written);
+    recent_writes_remove(&open->recent_writes, &recent);
     return result != 0 ? result : written;
 }
 
@@ -605,8 +639,10 @@ ssize_t operation_write(struct volume *volume, struct open_file *file, uint64_t 
     while (done < length) {
         ssize_t written =
             write_and_tell(file, &offset, (const uint8_t *)buffer + done, length - done);
+        // Shared blocks take several rounds. An append that has begun could not be repeated.
+        bool may_be_short = !file->writes_whole || (file->flags & O_APPEND) != 0;
         if (written < 0)
-            return done > 0 ? (ssize_t)done : written;
+            return done > 0 && may_be_short ? (ssize_t)done : written;
         done += (size_t)written;
     }
     return (ssize_t)done;

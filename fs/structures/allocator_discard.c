@@ -42,6 +42,7 @@ struct discarder {
     bool is_in_flight; // ... it is on its way to the LUN
     uint32_t group;    // its group
     struct trim_status trim;
+    uint32_t trim_end; // the first group that is left out
     bool trim_stops;
 };
 
@@ -362,7 +363,8 @@ static void trim(void *argument)
     struct volume *volume = volume_of(discarder);
     struct trim_status *status = &discarder->trim;
     int result = 0;
-    for (; status->group < volume->geometry.ag_count && result == 0 && trim_goes_on(discarder);
+    for (; status->group < volume->geometry.ag_count && status->group < discarder->trim_end &&
+           result == 0 && trim_goes_on(discarder);
          status->group++)
         result = trim_group(discarder, status->group);
     status->ended = result != 0                 ? result
@@ -375,12 +377,18 @@ static void trim(void *argument)
 
 int trim_start(struct volume *volume)
 {
+    return trim_start_groups(volume, 0, UINT32_MAX);
+}
+
+int trim_start_groups(struct volume *volume, uint32_t first, uint32_t end)
+{
     struct discarder *discarder = volume->allocator->discarder;
     if (volume->journal == NULL || discarder->is_stopped)
         return -EROFS;
     if (discarder->trim.is_running)
         return -EALREADY;
-    discarder->trim = (struct trim_status){.is_running = true};
+    discarder->trim = (struct trim_status){.is_running = true, .group = first};
+    discarder->trim_end = end;
     discarder->trim_stops = false;
     coroutine_start(volume->scheduler, "trim", trim, discarder);
     return 0;

@@ -44,5 +44,7 @@ struct trim_status {
 // Begins to give back all free space, also in groups that others use. 0; -EALREADY: one is under
 // way; -EROFS; -EOPNOTSUPP: the LUN takes no discards.
 int trim_start(struct volume *volume);
+// The same for the groups from `first` to before `end`.
+int trim_start_groups(struct volume *volume, uint32_t first, uint32_t end);
 void trim_stop(struct volume *volume); // soon
 void trim_status_get(const struct volume *volume, struct trim_status *status);

@@ -16,9 +16,11 @@ static const struct tool_verb verbs[] = {
      "  lunfs nodes /vm\n"
      "  lunfs nodes UUID=0b9c2d4e-...\n",
      tool_nodes},
-    {"locks", "MOUNT [--all] [--json]", "shows who has which file open or locked, and who waits",
+    {"locks", "MOUNT [--all] [--waiters] [--json]",
+     "shows who has which file open or locked, and who waits",
      "  lunfs locks /vm\n"
-     "  lunfs locks /vm --all        also rights that are merely kept\n",
+     "  lunfs locks /vm --all        also rights that are merely kept\n"
+     "  lunfs locks /vm --waiters    who waits for whom on this node, and since when\n",
      tool_locks},
     {"df", "MOUNT|DEVICE [--all] [--json]", "shows free space",
      "  lunfs df /vm\n"

@@ -63,7 +63,7 @@ int tool_usage(const struct tool_verb *verb, bool was_asked);
 struct json_object;
 
 struct tool_options {
-    bool json, all, yes, scramble, zeroed, force;
+    bool json, all, yes, scramble, zeroed, force, waiters;
     const char *timeout; // of --timeout; NULL: not given
     const char *rate;    // of --rate; likewise
     int argument_count;

@@ -28,6 +28,24 @@ static void print_lock(struct json_object *lock)
            tool_flag(lock, "waiting") ? tool_text(lock, "requested") : "-", detail.bytes);
 }
 
+static void print_locks(struct json_object *result)
+{
+    printf("%-10s %12s  %7s  %-6s %-7s\n", "lock", "id", "node id", "holds", "wants");
+    for (unsigned i = 0; i < tool_count(result, "locks"); i++)
+        print_lock(tool_element(result, "locks", i));
+}
+
+static void print_waiters(struct json_object *result)
+{
+    if (tool_count(result, "waiters") == 0)
+        puts("nothing waits on this node");
+    for (unsigned i = 0; i < tool_count(result, "waiters"); i++) {
+        struct json_object *wait = tool_element(result, "waiters", i);
+        printf("%7.1f s  %s waits for %s\n", (double)tool_number(wait, "waited_ms") / 1000,
+               tool_text(wait, "waiter"), tool_text(wait, "waits_for"));
+    }
+}
+
 int tool_locks(const struct tool_verb *verb, int argc, char **argv)
 {
     struct tool_options options;
@@ -40,15 +58,17 @@ int tool_locks(const struct tool_verb *verb, int argc, char **argv)
                          "%s is not mounted on this node: locks live in the daemons", target.name);
     struct json_object *arguments = json_object_new_object();
     status_add_flag(arguments, "all", options.all);
+    status_add_flag(arguments, "waiters", options.waiters);
     struct json_object *result = tool_target_ask(&target, "locks", arguments);
     json_object_put(arguments);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
     if (options.json)
         return tool_print_json(result);
-    printf("%-10s %12s  %7s  %-6s %-7s\n", "lock", "id", "node id", "holds", "wants");
-    for (unsigned i = 0; i < tool_count(result, "locks"); i++)
-        print_lock(tool_element(result, "locks", i));
+    if (options.waiters)
+        print_waiters(result);
+    else
+        print_locks(result);
     if (tool_flag(result, "truncated"))
         printf("... %llu in all\n", tool_number(result, "count"));
     json_object_put(result);

@@ -26,6 +26,8 @@ int tool_parse(const struct tool_verb *verb, int argc, char **argv, int least, i
             options->scramble = true;
         else if (strcmp(argv[i], "--force") == 0)
             options->force = true;
+        else if (strcmp(argv[i], "--waiters") == 0 && strcmp(verb->name, "locks") == 0)
+            options->waiters = true;
         else if (strcmp(argv[i], "--timeout") == 0 && i + 1 < argc)
             options->timeout = argv[++i];
         else if (strcmp(argv[i], "--rate") == 0 && i + 1 < argc)

@@ -115,6 +115,26 @@ static void test_maps_direct(void **state)
     assert_int_equal(negotiate_more(false, FUSE_INIT_EXT), 0);
 }
 
+static void test_syncfs(void **state)
+{
+    enum { HAS_SYNCFS = 1 << 11 }; // bit 43 of <linux/fuse.h>, protocol 7.47
+    struct fuse_init_in in = {
+        .major = 7, .minor = 47, .flags = FUSE_INIT_EXT, .flags2 = HAS_SYNCFS};
+    struct fuse_out_header header = {.unique = 7};
+    struct fuse_init_out out = {.major = 7, .minor = 38};
+    struct fuse_syncfs_in sync = {0};
+    struct fuse_dialect dialect = {0};
+    (void)state;
+    fuse_dialect_translate(&dialect, &request, begin(FUSE_INIT, &in, sizeof(in), NULL, 0));
+    fuse_dialect_amend(&dialect, &header, sizeof(header), &out, sizeof(out));
+    assert_int_equal(out.flags, FUSE_INIT_EXT);
+    assert_int_equal(out.flags2, HAS_SYNCFS);
+    size_t length = begin(FUSE_SYNCFS, &sync, sizeof(sync), NULL, 0);
+    assert_int_equal(fuse_dialect_translate(&dialect, &request, length), length);
+    assert_int_equal(request.header.opcode, FUSE_OPENDIR);
+    assert_int_equal(((struct fuse_open_in *)body_of_request())->flags, FUSE_DIALECT_SYNCFS);
+}
+
 static void expect_short(struct fuse_dialect *dialect, uint32_t more_flags, uint32_t expected)
 {
     struct fuse_setxattr_in in = {.size = 3, .flags = 2, .setxattr_flags = more_flags};
@@ -185,7 +205,7 @@ int main(void)
         cmocka_unit_test(test_tmpfile),      cmocka_unit_test(test_statx),
         cmocka_unit_test(test_init),         cmocka_unit_test(test_maps_direct),
         cmocka_unit_test(test_setxattr),     cmocka_unit_test(test_cut_off),
-        cmocka_unit_test(test_statx_answer),
+        cmocka_unit_test(test_statx_answer), cmocka_unit_test(test_syncfs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

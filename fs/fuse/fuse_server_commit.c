@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// Makes files durable soon after their last writer has closed them. Most kernels do not pass
+// sync(2) and syncfs(2) on to FUSE, so `cp; sync` would otherwise be safe only after 5 s.
+//
+// The first close after a quiet time starts a commit at once. Further ones share a commit, and
+// commits begin 100 ms apart at least, so that unpacking many small files does not flush the LUN
+// for each.
+#include "fs/fuse/fuse_server_request.h"
+
+#include "fs/base/environment.h"
+#include "fs/volume/volume.h"
+
+static const uint64_t commit_gap_ns = 100000000;
+static const uint64_t stop_poll_ns = 10000000;
+
+static void wait_for_gap(struct fuse_server *server)
+{
+    struct environment *environment = server->volume->environment;
+    while (!server->is_stopping && environment_boot_ns(environment) < server->next_commit_ns)
+        environment_sleep(environment, stop_poll_ns);
+    server->next_commit_ns = environment_boot_ns(environment) + commit_gap_ns;
+}
+
+// A failure has ended the volume or shows at the next fsync. An unmount commits by itself.
+static void commit_closed_files(void *argument)
+{
+    struct fuse_server *server = argument;
+    while (server->needs_commit && !server->is_stopping) {
+        wait_for_gap(server);
+        server->needs_commit = false;
+        if (!server->is_stopping)
+            operation_sync_closed_files(server->volume);
+    }
+    server->is_committing = false;
+    wait_queue_wake_all(server->volume->scheduler, &server->idle_waiters);
+}
+
+void fuse_server_commit_soon(struct fuse_server *server)
+{
+    server->needs_commit = true;
+    if (server->is_committing || server->is_stopping)
+        return;
+    server->is_committing = true;
+    coroutine_start(server->volume->scheduler, "commit of closed files", commit_closed_files,
+                    server);
+}

@@ -144,6 +144,15 @@ void operation_flush_for_last_writer(struct volume *volume, struct open_file *fi
 // Makes all files durable that no writer has open, and leaves open files alone.
 int operation_sync_closed_files(struct volume *volume);
 
+struct trim_request {
+    uint64_t offset, length; // on the volume, in bytes
+    bool (*must_give_up)(void *context);
+    void *context;
+};
+// Discards the free space of the groups that begin in the range, so that adjacent ranges cover each
+// group once. A trim that is under way ends first. -EINVAL: the range is empty or outside; -EINTR.
+int operation_trim(struct volume *volume, const struct trim_request *request, uint64_t *bytes);
+
 // The slow paths of data: holes, unwritten extents, inline files, no lock held, partial blocks.
 // Buffers are aligned for I/O and have room for whole blocks around the range; see fs/lanes/pass.h
 // for the path that needs none of this. Return bytes, short only at the end of file (read) or on a

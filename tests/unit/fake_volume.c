@@ -574,6 +574,25 @@ int operation_sync_volume(struct volume *volume)
     return 0;
 }
 
+// All that it holds is in memory, so there is nothing to commit or to discard.
+void operation_flush_for_last_writer(struct volume *volume, struct open_file *file)
+{
+    (void)volume, (void)file;
+}
+
+int operation_sync_closed_files(struct volume *volume)
+{
+    (void)volume;
+    return 0;
+}
+
+int operation_trim(struct volume *volume, const struct trim_request *request, uint64_t *bytes)
+{
+    (void)volume, (void)request;
+    *bytes = 0;
+    return -EOPNOTSUPP;
+}
+
 bool operation_is_access_due(struct volume *volume, const struct attributes *of)
 {
     (void)volume, (void)of;

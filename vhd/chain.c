@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fs/base/error.h"
+#include "fs/base/memory.h"
 #include "vhd/image_private.h"
 
 // --- is it the right one? --------------------------------------------------------------------
@@ -36,7 +37,7 @@ static int check_vhd(const struct vhd_image *image, const struct vhd_image *pare
         return -ERROR_IMAGE_PARENT_CHANGED;
     }
     if ((flags & VHD_CHAIN_SAME_UUID) || be32_get(header->parent_time_s) == 0 ||
-        parent->file->modified_s == wanted_s)
+        vhd_footer_is_xen(&image->vhd.footer) || parent->file->modified_s == wanted_s)
         return 0;
     text_add(why,
              "%s was last changed %lld s %s the time that %s has noted of it; if only its time is "
@@ -74,13 +75,37 @@ static bool is_in_chain(const struct chain *chain, const struct vhd_file *file)
     return false;
 }
 
+static bool has_raw_parent(const struct vhd_image *image)
+{
+    const struct vhd_vhd *vhd = &image->vhd;
+    return image->format == VHD_FORMAT_VHD && vhd_footer_is_xen(&vhd->footer) &&
+           memory_is_zero(vhd->header.parent_uuid, sizeof(vhd->header.parent_uuid));
+}
+
+const char *vhd_opener_error_text(int error)
+{
+    switch (-error) {
+    case EXDEV:
+        return "it lies in another volume";
+    case EACCES:
+        return "permission denied: the owner of the image or link that names it needs access to it";
+    case EPERM:
+        return "it is outside the image's directory; use --allow-dir to permit that";
+    case ENXIO:
+        return "not a regular file";
+    default:
+        return error_text(error);
+    }
+}
+
 // 0: it is the parent of `child` now. -ENOENT and the like: try the next path.
 static int try_path(struct chain *chain, struct vhd_image *child, const char *path)
 {
     struct vhd_file *file;
     struct vhd_image *parent;
     bool is_writable = (chain->flags & VHD_CHAIN_WRITABLE_PARENT) && child == chain->top;
-    int result = chain->opener->open(chain->opener, child->file, path, is_writable, &file);
+    const struct vhd_file *from = child->file->viewed != NULL ? child->file->viewed : child->file;
+    int result = chain->opener->open(chain->opener, from, path, is_writable, &file);
     if (result < 0)
         return result;
     if (is_in_chain(chain, file)) {
@@ -89,6 +114,8 @@ static int try_path(struct chain *chain, struct vhd_image *child, const char *pa
         return -ERROR_IMAGE_CHAIN;
     }
     text_init(chain->why, chain->why->bytes, chain->why->capacity);
+    if (has_raw_parent(child))
+        return vhd_image_open(file, VHD_FORMAT_RAW, &child->parent, chain->why);
     result = vhd_image_open(file, child->format, &parent, chain->why);
     if (result < 0)
         return result;
@@ -104,10 +131,18 @@ static int try_path(struct chain *chain, struct vhd_image *child, const char *pa
 // together, and from hosts that had drives.
 static int open_parent(struct chain *chain, struct vhd_image *child)
 {
-    int result = -ENOENT;
+    int result = -ENOENT, refusal = 0;
+    if (has_raw_parent(child) && !(chain->flags & VHD_CHAIN_RAW_PARENT)) {
+        text_add(chain->why,
+                 "%s has a raw disk as its parent; only lunvm import reads such a chain",
+                 child->file->name);
+        return -ERROR_IMAGE_PARENT;
+    }
     for (unsigned i = 0; i < VHD_LOCATORS_MAX && child->locators[i] != NULL; i++) {
         const char *path = child->locators[i], *name = strrchr(path, '/');
         int tried = try_path(chain, child, path);
+        if (refusal == 0 && (tried == -EACCES || tried == -EPERM))
+            refusal = tried;
         if (tried < 0 && !error_is_check(tried) && name != NULL && name[1] != '\0')
             tried = try_path(chain, child, name + 1);
         if (tried == 0 || tried == -ERROR_IMAGE_CHAIN)
@@ -120,7 +155,7 @@ static int open_parent(struct chain *chain, struct vhd_image *child)
     text_init(chain->why, chain->why->bytes, chain->why->capacity);
     text_add(chain->why, "the parent of %s, %s, cannot be opened: %s", child->file->name,
              child->locators[0] != NULL ? child->locators[0] : "which it does not name",
-             result == -EXDEV ? "it lies in another volume" : error_text(result));
+             vhd_opener_error_text(refusal != 0 ? refusal : result));
     return -ERROR_IMAGE_PARENT;
 }
 

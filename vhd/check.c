@@ -15,6 +15,7 @@ struct work {
     struct vhd_image *image;
     struct vhd_check *check;
     bool is_repair;
+    bool is_at_data; // the copies of headers have been checked
 };
 
 static void found(struct work *work, bool is_repaired, const char *format, ...)
@@ -28,6 +29,7 @@ static void found(struct work *work, bool is_repaired, const char *format, ...)
     text_add_arguments(&sentence, format, arguments);
     va_end(arguments);
     work->check->problem_count++;
+    work->check->data_problem_count += work->is_at_data;
     work->check->repaired_count += is_repaired;
     work->check->report(work->check, sentence.bytes);
 }
@@ -93,10 +95,8 @@ static int check_places(struct work *work)
             continue;
         found(work, work->is_repair, "block %llu, at %llu of the disk, lies outside the file",
               (unsigned long long)i, (unsigned long long)i << map->block_shift);
-        if (work->is_repair) {
-            vhd_map_set(map, i, absent, 0);
-            result = vhd_image_note(image, image->layout->entry(image, i, absent, 0));
-        }
+        if (work->is_repair)
+            result = vhd_image_drop(image, i, absent);
     }
     if (work->is_repair && image->damaged_count > 0) {
         // What the lost blocks held may still stand at the end: somebody may want to look for it.
@@ -173,6 +173,7 @@ static int check_overlaps(struct work *work)
 int vhd_check_image(struct vhd_image *image, bool is_repair, struct vhd_check *check)
 {
     struct work work = {.image = image, .check = check, .is_repair = is_repair};
+    check->data_problem_count = 0;
     check->problem_count = check->repaired_count = check->lost_bytes = 0;
     if (image->layout == NULL)
         return 0;
@@ -186,6 +187,7 @@ int vhd_check_image(struct vhd_image *image, bool is_repair, struct vhd_check *c
         check_headers(&work);
         result = check_regions(&work);
     }
+    work.is_at_data = true;
     if (result == 0)
         result = check_places(&work);
     if (result == 0 && is_repair)

@@ -19,9 +19,10 @@
 struct vhd_check {
     // Called for each finding, with one sentence.
     void (*report)(struct vhd_check *check, const char *sentence);
-    uint64_t problem_count;  // that were found
-    uint64_t repaired_count; // of them
-    uint64_t lost_bytes;     // behind the end of all that is used
+    uint64_t problem_count;      // that were found
+    uint64_t repaired_count;     // of them
+    uint64_t data_problem_count; // of them: the disk may not read what was written
+    uint64_t lost_bytes;         // behind the end of all that is used
 };
 
 // With `is_repair` the image is open for writing, and durable afterwards. An image whose log was in

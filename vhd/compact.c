@@ -84,10 +84,8 @@ static int drop_zeroes(struct compaction *compaction)
         if (vhd_map_data_offset(map, i) == 0 || !can_be_absent(image, i, &state))
             continue;
         int result = holds_zeroes(compaction, offset, vhd_image_block_end(image, i));
-        if (result == 1) {
-            result = vhd_image_note(image, image->layout->entry(image, i, state, 0));
-            vhd_map_set(&image->map, i, state, 0);
-        }
+        if (result == 1)
+            result = vhd_image_drop(image, i, state);
         if (result < 0)
             return result;
     }

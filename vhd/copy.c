@@ -10,6 +10,7 @@
 #include "vhd/image_private.h"
 #include "vhd/link.h"
 #include "vhd/resize.h"
+#include "vhd/vhdx_items.h"
 
 enum {
     PART_BYTES = 1 << 20,
@@ -187,5 +188,7 @@ int vhd_merge(struct vhd_image *image, struct vhd_progress *progress, struct tex
         if (!goes_on(progress, offset, total))
             return -ECANCELED;
     }
+    if (result == 0 && image->format == VHD_FORMAT_VHDX)
+        result = vhdx_items_copy(image, image->parent->file, &image->parent->vhdx.regions);
     return result < 0 ? result : vhd_image_flush(image->parent);
 }

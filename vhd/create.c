@@ -24,6 +24,10 @@ static void fill_defaults(struct vhd_create_request *request)
             is_vhdx && parent == NULL ? VHDX_BLOCK_BYTES_DEFAULT : VHD_BLOCK_BYTES_DEFAULT;
     if (request->sector_bytes == 0)
         request->sector_bytes = parent == NULL ? 512 : parent->sector_bytes;
+    if (request->original == NULL)
+        request->original = parent;
+    if (request->physical_sector_bytes == 0 && parent != NULL)
+        request->physical_sector_bytes = parent->physical_sector_bytes;
     if (request->physical_sector_bytes == 0)
         request->physical_sector_bytes = is_vhdx ? 4096 : 512;
 }

@@ -11,8 +11,10 @@ struct vhd_create_request {
     uint64_t size_bytes;            // whole sectors; with a parent 0: its size
     uint32_t block_bytes;           // 0: 2 MiB; of a VHDX without a parent 32 MiB
     uint32_t sector_bytes;          // VHDX: 512 or 4096; 0: 512, with a parent its
-    uint32_t physical_sector_bytes; // VHDX: 0: 4096
-    struct vhd_link link;           // VHD_DIFFERENCING: the parent, unchanged from now on
+    uint32_t physical_sector_bytes; // VHDX: 0: 4096, with a parent its
+    // VHDX: the image whose disk ID and other disk metadata it takes; with a parent NULL: that one
+    const struct vhd_image *original;
+    struct vhd_link link; // VHD_DIFFERENCING: the parent, unchanged from now on
 };
 
 // Writes the image into an empty file. It is durable with the first flush, as what is written to

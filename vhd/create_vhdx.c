@@ -9,6 +9,7 @@
 #include "vhd/image_private.h"
 #include "vhd/parent_path.h"
 #include "vhd/vhdx_header.h"
+#include "vhd/vhdx_items.h"
 #include "vhd/vhdx_locator.h"
 
 enum {
@@ -116,7 +117,8 @@ static void add_disk(struct metadata_writer *writer, const struct vhd_create_req
     le64_t size = le64_make(request->size_bytes);
     le32_t logical = le32_make(request->sector_bytes);
     le32_t physical = le32_make(request->physical_sector_bytes);
-    struct vhdx_guid disk_id = vhdx_guid_new();
+    struct vhdx_guid disk_id =
+        request->original != NULL ? request->original->vhdx.metadata.disk_id : vhdx_guid_new();
     add_item(writer, &vhdx_item_file, file, sizeof(file), 0);
     add_item(writer, &vhdx_item_size, &size, sizeof(size), VHDX_ITEM_IS_DISK);
     add_item(writer, &vhdx_item_disk_id, &disk_id, sizeof(disk_id), VHDX_ITEM_IS_DISK);
@@ -181,6 +183,8 @@ int vhd_create_vhdx(struct vhd_file *file, const struct vhd_create_request *requ
         result = vhdx_regions_write(file, &regions, i);
     if (result == 0)
         result = write_metadata(file, request);
+    if (result == 0 && request->original != NULL)
+        result = vhdx_items_copy(request->original, file, &regions);
     if (result == 0 && request->kind == VHD_FIXED)
         result = write_table(file, request, count, ratio, end);
     return result;

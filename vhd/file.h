@@ -37,6 +37,7 @@ struct vhd_file {
     uint64_t size_bytes;  // kept by the calls below
     int64_t modified_s;   // when it was last written, seconds since 1970; before we opened it
     uint64_t identity[2]; // the same for two openings of one file, and for no other
+    const struct vhd_file *viewed; // the opened file that this is a view of; NULL: it is that file
     bool is_read_only;
     bool keeps_time; // when it is closed, it was not changed for those who go by modified_s
     char name[256];  // for messages

@@ -6,26 +6,26 @@
 #include <linux/falloc.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
-#include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
 #include "fs/base/memory.h"
+#include "fs/base/path_beneath.h"
 #include "vhd/file_locks.h"
+#include "vhd/path_walk.h"
 
 struct posix_file {
     struct vhd_file file; // first
     int fd;
     struct timespec modified; // when it was opened
     bool shares_by_copy;      // copy_file_range shares extents here
-    char *folder;             // paths to parents begin there
+    struct vhd_walk walk;     // paths to parents begin in its folder
 };
 
 static int fd_of(const struct vhd_file *file)
@@ -139,7 +139,7 @@ static void close_file(struct vhd_file *file)
     if (file->keeps_time)
         futimens(posix->fd, times); // else children ask for a relink, and lose nothing
     close(posix->fd);
-    free(posix->folder);
+    close(posix->walk.folder);
     free(posix);
 }
 
@@ -184,37 +184,20 @@ static int lock_file(int fd, bool is_writable)
 
 // --- opening ---------------------------------------------------------------------------------
 
-static char *folder_of(const char *folder, const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    size_t length = slash == NULL ? 0 : (size_t)(slash - path) + 1;
-    size_t before = path[0] == '/' || folder == NULL ? 0 : strlen(folder);
-    char *joined = memory_new(before + length + sizeof("./"));
-    if (before > 0)
-        memcpy(joined, folder, before);
-    memcpy(joined + before, path, length);
-    if (joined[0] == '\0')
-        memcpy(joined, "./", 2);
-    return joined;
-}
-
 static bool is_fuse(int fd)
 {
     struct statfs status;
     return fstatfs(fd, &status) == 0 && status.f_type == FUSE_SUPER_MAGIC;
 }
 
-// Takes `fd` over.
-static int wrap(int fd, const char *folder, const char *path, bool is_writable,
+// Takes `fd` and the walk's folder over, unless it fails.
+static int wrap(int fd, const struct vhd_walk *walk, const char *path, bool is_writable,
                 struct vhd_file **file)
 {
     struct stat status;
     off_t size = fstat(fd, &status) == 0 ? lseek(fd, 0, SEEK_END) : -1;
-    if (size < 0 || (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode))) {
-        int error = size < 0 ? errno : EINVAL;
-        close(fd);
-        return -error;
-    }
+    if (size < 0 || (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode)))
+        return size < 0 ? -errno : -EINVAL;
     struct posix_file *posix = memory_new(sizeof(*posix));
     posix->file = (struct vhd_file){
         .operations = &operations,
@@ -227,52 +210,113 @@ static int wrap(int fd, const char *folder, const char *path, bool is_writable,
     posix->fd = fd;
     posix->modified = status.st_mtim;
     posix->shares_by_copy = is_fuse(fd);
-    posix->folder = folder_of(folder, path);
+    posix->walk = *walk;
+    vhd_owners_add(&posix->walk.owners, status.st_uid);
     *file = &posix->file;
     return 0;
 }
 
-// Below `folder`, and never into another mount.
-static int open_inside(const char *folder, const char *path, int flags)
+// Releases `fd`, which may be an error, and the walk's folder if it fails.
+static int lock_and_wrap(int fd, const struct vhd_walk *walk, const char *path, bool is_writable,
+                         unsigned flags, struct vhd_file **file)
 {
-    struct open_how how = {.flags = (uint64_t)flags,
-                           .resolve = RESOLVE_NO_XDEV | RESOLVE_NO_MAGICLINKS};
-    CLEANUP_CLOSE int at = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    return at < 0 ? -1 : (int)syscall(SYS_openat2, at, path, &how, sizeof(how));
+    int result = fd < 0 ? fd : vhd_walk_may_open(walk, fd, is_writable) ? 0 : -EACCES;
+    if (result == 0 && !(flags & VHD_POSIX_NO_LOCK))
+        result = lock_file(fd, is_writable);
+    if (result == 0)
+        result = wrap(fd, walk, path, is_writable, file);
+    if (result < 0) {
+        cleanup_close_descriptor(&fd);
+        cleanup_close_descriptor(&walk->folder);
+    }
+    return result;
+}
+
+// The caller's own path may name a block device.
+static int open_named(struct vhd_walk *walk, const char *path, int flags)
+{
+    struct stat status;
+    int result = vhd_walk_path(walk, AT_FDCWD, path, false);
+    if (result < 0)
+        return result;
+    if (fstatat(walk->folder, walk->name, &status, 0) != 0)
+        return -errno;
+    if (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode))
+        return S_ISDIR(status.st_mode) ? -EISDIR : -EINVAL;
+    int fd = openat(walk->folder, walk->name, flags | walk->open_flag);
+    return fd < 0 ? -errno : fd;
+}
+
+// A path from an image names a regular file. Windows does not keep to the case of names.
+static int open_referenced(const struct vhd_posix_opener *opener, const struct posix_file *from,
+                           struct vhd_walk *walk, const char *path, int flags)
+{
+    bool is_confined = opener->flags & VHD_POSIX_CONFINED;
+    walk->owners = from->walk.owners;
+    int result = vhd_walk_path(walk, from->walk.folder, path, !is_confined);
+    if (result < 0)
+        return result;
+    if (is_confined && !vhd_walk_ends_in(walk, from->walk.folder, false) &&
+        !(opener->allowed >= 0 && vhd_walk_ends_in(walk, opener->allowed, true)))
+        return -EPERM;
+    int fd = path_beneath_open(walk->folder, walk->name, flags, 0);
+    if (fd == -ENOENT && !(opener->flags & VHD_POSIX_EXACT_CASE) && vhd_walk_ignore_case(walk))
+        fd = path_beneath_open(walk->folder, walk->name, flags, 0);
+    return fd;
 }
 
 static int open_file(struct vhd_opener *opener, const struct vhd_file *from, const char *path,
                      bool is_writable, struct vhd_file **file)
 {
+    const struct vhd_posix_opener *posix = (struct vhd_posix_opener *)opener;
+    struct vhd_walk walk = {.folder = -1};
     // A FIFO would wait for its other end.
     int flags = (is_writable ? O_RDWR : O_RDONLY) | O_CLOEXEC | O_NONBLOCK;
-    const char *folder = from == NULL ? NULL : ((const struct posix_file *)from)->folder;
-    int fd = from == NULL ? open(path, flags) : open_inside(folder, path, flags);
-    if (fd < 0)
-        return -errno;
-    unsigned how = ((struct vhd_posix_opener *)opener)->flags;
-    int result = how & VHD_POSIX_NO_LOCK ? 0 : lock_file(fd, is_writable);
-    if (result < 0) {
-        close(fd);
-        return result;
-    }
-    return wrap(fd, folder, path, is_writable, file);
+    int fd = from == NULL
+                 ? open_named(&walk, path, flags)
+                 : open_referenced(posix, (const struct posix_file *)from, &walk, path, flags);
+    return lock_and_wrap(fd, &walk, path, is_writable, posix->flags, file);
 }
 
 void vhd_posix_opener_init(struct vhd_posix_opener *opener, unsigned flags)
 {
-    *opener = (struct vhd_posix_opener){.opener = {.open = open_file}, .flags = flags};
+    *opener =
+        (struct vhd_posix_opener){.opener = {.open = open_file}, .flags = flags, .allowed = -1};
 }
 
 int vhd_posix_create(const char *path, struct vhd_file **file)
 {
-    int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-    if (fd < 0)
-        return -errno;
-    int result = lock_file(fd, true);
-    if (result < 0) {
-        close(fd);
-        return result;
-    }
-    return wrap(fd, NULL, path, true, file);
+    struct vhd_walk walk = {.folder = -1};
+    struct stat status;
+    int fd = lstat(path, &status) == 0 ? -EEXIST : vhd_walk_path(&walk, AT_FDCWD, path, false);
+    if (fd == 0 && !vhd_walk_may_open(&walk, walk.folder, true))
+        fd = -EACCES;
+    if (fd == 0)
+        fd = path_beneath_open(walk.folder, walk.name, O_RDWR | O_CREAT | O_EXCL, 0600);
+    walk.owners = (struct vhd_owners){0}; // the new file is the caller's
+    return lock_and_wrap(fd, &walk, path, true, 0, file);
+}
+
+static const struct posix_file *opened_file(const struct vhd_file *file)
+{
+    return (const struct posix_file *)(file->viewed != NULL ? file->viewed : file);
+}
+
+int vhd_posix_descriptor(const struct vhd_file *file)
+{
+    return opened_file(file)->fd;
+}
+
+int vhd_posix_folder(const struct vhd_file *file)
+{
+    return opened_file(file)->walk.folder;
+}
+
+int vhd_posix_capacity(const char *path, enum vhd_content named, uint64_t *bytes)
+{
+    struct vhd_posix_opener opener;
+    struct vhd_file *file;
+    vhd_posix_opener_init(&opener, VHD_POSIX_NO_LOCK);
+    int result = open_file(&opener.opener, NULL, path, false, &file);
+    return result < 0 ? result : vhd_probe_capacity(file, named, bytes);
 }

@@ -79,6 +79,19 @@ int vhd_image_open(struct vhd_file *file, enum vhd_format format, struct vhd_ima
     return 0;
 }
 
+int vhd_image_measure(struct vhd_file *file, enum vhd_format format, uint64_t *bytes)
+{
+    TEXT(ignored, 256);
+    struct vhd_image *image = memory_new(sizeof(*image));
+    image->file = file;
+    image->format = format;
+    image->skips_table = true;
+    int result = open_format(image, &ignored);
+    *bytes = image->map.size_bytes;
+    vhd_image_close(image);
+    return result;
+}
+
 static void forget(struct vhd_image *image)
 {
     vhd_map_deinit(&image->map);

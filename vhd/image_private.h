@@ -40,6 +40,9 @@ struct vhd_vhd {
     struct vhd_footer_disk footer;
     struct vhd_header_disk header;
     uint64_t header_offset;
+    struct vhd_batmap {
+        uint64_t header_offset, map_offset, map_bytes;
+    } batmap;                        // all zero: there is none
     bool is_footer_bad, is_copy_bad; // one of the two stands in for the other
 };
 
@@ -68,7 +71,8 @@ struct vhd_image {
     bool has_begun;   // layout->begin has been called
     bool has_changed; // also for content
     bool has_log;
-    int failure; // of the first flush that failed
+    bool skips_table; // opened only to be measured
+    int failure;      // of the first flush that failed
     struct vhd_image *parent;
     char *locators[VHD_LOCATORS_MAX]; // paths to the parent, best first, '/' between names
 
@@ -94,6 +98,10 @@ extern const struct vhd_layout vhd_layout_vhd, vhd_layout_vhdx;
 int vhd_open_vhd(struct vhd_image *image, struct text *why);
 int vhd_open_vhdx(struct vhd_image *image, struct text *why);
 
+// The disk's size, without reading the block table. Takes the file over.
+int vhd_image_measure(struct vhd_file *file, enum vhd_format format, uint64_t *bytes);
+// Takes a block out of the table, with the next flush; `state` says what it reads as.
+int vhd_image_drop(struct vhd_image *image, uint64_t block, enum vhd_block_state state);
 // Reads all anew after the file's structure has changed.
 int vhd_image_reload(struct vhd_image *image, struct text *why);
 // Makes the table durable and cuts off what stands behind all that is used.

@@ -46,7 +46,8 @@ static int split_mixed(struct vhd_image *image, uint64_t offset, struct vhd_exte
            has_sector(bits, sector) == is_here);
     if (sector * image->sector_bytes < within + extent->length)
         extent->length = sector * image->sector_bytes - within;
-    extent->source = is_here ? VHD_SOURCE_FILE : VHD_SOURCE_PARENT;
+    enum vhd_source other = image->kind == VHD_DIFFERENCING ? VHD_SOURCE_PARENT : VHD_SOURCE_ZEROES;
+    extent->source = is_here ? VHD_SOURCE_FILE : other;
     extent->file_offset = vhd_map_data_offset(&image->map, block) + within;
     return 0;
 }

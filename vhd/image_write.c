@@ -10,6 +10,7 @@
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
 #include "fs/base/sabotage.h"
+#include "vhd/batmap.h"
 #include "vhd/image_private.h"
 
 enum { COPY_BYTES = 256 << 10 };
@@ -124,6 +125,16 @@ int vhd_image_note(struct vhd_image *image, struct vhd_entry entry)
     return 0;
 }
 
+int vhd_image_drop(struct vhd_image *image, uint64_t block, enum vhd_block_state state)
+{
+    int result = vhd_batmap_clear(image, block);
+    if (result == 0)
+        result = vhd_image_note(image, image->layout->entry(image, block, state, 0));
+    if (result == 0)
+        vhd_map_set(&image->map, block, state, 0);
+    return result;
+}
+
 // --- blocks ----------------------------------------------------------------------------------
 
 // Copies what the parents have of a range to its place in our file, which reads as zeroes.
@@ -212,7 +223,7 @@ static int fill_gaps(struct vhd_image *image, uint64_t block)
         if (is_here)
             continue;
         result = vhd_file_zero(image->file, data_offset, end - offset);
-        if (result == 0)
+        if (result == 0 && image->parent != NULL)
             result = copy_up(image, offset, end - offset, data_offset);
     }
     return result;
@@ -223,7 +234,8 @@ static int complete(struct vhd_image *image, uint64_t block)
 {
     int result = 0;
     if (vhd_map_state(&image->map, block) == VHD_BLOCK_MIXED)
-        result = image->parent == NULL ? -ERROR_IMAGE_PARENT : fill_gaps(image, block);
+        result = image->kind == VHD_DIFFERENCING && image->parent == NULL ? -ERROR_IMAGE_PARENT
+                                                                          : fill_gaps(image, block);
     if (result == 0)
         result = image->layout->fill_bitmap(image, block);
     if (result == 0)

@@ -107,6 +107,9 @@ static int read_bitmap(struct vhd_image *image, uint64_t block, uint8_t *bits)
     uint32_t bytes = (block_bytes / VHD_SECTOR_BYTES + 7) / 8;
     uint64_t offset = vhd_map_data_offset(&image->map, block) - vhd_bitmap_bytes(block_bytes);
     int result = vhd_file_read(image->file, offset, bits, bytes);
+    // blktap 0.1 put the lowest bit first.
+    if (vhd_footer_is_xen(&image->vhd.footer) && be32_get(image->vhd.footer.creator_version) == 1)
+        return result;
     for (uint32_t i = 0; result == 0 && i < bytes; i++)
         bits[i] = mirror(bits[i]);
     return result;

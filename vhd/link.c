@@ -10,7 +10,10 @@
 #include "fs/base/memory.h"
 #include "vhd/create_private.h"
 #include "vhd/image_private.h"
+#include "vhd/parent_path.h"
+#include "vhd/space.h"
 #include "vhd/vhdx_header.h"
+#include "vhd/vhdx_items.h"
 #include "vhd/vhdx_locator.h"
 
 // --- VHD -------------------------------------------------------------------------------------
@@ -24,14 +27,25 @@ static int write_first_sector(struct vhd_image *image)
     return result < 0 ? result : vhd_file_flush(image->file);
 }
 
+// Images of other programs may have anything where ours have their first header.
+static bool is_first_place_free(struct vhd_image *image)
+{
+    struct vhd_space space;
+    bool is_free = vhd_space_collect(image, &space) == 0;
+    for (size_t i = 0; is_free && i < space.count; i++)
+        is_free = space.used[i].offset + space.used[i].length <= VHD_HEADER_OFFSET ||
+                  space.used[i].offset >= VHD_HEADER_OFFSET + VHD_HEADER_ROOM;
+    vhd_space_deinit(&space);
+    return is_free;
+}
+
 // Paths reach into the second one, and the two could tear: a whole new header is written to another
 // place, and then the footers name that. The place that we give new images is used in turn.
 static int set_vhd(struct vhd_image *image, const struct vhd_link *link)
 {
     struct vhd_header_disk header = image->vhd.header;
     struct vhd_footer_disk *footer = &image->vhd.footer;
-    bool is_first_free = image->vhd.header_offset >= VHD_TABLE_OFFSET &&
-                         be64_get(header.table_offset) >= VHD_TABLE_OFFSET;
+    bool is_first_free = is_first_place_free(image);
     uint64_t place = is_first_free ? VHD_HEADER_OFFSET : image->end;
     uint64_t end = is_first_free ? image->end : image->end + VHD_HEADER_ROOM;
     int result = vhd_file_write(image->file, end, footer, sizeof(*footer));
@@ -50,23 +64,57 @@ static int set_vhd(struct vhd_image *image, const struct vhd_link *link)
     return vhd_footers_write(image);
 }
 
-// --- VHDX ------------------------------------------------------------------------------------
-
-// Room of `length` bytes among the metadata items; 0: there is none.
-static uint32_t find_room(const struct vhdx_metadata_table_disk *table, uint64_t region_bytes,
-                          uint32_t length)
+// blktap puts the relative path into every locator. -ENAMETOOLONG: it does not fit there.
+static int rewrite_xen_locator(struct vhd_image *image, struct vhd_locator_disk *locator,
+                               const char *path)
 {
-    uint64_t place = VHDX_TABLE_BYTES;
-    for (unsigned i = 0; i < le16_get(table->count); i++) {
-        uint64_t begin = le32_get(table->entries[i].offset);
-        uint64_t end = begin + le32_get(table->entries[i].length);
-        if (le32_get(table->entries[i].length) == 0 || begin >= place + length || end <= place)
-            continue;
-        place = vhd_round_up(end, 8);
-        i = UINT32_MAX; // look at all of them again for the new place
+    uint8_t sector[VHD_SECTOR_BYTES] = {0};
+    struct text url;
+    size_t length;
+    if (memcmp(locator->platform, "MacX", 4) == 0) {
+        text_init(&url, (char *)sector, sizeof(sector));
+        text_add(&url, "file://./%s", path);
+        length = url.truncated ? 0 : url.length;
+    } else {
+        length = vhd_path_to_utf16(path, true, false, sector, sizeof(sector));
     }
-    return place + length <= region_bytes ? (uint32_t)place : 0;
+    if (length == 0)
+        return -ENAMETOOLONG;
+    locator->data_length = be32_make((uint32_t)length);
+    return vhd_file_write(image->file, be64_get(locator->data_offset), sector, sizeof(sector));
 }
+
+// blktap wants all headers in front of the blocks. While the header that set_vhd has put at the end
+// is in effect, the old one and its locators are rewritten; then the footers name that again.
+static int set_xen(struct vhd_image *image, const struct vhd_link *link)
+{
+    const struct vhd_header_disk old = image->vhd.header;
+    uint64_t place = image->vhd.header_offset, end = image->end;
+    int result = set_vhd(image, link);
+    struct vhd_header_disk header = image->vhd.header;
+    memcpy(header.locators, old.locators, sizeof(header.locators));
+    if (result < 0 || place != VHD_HEADER_OFFSET)
+        return result;
+    for (unsigned i = 0; result == 0 && i < VHD_LOCATOR_COUNT; i++) {
+        struct vhd_locator_disk *locator = &header.locators[i];
+        if (be32_get(locator->data_length) != 0 && be64_get(locator->data_offset) < end)
+            result = rewrite_xen_locator(image, locator, link->path);
+    }
+    vhd_header_seal(&header);
+    if (result == 0)
+        result = vhd_file_write(image->file, place, &header, sizeof(header));
+    if (result == 0)
+        result = vhd_file_flush(image->file);
+    if (result < 0)
+        return result == -ENAMETOOLONG ? 0 : result; // the header at the end stays in effect
+    image->vhd.header = header;
+    image->vhd.header_offset = place;
+    image->vhd.footer.data_offset = be64_make(place);
+    result = vhd_footers_write(image);
+    return result < 0 ? result : vhd_image_cut_off(image);
+}
+
+// --- VHDX ------------------------------------------------------------------------------------
 
 // The new locator is written beside the old one; then the table's entry, inside one sector, names
 // it.
@@ -78,7 +126,7 @@ static int write_locator(struct vhd_image *image, const uint8_t *bytes, uint32_t
     if (result < 0)
         return result;
     const struct vhdx_item_disk *old = vhdx_metadata_item(table, &vhdx_item_parent);
-    uint32_t place = find_room(table, regions->metadata_bytes, length);
+    uint32_t place = vhdx_items_find_room(table, regions->metadata_bytes, length);
     if (old == NULL || place == 0)
         return old == NULL ? -ERROR_IMAGE_HEADER : -ENOSPC;
     struct vhdx_item_disk item = *old;
@@ -132,7 +180,7 @@ int vhd_link_set(struct vhd_image *image, const struct vhd_link *link)
     if (result < 0)
         return result;
     if (image->format == VHD_FORMAT_VHD)
-        return set_vhd(image, link);
+        return vhd_footer_is_xen(&image->vhd.footer) ? set_xen(image, link) : set_vhd(image, link);
     return set_vhdx(image, &link->parent->vhdx.header.data_write, &none, link->path,
                     link->absolute);
 }

@@ -6,6 +6,7 @@
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
+#include "vhd/batmap.h"
 #include "vhd/image_private.h"
 #include "vhd/parent_path.h"
 
@@ -92,6 +93,18 @@ static void read_locators(struct vhd_image *image)
         vhd_path_from_utf16(header->parent_name, sizeof(header->parent_name), true);
 }
 
+// The program that made the image expects the space that it set aside for paths to stay there.
+static void reserve_locators(struct vhd_image *image)
+{
+    uint64_t limit = image->file->size_bytes - sizeof(struct vhd_footer_disk);
+    for (unsigned i = 0; i < VHD_LOCATOR_COUNT; i++) {
+        const struct vhd_locator_disk *locator = &image->vhd.header.locators[i];
+        uint64_t offset = be64_get(locator->data_offset), room = vhd_locator_room(locator);
+        if (offset <= limit && room <= limit - offset && offset + room > image->end)
+            image->end = offset + room;
+    }
+}
+
 // --- blocks ----------------------------------------------------------------------------------
 
 static void take_entry(struct vhd_image *image, uint64_t block, uint32_t sector)
@@ -99,7 +112,8 @@ static void take_entry(struct vhd_image *image, uint64_t block, uint32_t sector)
     uint64_t block_bytes = vhd_image_block_bytes(image);
     uint64_t data_offset =
         (uint64_t)sector * VHD_SECTOR_BYTES + vhd_bitmap_bytes((uint32_t)block_bytes);
-    bool is_mixed = image->kind == VHD_DIFFERENCING;
+    // blktap does not clear new blocks: on LVM, sectors that the bitmap lacks hold stale data.
+    bool is_mixed = image->kind == VHD_DIFFERENCING || vhd_footer_is_xen(&image->vhd.footer);
     // Some writers end the last block with the disk.
     uint64_t stored_bytes = vhd_image_block_end(image, block) - (block << image->map.block_shift);
     if (sector == VHD_TABLE_UNUSED)
@@ -166,7 +180,9 @@ static int read_blocks(struct vhd_image *image, uint64_t size_bytes, struct text
         image->end = header_offset + sizeof(*header);
     if (has_parent)
         read_locators(image);
-    result = read_table(image);
+    reserve_locators(image);
+    vhd_batmap_open(image);
+    result = image->skips_table ? 0 : read_table(image);
     image->end = vhd_round_up(image->end, VHD_SECTOR_BYTES);
     return result;
 }

@@ -217,7 +217,7 @@ static int read_blocks(struct vhd_image *image, struct text *why)
     use_until(image, regions->metadata_offset, regions->metadata_bytes);
     for (unsigned i = 0; i < regions->other_count; i++)
         use_until(image, regions->others[i].offset, regions->others[i].bytes);
-    return read_table(image, entries);
+    return image->skips_table ? 0 : read_table(image, entries);
 }
 
 int vhd_open_vhdx(struct vhd_image *image, struct text *why)

@@ -80,6 +80,7 @@ struct vhd_file *replayed_file_new(struct vhd_file *below, const struct vhdx_log
     replayed->file.operations = &operations;
     replayed->file.size_bytes = plan->file_bytes;
     replayed->file.is_read_only = true;
+    replayed->file.viewed = below;
     replayed->below = below;
     replayed->plan = *plan;
     return &replayed->file;

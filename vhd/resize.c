@@ -9,6 +9,7 @@
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
+#include "vhd/batmap.h"
 #include "vhd/create_private.h"
 #include "vhd/image_private.h"
 #include "vhd/vhdx_header.h"
@@ -59,10 +60,8 @@ static int drop_blocks(struct vhd_image *image, uint64_t size_bytes)
     uint64_t first = (size_bytes + vhd_image_block_bytes(image) - 1) >> map->block_shift;
     int result = 0;
     for (uint64_t i = vhd_map_next(map, first); result == 0 && i < map->block_count;
-         i = vhd_map_next(map, i + 1)) {
-        result = vhd_image_note(image, image->layout->entry(image, i, map->absent, 0));
-        vhd_map_set(map, i, map->absent, 0);
-    }
+         i = vhd_map_next(map, i + 1))
+        result = vhd_image_drop(image, i, map->absent);
     return result < 0 ? result : vhd_image_cut_off(image);
 }
 
@@ -107,15 +106,46 @@ static int grow_vhd_table(struct vhd_image *image, uint64_t count)
     return result < 0 ? result : vhd_file_flush(image->file);
 }
 
+// Makes one of Xen's images a plain VHD, which blktap opens without looking for a batmap. What only
+// Xen's images may rely on goes first: the bitmaps of a dynamic image, and a stale parent time.
+static int make_plain(struct vhd_image *image)
+{
+    struct vhd_header_disk *header = &image->vhd.header;
+    const struct vhd_map *map = &image->map;
+    bool needs_bitmaps = image->kind == VHD_DIFFERENCING &&
+                         be32_get(image->vhd.footer.creator_version) >= VHD_VERSION;
+    int result = 0;
+    for (uint64_t i = vhd_map_next(map, 0); !needs_bitmaps && result == 0 && i < map->block_count;
+         i = vhd_map_next(map, i + 1)) {
+        if (vhd_map_state(map, i) == VHD_BLOCK_MIXED)
+            result = vhd_image_reserve(image, i);
+    }
+    header->parent_time_s = be32_make(0);
+    vhd_header_seal(header);
+    if (result == 0)
+        result = vhd_file_write(image->file, image->vhd.header_offset, header, VHD_SECTOR_BYTES);
+    if (result == 0)
+        result = vhd_image_flush(image);
+    if (result < 0)
+        return result;
+    memcpy(image->vhd.footer.creator, "win ", 4);
+    image->vhd.batmap = (struct vhd_batmap){0};
+    return vhd_footers_write(image);
+}
+
 static int resize_vhd(struct vhd_image *image, uint64_t size_bytes)
 {
     uint64_t block_bytes = vhd_image_block_bytes(image);
-    int result = grow_vhd_table(image, (size_bytes + block_bytes - 1) / block_bytes);
+    bool is_xen = vhd_footer_is_xen(&image->vhd.footer);
+    int result = is_xen && !vhd_batmap_fits(image, size_bytes) ? make_plain(image) : 0;
+    if (result == 0)
+        result = grow_vhd_table(image, (size_bytes + block_bytes - 1) / block_bytes);
     if (result == 0)
         result = hide_parent(image, size_bytes);
     vhd_footer_set_size(&image->vhd.footer, size_bytes);
     // A creator whose images go by their geometry would have the size cut to that.
-    memcpy(image->vhd.footer.creator, "win ", 4);
+    if (!is_xen)
+        memcpy(image->vhd.footer.creator, "win ", 4);
     return result < 0 ? result : vhd_footers_write(image);
 }
 

@@ -26,11 +26,34 @@ static void add_vhd(struct vhd_image *image, struct vhd_space *space)
     add(space, be64_get(header->table_offset),
         vhd_round_up((uint64_t)be32_get(header->table_count) * 4, VHD_SECTOR_BYTES),
         VHD_SPACE_FORMAT);
+    const struct vhd_batmap *batmap = &image->vhd.batmap;
+    if (batmap->map_bytes != 0) {
+        add(space, batmap->header_offset, VHD_SECTOR_BYTES, VHD_SPACE_FORMAT);
+        add(space, batmap->map_offset, batmap->map_bytes, VHD_SPACE_FORMAT);
+    }
     for (unsigned i = 0; i < VHD_LOCATOR_COUNT; i++) {
         uint64_t offset = be64_get(header->locators[i].data_offset);
         uint32_t length = be32_get(header->locators[i].data_length);
         if (length != 0)
             add(space, offset, vhd_round_up(length, VHD_SECTOR_BYTES), VHD_SPACE_FORMAT);
+    }
+}
+
+// A locator also keeps what was set aside for it, as far as nothing else is there. The space is
+// sorted.
+static void extend_locators(const struct vhd_image *image, struct vhd_space *space)
+{
+    for (size_t i = 0; i < space->count; i++) {
+        struct vhd_used *used = &space->used[i];
+        uint64_t next = i + 1 < space->count ? used[1].offset : image->end;
+        for (unsigned j = 0; used->block == VHD_SPACE_FORMAT && j < VHD_LOCATOR_COUNT; j++) {
+            const struct vhd_locator_disk *locator = &image->vhd.header.locators[j];
+            uint64_t end = used->offset + vhd_locator_room(locator);
+            if (end > next)
+                end = next;
+            if (be64_get(locator->data_offset) == used->offset && end > used->offset + used->length)
+                used->length = end - used->offset;
+        }
     }
 }
 
@@ -89,6 +112,8 @@ int vhd_space_collect(struct vhd_image *image, struct vhd_space *space)
             add(space, data_offset - before, block_bytes + before, i);
     }
     qsort(space->used, space->count, sizeof(*space->used), by_offset);
+    if (image->format == VHD_FORMAT_VHD)
+        extend_locators(image, space);
     if (result < 0)
         vhd_space_deinit(space);
     return result;

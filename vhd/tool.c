@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/base/error.h"
 
@@ -27,7 +28,8 @@ static const struct tool_verb verbs[] = {
      1, 1, tool_info},
     {"convert", "SOURCE TARGET", "copies a disk into a new image, holes stay holes", "oFfbsq",
      "  --from F     what SOURCE is: vhd, vhdx or raw; without it its name decides\n"
-     "  --format F   what TARGET becomes, --fixed, --block, --sector: as for create\n"
+     "  --format F   what TARGET becomes, --fixed, --block: as for create\n"
+     "  --sector N   Sector size of TARGET (default: that of SOURCE)\n"
      "  --quiet      no progress\n"
      "Examples:\n"
      "  lunvhd convert disk.raw disk.vhdx\n"
@@ -92,6 +94,8 @@ int tool_fail_file(const char *path, int error, const struct text *why)
     const char *reason = why != NULL && why->length > 0 ? why->bytes : error_text(error);
     if (error == -EBUSY)
         reason = "another program has it open: a virtual machine that runs, or lunvhd";
+    if (error == -EACCES && geteuid() == 0)
+        reason = vhd_opener_error_text(error);
     if (error == -ECANCELED)
         reason = "interrupted";
     return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, reason);

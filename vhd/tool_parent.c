@@ -102,6 +102,10 @@ int tool_rebase(struct tool_options *options)
         exit_code = tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path,
                               is.kind != VHD_DIFFERENCING ? "it has no parent"
                                                           : "its parent has to be of its format");
+    } else if (is.sector_bytes != wanted.sector_bytes) {
+        exit_code =
+            tool_fail(TOOL_EXIT_FAILURE, "%s has %u-byte sectors, but %s has %u-byte sectors", path,
+                      is.sector_bytes, parent_path, wanted.sector_bytes);
     } else {
         int result = options->is_relink ? relink(image, parent, &link, &why)
                                         : rebase(options, image, parent, &link);

@@ -114,6 +114,22 @@ bool vhd_footer_has_cookie(const struct vhd_footer_disk *footer)
     return memcmp(footer->cookie, "conectix", 8) == 0;
 }
 
+bool vhd_footer_is_xen(const struct vhd_footer_disk *footer)
+{
+    return memcmp(footer->creator, "tap", 3) == 0;
+}
+
+// As blktap reads data_space: a small number counts sectors, a large one bytes.
+uint64_t vhd_locator_room(const struct vhd_locator_disk *locator)
+{
+    uint64_t space = be32_get(locator->data_space), length = be32_get(locator->data_length);
+    if (space < VHD_SECTOR_BYTES)
+        space *= VHD_SECTOR_BYTES;
+    if (space < length)
+        space = length;
+    return (space + VHD_SECTOR_BYTES - 1) / VHD_SECTOR_BYTES * VHD_SECTOR_BYTES;
+}
+
 static int check_version(uint32_t version, const char *what, struct text *why)
 {
     if (version >> 16 == VHD_VERSION >> 16)

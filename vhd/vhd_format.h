@@ -102,6 +102,10 @@ void vhd_footer_seal(struct vhd_footer_disk *footer);
 void vhd_header_seal(struct vhd_header_disk *header);
 
 bool vhd_footer_has_cookie(const struct vhd_footer_disk *footer);
+// Made by blktap (XenServer, XCP-ng): see vhd/batmap.h.
+bool vhd_footer_is_xen(const struct vhd_footer_disk *footer);
+// The bytes that are set aside for the locator; at least its length, in whole sectors.
+uint64_t vhd_locator_room(const struct vhd_locator_disk *locator);
 // 0, or the error; `why` gets a sentence with what was found.
 int vhd_footer_verify(const struct vhd_footer_disk *footer, struct text *why);
 int vhd_header_verify(const struct vhd_header_disk *header, uint64_t size_bytes, struct text *why);

@@ -106,9 +106,12 @@ struct writer {
 static void put_string(struct writer *writer, const char *text, bool is_path, le32_t *offset,
                        le16_t *length)
 {
-    size_t bytes = vhd_path_to_utf16(text, is_path, false, writer->item + writer->used,
-                                     writer->capacity - writer->used);
-    writer->is_full = writer->is_full || bytes == 0 || bytes > UINT16_MAX;
+    uint8_t *to = writer->item + writer->used;
+    size_t room = writer->capacity - writer->used, prefix = 0;
+    if (is_path && text[0] == '/') // absolute_win32_path is an extended-length path
+        prefix = vhd_path_to_utf16("\\\\?\\", false, false, to, room);
+    size_t bytes = prefix + vhd_path_to_utf16(text, is_path, false, to + prefix, room - prefix);
+    writer->is_full = writer->is_full || bytes == prefix || bytes > UINT16_MAX;
     *offset = le32_make(writer->used);
     *length = le16_make((uint16_t)bytes);
     writer->used += (uint32_t)bytes;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "fs/base/check.h"
+#include "fs/base/cleanup.h"
 #include "fs/base/memory.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/lane.h"
@@ -15,13 +16,15 @@
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 #include "vhd/file_locks.h"
+#include "vhd/owners.h"
 
 struct image_file {
     struct vhd_file file; // first
     struct export_opener *opener;
     struct open_file *open;
     uint64_t inode, folder;
-    bool is_parent; // `open` is ours
+    struct vhd_owners owners; // of this image and of those that lead to it
+    bool is_parent;           // `open` is ours
 };
 
 static struct image_file *image_of(struct vhd_file *file)
@@ -212,19 +215,35 @@ int export_file_new(struct export_opener *opener, const struct export_opened *op
     }
     image->file.size_bytes = (uint64_t)found.stat.st_size;
     image->file.modified_s = found.stat.st_mtim.tv_sec;
+    vhd_owners_add(&image->owners, found.stat.st_uid);
     *file = &image->file;
     return 0;
 }
 
 // --- parents -------------------------------------------------------------------------------------
 
+static void read_permissions(struct volume *volume, const struct attributes *of,
+                             struct vhd_permissions *permissions)
+{
+    permissions->uid = of->stat.st_uid;
+    permissions->mode = of->stat.st_mode;
+    ssize_t bytes = of->xattr_count == 0 ? 0
+                                         : operation_get_xattr(volume, of->inode, VHD_ACL_NAME,
+                                                               permissions->acl, VHD_ACL_BYTES_MAX);
+    permissions->acl_bytes = bytes == -ENODATA ? 0 : bytes;
+}
+
 // Goes down `path` from a directory: *folder is the one that the last name stands in. Symbolic
-// links are not followed: they may lead out of the volume.
-static int walk(struct volume *volume, const char *path, uint64_t *folder, struct attributes *found)
+// links are not followed: they may lead out of the volume. -EACCES: one of `owners` could not read
+// the file.
+static int walk(struct volume *volume, const char *path, uint64_t *folder, struct attributes *found,
+                struct vhd_owners *owners)
 {
     char name[FORMAT_NAME_BYTES_MAX + 1];
-    int result = -ENOENT;
-    found->inode = *folder;
+    CLEANUP_FREE struct vhd_permissions *permissions = memory_new(sizeof(*permissions));
+    int result = operation_get_attributes(volume, *folder, found);
+    if (result != 0)
+        return result;
     for (path += strspn(path, "/"); *path != '\0'; path += strspn(path, "/")) {
         size_t length = strcspn(path, "/");
         if (length > FORMAT_NAME_BYTES_MAX)
@@ -233,11 +252,16 @@ static int walk(struct volume *volume, const char *path, uint64_t *folder, struc
         name[length] = '\0';
         path += length;
         *folder = found->inode;
+        read_permissions(volume, found, permissions);
+        vhd_owners_enter(owners, permissions);
         result = operation_lookup(volume, *folder, name, found);
         if (result != 0)
             return result;
     }
-    return result == 0 && !S_ISREG(found->stat.st_mode) ? -EINVAL : result;
+    if (!S_ISREG(found->stat.st_mode))
+        return -EINVAL;
+    read_permissions(volume, found, permissions);
+    return vhd_owners_may_open(owners, permissions, false) ? 0 : -EACCES;
 }
 
 // A path from the root on is one of the host that made the image, not of the volume: the library
@@ -248,22 +272,26 @@ static int open_parent(struct vhd_opener *self, const struct vhd_file *from, con
     struct export_opener *opener = (struct export_opener *)self;
     struct export_opened opened = {.folder = ((const struct image_file *)from)->folder,
                                    .name = path};
-    struct attributes found;
+    struct vhd_owners owners = ((const struct image_file *)from)->owners;
+    struct attributes found = {0};
     CHECK(!is_writable);
     if (path[0] == '/' || opened.folder == 0)
         return -ENOENT;
-    int result = walk(opener->volume, path, &opened.folder, &found);
+    int result = walk(opener->volume, path, &opened.folder, &found, &owners);
     opened.inode = found.inode;
     if (result == 0)
         result = operation_open(opener->volume, opened.inode, O_RDONLY, &opened.file);
     if (result != 0)
         return result;
     result = export_file_new(opener, &opened, file);
-    if (result == 0)
-        image_of(*file)->is_parent = true;
-    else
+    if (result != 0) {
         operation_release(opener->volume, opened.file);
-    return result;
+        return result;
+    }
+    vhd_owners_add(&owners, found.stat.st_uid);
+    image_of(*file)->owners = owners;
+    image_of(*file)->is_parent = true;
+    return 0;
 }
 
 void export_opener_init(struct export_opener *opener, struct volume *volume,

@@ -435,6 +435,11 @@ tests/unit/test_vhd_format_SOURCES   := tests/unit/test_vhd_format.c
 tests/unit/test_vhd_format_LIBRARIES := vhd base
 tests/unit/test_vhd_format_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_vhd_source
+tests/unit/test_vhd_source_SOURCES   := tests/unit/test_vhd_source.c
+tests/unit/test_vhd_source_LIBRARIES := vhd base
+tests/unit/test_vhd_source_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_vhd_image
 tests/unit/test_vhd_image_SOURCES   := tests/unit/test_vhd_image.c tests/sim/cut_file.c tests/sim/disk_pages.c
 tests/unit/test_vhd_image_LIBRARIES := vhd base

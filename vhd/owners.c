@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "vhd/owners.h"
+
+#include <linux/posix_acl.h>
+#include <string.h>
+
+#include "fs/base/endian.h"
+
+enum { ACL_HEADER_BYTES = 4 };
+
+struct acl_entry_disk { // as in linux/posix_acl_xattr.h
+    le16_t tag, rights;
+    le32_t id;
+};
+
+// The rights that the user has whichever groups it belongs to. With an ACL, the group bits of the
+// mode are the mask.
+static unsigned certain_rights(uid_t uid, const struct vhd_permissions *file)
+{
+    if (file->uid == uid)
+        return ACL_READ | ACL_WRITE | ACL_EXECUTE;
+    if (file->acl_bytes < 0)
+        return 0;
+    unsigned mask = file->mode >> 3 & 7, rights = file->mode & mask;
+    struct acl_entry_disk entry;
+    for (size_t at = ACL_HEADER_BYTES; at + sizeof(entry) <= (size_t)file->acl_bytes;
+         at += sizeof(entry)) {
+        memcpy(&entry, file->acl + at, sizeof(entry));
+        unsigned tag = le16_get(entry.tag);
+        if (tag == ACL_USER && le32_get(entry.id) == uid)
+            return le16_get(entry.rights) & mask;
+        if (tag == ACL_GROUP_OBJ || tag == ACL_GROUP)
+            rights &= le16_get(entry.rights);
+    }
+    return rights;
+}
+
+void vhd_owners_add(struct vhd_owners *owners, uid_t uid)
+{
+    if (uid == 0 || owners->count > VHD_OWNERS_MAX)
+        return;
+    for (unsigned i = 0; i < owners->count; i++) {
+        if (owners->users[i].uid == uid)
+            return;
+    }
+    if (owners->count < VHD_OWNERS_MAX)
+        owners->users[owners->count].uid = uid;
+    owners->count++;
+}
+
+void vhd_owners_enter(struct vhd_owners *owners, const struct vhd_permissions *directory)
+{
+    for (unsigned i = 0; i < owners->count && i < VHD_OWNERS_MAX; i++) {
+        if ((certain_rights(owners->users[i].uid, directory) & ACL_EXECUTE) == 0)
+            owners->users[i].is_locked_out = true;
+    }
+}
+
+bool vhd_owners_may_open(const struct vhd_owners *owners, const struct vhd_permissions *file,
+                         bool is_writable)
+{
+    unsigned wanted = is_writable ? ACL_READ | ACL_WRITE : ACL_READ;
+    if (owners->count > VHD_OWNERS_MAX)
+        return false;
+    for (unsigned i = 0; i < owners->count; i++) {
+        uid_t uid = owners->users[i].uid;
+        if (uid != file->uid &&
+            (owners->users[i].is_locked_out || (certain_rights(uid, file) & wanted) != wanted))
+            return false;
+    }
+    return true;
+}

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a disk's partition table (GPT, UEFI 2.10 chapter 5, or MBR) says about the disk.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { VHD_PARTITIONS_BYTES = 2 << 20 }; // how much of the disk's beginning is worth reading
+
+struct vhd_partitions {
+    uint32_t sector_bytes; // that a GPT counts in; 0: there is no GPT
+    uint64_t end_bytes;    // of the last partition; an MBR is taken to count in 512 bytes
+    bool needs_uefi;       // there is an EFI system partition, and nothing that a BIOS could boot
+};
+
+// `bytes`: the disk's first `count` bytes, whatever they are.
+struct vhd_partitions vhd_partitions_decode(const uint8_t *bytes, size_t count);

@@ -124,6 +124,10 @@ static void print_promised(const struct tool_target *target, struct json_object 
            tool_number(result, "promised_bytes") > tool_number(result, "size_bytes")
                ? ": more than there is"
                : "");
+    TEXT(of_vms, 32);
+    text_add_size(&of_vms, tool_number(result, "vm_promised_bytes"));
+    if (tool_number(result, "vm_promised_bytes") > 0)
+        printf("of these, the files in VM directories are promised %s\n", of_vms.bytes);
 }
 
 int tool_df(const struct tool_verb *verb, int argc, char **argv)

@@ -4,7 +4,7 @@ LIBRARIES += machine
 machine_PURE  := $(addprefix hypervisor/boot/,acpi.c acpi_devices.c aml.c fw_cfg.c) \
                  $(addprefix hypervisor/devices/,device_state.c pc_bridges.c pc_power.c pci.c pci_slots.c power.c \
                    pvpanic.c serial.c watchdog.c) \
-                 hypervisor/vm/disk_firmware.c hypervisor/moving/convergence.c hypervisor/moving/hand_over_rule.c \
+                 hypervisor/moving/convergence.c hypervisor/moving/hand_over_rule.c \
                  hypervisor/memory/shares.c \
                  fs/export/guest_memory.c fs/export/virtio_ring.c
 machine_SHELL := $(filter-out $(machine_PURE),$(wildcard $(addprefix hypervisor/,boot/*.c devices/*.c machine/*.c)))

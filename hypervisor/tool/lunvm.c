@@ -33,6 +33,12 @@
     MACHINE_CARD                                                                                   \
     "  --disk SIZE      a thin disk of that size, or a file that is there: up to 16 times\n"
 
+#define IMPORTING                                                                                  \
+    "  --from FORMAT    Format of the images: raw, vhd, vhdx, qcow2, vmdk, vdi or qed\n"           \
+    "                   (default: by name, checked against the content)\n"                         \
+    "  --allow-dir DIR  Let images use parents, backing files and extents beneath DIR\n"           \
+    "                   (default: only in the image's own directory)\n"
+
 #define COPYING                                                                                    \
     "  --downtime MS    the guest is stopped when the rest of its memory takes so long: 20\n"      \
     "  --bandwidth SIZE bytes a second while it runs: no limit\n"                                  \
@@ -53,20 +59,19 @@
 
 static const struct tool_verb verbs[] = {
     {"create", "NEW", "makes a machine: all that it is stands in its directory",
-     "kiFamxPcsdNlRLSgJ",
+     "kiFamxPcsdNlRLSgGWJ",
      MACHINE_SETTINGS MACHINE_PARTS
      "  --image FILE     its first disk is a copy of this one, of any format that `import` "
-     "takes\n" MACHINE_POLICY "Examples:\n"
+     "takes\n" IMPORTING MACHINE_POLICY "Examples:\n"
      "  lunvm create web --kernel /boot/vmlinuz-6.1.0-28-cloud-amd64 --disk 40G --net tap0\n"
      "  lunvm create test --image debian-12-nocloud-amd64.qcow2\n",
      tool_create},
     {"import", "DISK...", "makes a machine of disks that another hypervisor had",
-     "kiFamxPcsdNlRLSJ",
-     MACHINE_SETTINGS MACHINE_CARD MACHINE_POLICY
-     "Up to 16 disks. VHD, VHDX and raw ones stay as they are, and where they are if that is on "
-     "the\n"
-     "volume; .qcow2, .vmdk, .vdi and .qed become raw ones. The machine is called as the first "
-     "one,\n"
+     "kiFamxPcsdNlRLSGWJ",
+     MACHINE_SETTINGS MACHINE_CARD IMPORTING MACHINE_POLICY
+     "Up to 16 disks. Each becomes one file in the VM's directory, a clone if it is on the "
+     "volume.\n"
+     "Chains are merged; qcow2, VMDK, VDI and QED become raw. The VM is named after the first,\n"
      "or: lunvm import NEW --disk FILE --disk FILE ...\n"
      "Examples:\n"
      "  lunvm import /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n",

@@ -34,6 +34,7 @@ struct tool_options {
     struct vm_memory memory;
     uint64_t pool_bytes;
     const char *if_busy, *since, *format, *image;
+    const char *from, *allowed; // of imported images: their format; where they may name files
     bool resets, is_forced, json, has_rates;
     const char *target, *second, *third; // the arguments that are no options; NULL: there is none
     char directories[2][PATH_MAX];       // of machines that these name
@@ -72,6 +73,8 @@ int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
 struct json_object *tool_ask(const struct vm *vm, const char *command);
 // Who runs it, and "off", "saved", "unknown", or what its keeper says.
 void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text *state);
+// An array with the capacity of each disk as the guest sees it, null where unknown; the caller's.
+struct json_object *tool_disk_capacities(const struct vm *vm);
 // machine_directory_make, and the addresses of its network cards become its own: the exit status.
 int tool_make_machine(const char *target,
                       bool (*fill)(void *context, const char *partial, struct text *why),

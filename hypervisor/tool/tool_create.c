@@ -6,17 +6,15 @@
 #include <unistd.h>
 
 #include "fs/base/text.h"
+#include "hypervisor/storage/disk_import.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/disk_firmware.h"
-#include "hypervisor/vm/disk_import.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 
-typedef bool disk_maker(const char *directory, const char *wish, char name[PATH_MAX],
-                        struct text *why);
-
 struct making {
-    disk_maker *make_disk;
+    bool imports;    // all disks; else only that of --image
+    bool needs_uefi; // the first disk
+    struct text *notes;
     struct tool_options options;
     struct vm vm;
     char disk_names[MACHINE_DISKS_MAX][PATH_MAX];
@@ -32,11 +30,10 @@ static bool take_in(const char *directory, const char **path, const char *name, 
 }
 
 // The one that the first disk was made for, unless it is said.
-static bool choose_firmware(struct vm *vm, const char *partial, struct text *why)
+static bool choose_firmware(struct vm *vm, struct text *why)
 {
     struct boot_options *boot = &vm->machine.boot;
-    if (boot->kernel != NULL || boot->firmware != NULL ||
-        !disk_import_wants_uefi(partial, vm->disks[0]))
+    if (boot->kernel != NULL || boot->firmware != NULL)
         return true;
     boot->firmware = DISK_FIRMWARE_UEFI;
     if (access(boot->firmware, F_OK) == 0)
@@ -46,12 +43,28 @@ static bool choose_firmware(struct vm *vm, const char *partial, struct text *why
     return false;
 }
 
-static bool add_disk(struct making *making, disk_maker *make, const char *partial, const char *wish,
+static bool add_disk(struct making *making, bool imports, const char *partial, const char *wish,
                      struct text *why)
 {
     char *name = making->disk_names[making->vm.disk_count];
     making->vm.disks[making->vm.disk_count++] = name;
-    return make(partial, wish, name, why);
+    if (!imports)
+        return machine_disk_make(partial, wish, name, why);
+    struct disk_imported disk;
+    const struct disk_import import = {
+        .directory = partial,
+        .format = making->options.from,
+        .allowed = making->options.allowed,
+        .is_template = !making->imports,
+        .notes = making->notes,
+        .why = why,
+    };
+    if (!disk_import(&import, wish, &disk))
+        return false;
+    text_copy(name, PATH_MAX, disk.name);
+    if (making->vm.disk_count == 1)
+        making->needs_uefi = disk.needs_uefi;
+    return true;
 }
 
 static bool fill(void *context, const char *partial, struct text *why)
@@ -70,28 +83,32 @@ static bool fill(void *context, const char *partial, struct text *why)
         !take_in(partial, &boot->initrd, "initrd", why))
         return false;
     const char *image = making->options.image;
-    if (image != NULL && !add_disk(making, disk_import_copy, partial, image, why))
+    if (image != NULL && !add_disk(making, true, partial, image, why))
         return false;
     for (unsigned i = 0; i < making->options.disk_count; i++) {
-        if (!add_disk(making, making->make_disk, partial, making->options.disks[i], why))
+        if (!add_disk(making, making->imports, partial, making->options.disks[i], why))
             return false;
     }
-    if ((image != NULL || making->make_disk == disk_import) && !choose_firmware(vm, partial, why))
+    if (making->needs_uefi && !choose_firmware(vm, why))
         return false;
     return take_in(partial, &boot->firmware, "firmware", why) && vm_save(vm, partial, why);
 }
 
-static int make(const struct tool_verb *verb, int argc, char **argv, disk_maker *make_disk,
+static int make(const struct tool_verb *verb, int argc, char **argv, bool imports,
                 const char *advice)
 {
     static struct making making;
-    making.make_disk = make_disk;
+    TEXT(notes, 2 * PATH_MAX);
+    making.imports = imports;
+    making.notes = &notes;
     int status = tool_parse(verb, argc, argv, &making.options);
     if (status >= 0)
         return status;
     if ((status = tool_check_start(&making.options)) != 0)
         return status;
     status = tool_make_machine(making.options.target, fill, &making);
+    for (char *rest = notes.bytes; status == TOOL_EXIT_OK && rest != NULL && *rest != '\0';)
+        tool_say("%s", strsep(&rest, "\n"));
     if (status == TOOL_EXIT_OK && advice != NULL)
         tool_say("%s", advice);
     return status;
@@ -99,13 +116,13 @@ static int make(const struct tool_verb *verb, int argc, char **argv, disk_maker 
 
 int tool_create(const struct tool_verb *verb, int argc, char **argv)
 {
-    return make(verb, argc, argv, machine_disk_make, NULL);
+    return make(verb, argc, argv, false, NULL);
 }
 
 int tool_import(const struct tool_verb *verb, int argc, char **argv)
 {
     return make(
-        verb, argc, argv, disk_import,
+        verb, argc, argv, true,
         "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install\n"
         "virtio-win (viostor, NetKVM) while the disk is still where it came from.");
 }

@@ -109,6 +109,7 @@ static struct json_object *describe(const char *directory)
     add_number(row, "memory_bytes", (int64_t)vm.machine.memory_bytes);
     add_number(row, "vcpus", vm.machine.vcpu_count);
     add_number(row, "disks", vm.disk_count);
+    json_object_object_add(row, "disk_capacity_bytes", tool_disk_capacities(&vm));
     vm_unload(&vm);
     return row;
 }

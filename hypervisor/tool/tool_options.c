@@ -124,6 +124,17 @@ static int take_of_overcommit(struct tool_options *options, int letter, const ch
                : tool_refuse(value, "that is 64M to 1T, in steps of 2M, or 0 for none");
 }
 
+static int take_from(struct tool_options *options, const char *value)
+{
+    static const char *const formats[] = {"raw", "vhd", "vhdx", "qcow2", "vmdk", "vdi", "qed"};
+    options->from = value;
+    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+        if (strcmp(value, formats[i]) == 0)
+            return 0;
+    }
+    return tool_refuse(value, "unknown format; use raw, vhd, vhdx, qcow2, vmdk, vdi or qed");
+}
+
 static int take_of_copy(struct tool_options *options, int letter, const char *value)
 {
     enum departure_busy ignored;
@@ -153,6 +164,11 @@ static int take_of_copy(struct tool_options *options, int letter, const char *va
         return 0;
     case 'g':
         options->image = value;
+        return 0;
+    case 'G':
+        return take_from(options, value);
+    case 'W':
+        options->allowed = value;
         return 0;
     case 'e':
         options->since = value;
@@ -249,6 +265,8 @@ static const struct option options_known[] = {
     {"initrd", required_argument, NULL, 'i'},
     {"append", required_argument, NULL, 'a'},
     {"image", required_argument, NULL, 'g'},
+    {"from", required_argument, NULL, 'G'},
+    {"allow-dir", required_argument, NULL, 'W'},
     // what it has
     {"memory", required_argument, NULL, 'm'},
     {"memory-max", required_argument, NULL, 'x'},

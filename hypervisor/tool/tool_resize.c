@@ -8,21 +8,15 @@
 
 #include "fs/base/text.h"
 #include "hypervisor/keeper/control_call.h"
+#include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_parts.h"
 
-// Its size stands in the file, and lunvhd knows where.
-static bool is_image(const char *file)
-{
-    const char *dot = strrchr(file, '.');
-    return dot != NULL && (strcasecmp(dot, ".vhd") == 0 || strcasecmp(dot, ".vhdx") == 0);
-}
-
 static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes, struct text *why)
 {
-    if (is_image(file)) {
+    if (disk_is_image(file)) {
         text_add(why, "%s: an image grows while the machine is off", file);
         return false;
     }
@@ -40,9 +34,9 @@ static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes
 static bool resize_resting(const char *file, const char *size, uint64_t bytes, struct text *why)
 {
     const char *const arguments[] = {"lunvhd", "resize", file, size, NULL};
-    if (is_image(file) ? program_run(arguments) : truncate(file, (off_t)bytes) == 0)
+    if (disk_is_image(file) ? program_run(arguments) : truncate(file, (off_t)bytes) == 0)
         return true;
-    text_add(why, "%s: %s", file, is_image(file) ? "it has not grown" : strerror(errno));
+    text_add(why, "%s: %s", file, disk_is_image(file) ? "it has not grown" : strerror(errno));
     return false;
 }
 
@@ -58,7 +52,8 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
         return false;
     }
     text_copy(file, sizeof(file), vm->disks[index]);
-    if (!text_parse_size(size, &bytes) || (!is_image(file) && bytes < (uint64_t)found.st_size)) {
+    if (!text_parse_size(size, &bytes) ||
+        (!disk_is_image(file) && bytes < (uint64_t)found.st_size)) {
         text_add(why, "%s: is no size, or less than the disk has", size);
         return false;
     }

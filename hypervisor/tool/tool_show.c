@@ -2,20 +2,24 @@
 #include <inttypes.h>
 #include <json-c/json.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
+#include "fs/base/error.h"
 #include "fs/base/text.h"
+#include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 
 static void print_disk(const char *path)
 {
-    struct stat found;
-    TEXT(size, 32);
-    if (stat(path, &found) == 0)
-        text_add_size(&size, (uint64_t)found.st_size);
-    else
+    uint64_t bytes;
+    TEXT(size, 128);
+    int result = disk_capacity(path, &bytes);
+    if (result == 0)
+        text_add_size(&size, bytes);
+    else if (result == -ENOENT)
         text_add(&size, "is missing");
+    else
+        text_add(&size, "capacity unknown: %s", error_text(result));
     printf("disk     %s, %s\n", path, size.bytes);
 }
 
@@ -51,6 +55,17 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     }
 }
 
+struct json_object *tool_disk_capacities(const struct vm *vm)
+{
+    struct json_object *capacities = json_object_new_array();
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        uint64_t bytes;
+        bool is_known = disk_capacity(vm->disks[i], &bytes) == 0;
+        json_object_array_add(capacities, is_known ? json_object_new_uint64(bytes) : NULL);
+    }
+    return capacities;
+}
+
 static int show(struct vm *vm, const struct tool_options *options)
 {
     struct vm_runner runner;
@@ -61,6 +76,7 @@ static int show(struct vm *vm, const struct tool_options *options)
         return TOOL_EXIT_OK;
     }
     struct json_object *json = vm_describe(vm);
+    json_object_object_add(json, "disk_capacity_bytes", tool_disk_capacities(vm));
     json_object_object_add(json, "directory", json_object_new_string(vm->directory));
     json_object_object_add(json, "state", json_object_new_string(state.bytes));
     json_object_object_add(json, "node",

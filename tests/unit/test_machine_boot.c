@@ -15,7 +15,6 @@
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/boot/boot.h"
 #include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/vm/disk_firmware.h"
 
 enum { MEMORY_BYTES = 64 << 20, ENTRY = 0x1000040, INITRD_BYTES = 5000 };
 
@@ -150,36 +149,11 @@ static void elf_files_that_are_no_kernels_are_refused(void **state)
     assert_refused(&kernel, "64 bits");
 }
 
-// A partition of one byte's type stands where the table says.
-static void put_partition(uint8_t *disk, unsigned index, const char *type)
-{
-    for (unsigned i = 0; i < 16; i++) {
-        unsigned byte;
-        assert_int_equal(sscanf(type + 2 * i, "%2x", &byte), 1);
-        disk[1024 + 128 * index + i] = (uint8_t)byte;
-    }
-}
-
-static void a_disk_tells_its_firmware(void **state)
-{
-    static uint8_t disk[DISK_FIRMWARE_SECTORS * 512];
-    (void)state;
-    put_partition(disk, 3, "28732ac11ff8d211ba4b00a0c93ec93b");
-    assert_false(disk_firmware_is_uefi(disk, sizeof(disk))); // there is no table
-    memcpy(disk + 512, "EFI PART", 8);
-    assert_true(disk_firmware_is_uefi(disk, sizeof(disk)));
-    assert_false(disk_firmware_is_uefi(disk, 1024 + 3 * 128));
-    assert_false(disk_firmware_is_uefi(disk, 600));
-    put_partition(disk, 0, "4861682149646f6e744e656564454649"); // GRUB for a BIOS
-    assert_false(disk_firmware_is_uefi(disk, sizeof(disk)));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(elf_kernel_is_told_what_there_is),
         cmocka_unit_test(elf_files_that_are_no_kernels_are_refused),
-        cmocka_unit_test(a_disk_tells_its_firmware),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

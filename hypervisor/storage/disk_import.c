@@ -1,0 +1,278 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/disk_import.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/error.h"
+#include "fs/base/text.h"
+#include "hypervisor/storage/disk_store.h"
+#include "hypervisor/storage/qemu_convert.h"
+#include "hypervisor/vm/machine_files.h"
+#include "vhd/source.h"
+
+struct job {
+    const struct disk_import *import;
+    const char *path;
+    char resolved[PATH_MAX]; // its last name gives the format and the new file's name
+    struct vhd_posix_opener opener;
+    enum vhd_content content;
+    bool is_declared; // by the name or the administrator; else only a signature says so
+    bool is_device, is_in_use;
+    struct disk_imported *disk;
+    struct text *why;
+};
+
+// --- what the source is --------------------------------------------------------------------------
+
+static int open_source(struct job *job, struct vhd_file **file)
+{
+    struct vhd_opener *opener = &job->opener.opener;
+    struct stat status;
+    int result = opener->open(opener, NULL, job->path, false, file);
+    if (result == -EBUSY && job->import->is_template) {
+        job->is_in_use = true;
+        job->opener.flags |= VHD_POSIX_NO_LOCK;
+        result = opener->open(opener, NULL, job->path, false, file);
+    }
+    if (result == 0)
+        job->is_device =
+            fstat(vhd_posix_descriptor(*file), &status) == 0 && S_ISBLK(status.st_mode);
+    return result;
+}
+
+static int refuse_content(const struct job *job, const struct vhd_probe *probe, const char *advice)
+{
+    text_add(job->why, "it cannot be converted: it contains %s; %s", probe->description, advice);
+    return -EINVAL;
+}
+
+// A guest may have written the signature, so it does not overrule a disk that is said to be raw.
+static int choose_content(struct job *job, struct vhd_file *file)
+{
+    struct vhd_probe probe;
+    const char *format = job->import->format, *dot = strrchr(job->resolved, '.');
+    TEXT(declared, PATH_MAX + 1);
+    text_add(&declared, ".%s", format != NULL ? format : job->resolved);
+    enum vhd_content named = vhd_content_of_name(declared.bytes);
+    job->content = named;
+    job->is_declared = true;
+    if (format != NULL && named == VHD_CONTENT_RAW)
+        return 0;
+    int result = vhd_probe(file, named, &probe);
+    if (result < 0 || probe.content == named)
+        return result;
+    if (probe.content == VHD_CONTENT_OTHER)
+        return refuse_content(job, &probe, "unpack or convert it first");
+    if (probe.content == VHD_CONTENT_RAW)
+        return refuse_content(job, &probe, "it is damaged, or a raw disk (use --from raw)");
+    if (format != NULL || job->is_device || (dot != NULL && strcasecmp(dot, ".raw") == 0))
+        return refuse_content(job, &probe, "give its format with --from");
+    job->content = probe.content;
+    job->is_declared = false;
+    text_add(job->import->notes, "%s contains %s, and is imported as one.\n", job->path,
+             probe.description);
+    return 0;
+}
+
+// --- newer states of the disk --------------------------------------------------------------------
+
+static bool is_checkpoint_of(const struct vhd_image *image, const char *name)
+{
+    struct vhd_posix_opener opener;
+    struct vhd_image *child;
+    struct vhd_information information;
+    const char *dot = strrchr(name, '.');
+    TEXT(path, NAME_MAX + 32);
+    TEXT(ignored, 8);
+    if (dot == NULL || strncasecmp(dot, ".avhd", 5) != 0)
+        return false;
+    text_add(&path, "/proc/self/fd/%d/%s", vhd_posix_folder(vhd_image_file(image)), name);
+    vhd_posix_opener_init(&opener, VHD_POSIX_NO_LOCK);
+    if (vhd_chain_open(&opener.opener, path.bytes, VHD_FORMAT_AUTO, VHD_CHAIN_NO_PARENTS, &child,
+                       NULL) != 0)
+        return false;
+    vhd_image_information(child, &information);
+    unsigned flags = information.format == VHD_FORMAT_VHD ? VHD_CHAIN_SAME_UUID : 0;
+    bool is_child = information.kind == VHD_DIFFERENCING &&
+                    vhd_chain_check_parent(child, image, flags, &ignored) == 0;
+    vhd_image_close(child);
+    return is_child;
+}
+
+// Hyper-V leaves the oldest state under the disk's own name, which is easy to pick by mistake.
+static void note_children(const struct job *job, const struct vhd_image *image)
+{
+    TEXT(folder, 32);
+    text_add(&folder, "/proc/self/fd/%d", vhd_posix_folder(vhd_image_file(image)));
+    DIR *directory = opendir(folder.bytes);
+    const struct dirent *entry = NULL;
+    while (directory != NULL && (entry = readdir(directory)) != NULL &&
+           !is_checkpoint_of(image, entry->d_name))
+        continue;
+    if (entry != NULL || vhd_source_is_hidden(image))
+        text_add(job->import->notes,
+                 "Warning: %s is the parent of %s. Import the last image of the chain to get the "
+                 "disk's current state.\n",
+                 job->path, entry != NULL ? entry->d_name : "a XenServer snapshot");
+    if (directory != NULL)
+        closedir(directory);
+}
+
+// --- formats that the library reads --------------------------------------------------------------
+
+static int check_image(struct job *job, struct vhd_image *image)
+{
+    struct vhd_information information;
+    struct vhd_partitions partitions = {0};
+    vhd_image_information(image, &information);
+    if (information.kind == VHD_DIFFERENCING && !job->is_declared)
+        return vhd_probe_refuse_references(job->why);
+    int result = vhd_chain_open_parents(&job->opener.opener, image, VHD_CHAIN_RAW_PARENT, job->why);
+    if (result == 0 && !job->is_in_use)
+        result = vhd_source_verify(image, job->why);
+    if (result == 0 && job->content == VHD_CONTENT_RAW && job->import->format == NULL &&
+        !job->is_device)
+        result = vhd_source_verify_length(image, job->why);
+    if (result == 0)
+        result = vhd_source_partitions(image, &partitions);
+    job->disk->needs_uefi = partitions.needs_uefi;
+    return result;
+}
+
+static bool needs_large_sectors(const struct job *job, struct vhd_image *image)
+{
+    struct vhd_information information;
+    vhd_image_information(image, &information);
+    if (job->is_in_use || vhd_source_sector_bytes(image) == information.sector_bytes)
+        return false;
+    text_add(job->import->notes,
+             "%s is partitioned for 4096-byte sectors, so it becomes a VHDX, which records that.\n",
+             job->path);
+    return true;
+}
+
+// Xen's images are rewritten because each read of theirs needs a sector bitmap.
+static int store(struct job *job, struct vhd_image *image)
+{
+    struct vhd_information information;
+    const char *directory = job->import->directory;
+    char *name = job->disk->name;
+    vhd_image_information(image, &information);
+    if (job->is_device && job->content == VHD_CONTENT_RAW && !job->import->is_template) {
+        text_copy(name, PATH_MAX, job->resolved);
+        return 0;
+    }
+    if (needs_large_sectors(job, image))
+        return disk_store_rewrite(directory, job->resolved, image, VHD_FORMAT_VHDX, name, job->why);
+    if (information.kind != VHD_DIFFERENCING && !job->is_device && !vhd_source_is_xen(image))
+        return disk_store_copy(directory, job->resolved, image, job->is_in_use, name);
+    return job->is_in_use ? -EBUSY
+                          : disk_store_rewrite(directory, job->resolved, image, information.format,
+                                               name, job->why);
+}
+
+static int import_image(struct job *job, struct vhd_file *file)
+{
+    struct vhd_image *image;
+    enum vhd_format format = job->content == VHD_CONTENT_VHD    ? VHD_FORMAT_VHD
+                             : job->content == VHD_CONTENT_VHDX ? VHD_FORMAT_VHDX
+                                                                : VHD_FORMAT_RAW;
+    int result = vhd_image_open(file, format, &image, job->why);
+    if (result == 0)
+        result = check_image(job, image);
+    if (result == 0)
+        result = store(job, image);
+    if (result == 0 && format != VHD_FORMAT_RAW)
+        note_children(job, image);
+    vhd_image_close(image);
+    return result;
+}
+
+// --- formats that qemu-img reads -----------------------------------------------------------------
+
+// Finds the firmware and the sector size of the raw file that qemu-img has made.
+static int finish_converted(struct job *job)
+{
+    struct vhd_image *image = NULL;
+    struct vhd_partitions partitions = {0};
+    const char *directory = job->import->directory;
+    TEXT(path, 2 * PATH_MAX);
+    text_add(&path, "%s/%s", directory, job->disk->name);
+    int result =
+        vhd_chain_open(&job->opener.opener, path.bytes, VHD_FORMAT_RAW, 0, &image, job->why);
+    if (result == 0)
+        result = vhd_source_partitions(image, &partitions);
+    job->disk->needs_uefi = partitions.needs_uefi;
+    if (result == 0 && needs_large_sectors(job, image)) {
+        result = disk_store_rewrite(directory, job->resolved, image, VHD_FORMAT_VHDX,
+                                    job->disk->name, job->why);
+        unlinkat(vhd_posix_folder(vhd_image_file(image)), strrchr(path.bytes, '/') + 1, 0);
+    }
+    vhd_image_close(image);
+    return result;
+}
+
+static int import_foreign(struct job *job, struct vhd_file *file)
+{
+    struct qemu_source source = {.opener = &job->opener, .why = job->why};
+    struct vhd_file *target = NULL;
+    int result = qemu_source_open(&source, file, job->content, job->is_declared);
+    if (result == 0 && job->is_in_use)
+        result = -EBUSY;
+    if (result == 0)
+        result = disk_store_create(job->import->directory, job->resolved, VHD_FORMAT_RAW,
+                                   job->disk->name, &target);
+    // qemu-img takes locks of its own.
+    CLEANUP_CLOSE int output = result == 0 ? disk_store_reopen(target) : result;
+    vhd_file_close(target);
+    result = output < 0 ? output : qemu_convert(&source, output);
+    qemu_source_close(&source);
+    return result < 0 ? result : finish_converted(job);
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+static int run(struct job *job)
+{
+    struct vhd_file *file;
+    if (!machine_disk_resolve(job->path, job->resolved))
+        return -errno;
+    int result = open_source(job, &file);
+    if (result < 0)
+        return result == -EINVAL ? -ENXIO : result;
+    result = choose_content(job, file);
+    if (result < 0) {
+        vhd_file_close(file);
+        return result;
+    }
+    return job->content >= VHD_CONTENT_QCOW2 ? import_foreign(job, file) : import_image(job, file);
+}
+
+bool disk_import(const struct disk_import *import, const char *path, struct disk_imported *disk)
+{
+    TEXT(why, 2048);
+    struct job job = {.import = import, .path = path, .disk = disk, .why = &why};
+    CLEANUP_CLOSE int allowed =
+        import->allowed == NULL ? -1 : open(import->allowed, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (import->allowed != NULL && allowed < 0) {
+        text_add(import->why, "%s: %s", import->allowed, strerror(errno));
+        return false;
+    }
+    vhd_posix_opener_init(&job.opener, VHD_POSIX_CONFINED);
+    job.opener.allowed = allowed;
+    int result = run(&job);
+    if (result < 0)
+        text_add(import->why, "%s: %s", path,
+                 why.length > 0     ? why.bytes
+                 : result == -EBUSY ? "the disk is in use; stop the VM that runs on it"
+                 : result == -EPERM ? error_text(result)
+                                    : vhd_opener_error_text(result));
+    return result == 0;
+}

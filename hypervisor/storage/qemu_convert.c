@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+// The owner of an image can rewrite its header after qemu_source has read it. So qemu-img runs
+// without sockets and, where the kernel has Landlock, without access to other files; and the result
+// is discarded if a file has changed.
+#include "hypervisor/storage/qemu_convert.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <linux/landlock.h>
+#include <seccomp.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/error.h"
+#include "hypervisor/vm/program.h"
+
+enum {
+    CHECK_CORRUPT = 2, // exit statuses of qemu-img check
+    CHECK_LEAKS = 3,
+    CHECK_UNSUPPORTED = 63,
+    NOT_RUN = 127,
+    READS = LANDLOCK_ACCESS_FS_READ_FILE,
+    WRITES = LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_WRITE_FILE,
+};
+
+struct run {
+    const struct qemu_source *source;
+    int target;
+    int output, errors; // files in memory
+};
+
+// --- the child process ---------------------------------------------------------------------------
+
+// A rule that cannot be added leaves the file forbidden.
+static void allow(int rules, int descriptor, uint64_t access)
+{
+    struct landlock_path_beneath_attr rule = {.allowed_access = access, .parent_fd = descriptor};
+    syscall(SYS_landlock_add_rule, rules, LANDLOCK_RULE_PATH_BENEATH, &rule, 0);
+}
+
+static void pass(int rules, int descriptor, uint64_t access)
+{
+    fcntl(descriptor, F_SETFD, 0);
+    allow(rules, descriptor, access);
+}
+
+static void allow_program(int rules)
+{
+    const char *variable = getenv("PATH");
+    CLEANUP_FREE char *directories = strdup(variable != NULL ? variable : "");
+    for (char *rest = directories; rest != NULL;) {
+        TEXT(path, PATH_MAX);
+        text_add(&path, "%s/qemu-img", strsep(&rest, ":"));
+        allow(rules, open(path.bytes, O_PATH | O_CLOEXEC), READS);
+    }
+}
+
+static bool confine_files(const struct run *run)
+{
+    static const char *const system_files[] = {
+        "/usr", "/bin", "/lib", "/lib64", "/opt", "/etc/ld.so.cache", "/dev/urandom"};
+    const struct landlock_ruleset_attr handled = {.handled_access_fs = WRITES};
+    const struct qemu_source *source = run->source;
+    int rules = (int)syscall(SYS_landlock_create_ruleset, &handled, sizeof(handled), 0);
+    for (size_t i = 0; i < sizeof(system_files) / sizeof(system_files[0]); i++)
+        allow(rules, open(system_files[i], O_PATH | O_CLOEXEC), READS);
+    for (unsigned i = 0; i < source->file_count; i++)
+        pass(rules, vhd_posix_descriptor(source->files[i].file), READS);
+    for (unsigned i = 0; i < source->layer_count; i++)
+        pass(rules, source->layers[i].descriptor, READS);
+    allow_program(rules);
+    pass(rules, run->target, WRITES);
+    return rules < 0 || syscall(SYS_landlock_restrict_self, rules, 0) == 0;
+}
+
+static bool confine_sockets(void)
+{
+    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
+    return filter != NULL &&
+           seccomp_rule_add(filter, SCMP_ACT_ERRNO(EACCES), SCMP_SYS(socket), 0) == 0 &&
+           seccomp_load(filter) == 0;
+}
+
+static void become_qemu_img(const struct run *run, const char *const *arguments)
+{
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (dup2(run->output, STDOUT_FILENO) >= 0 && dup2(run->errors, STDERR_FILENO) >= 0 &&
+        prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && confine_files(run) && confine_sockets())
+        execvp(arguments[0], (char *const *)arguments);
+    dprintf(STDERR_FILENO, "cannot run qemu-img (package qemu-utils): %s\n", strerror(errno));
+    _exit(NOT_RUN);
+}
+
+// `qemu-img VERB OPTION IMAGE [TARGET]` on a layer; with a target, on all layers. Its exit status.
+static int run_on(const struct run *run, const char *verb, const char *option, unsigned layer,
+                  const char *target)
+{
+    struct json_object *options = qemu_source_options(run->source, layer, target != NULL);
+    CLEANUP_FREE char *image = NULL;
+    int length = asprintf(&image, "json:%s", json_object_to_json_string(options));
+    json_object_put(options);
+    if (length < 0 || ftruncate(run->output, 0) != 0 || ftruncate(run->errors, 0) != 0 ||
+        lseek(run->output, 0, SEEK_SET) != 0 || lseek(run->errors, 0, SEEK_SET) != 0)
+        return -1;
+    pid_t child = fork();
+    if (child == 0)
+        become_qemu_img(run, (const char *const[]){"qemu-img", verb, option, image, target, NULL});
+    return program_wait(child);
+}
+
+// The first line of its errors, without the options that it quotes there.
+static int fail(const struct run *run)
+{
+    enum { BYTES = 64 << 10 };
+    CLEANUP_FREE char *said = calloc(1, BYTES + 1);
+    if (said == NULL || pread(run->errors, said, BYTES, 0) < 0)
+        return -errno;
+    said[strcspn(said, "\n")] = '\0';
+    const char *quoted = strstr(said, "}': ");
+    text_add(run->source->why, "it cannot be converted: %s",
+             quoted != NULL  ? quoted + strlen("}': ")
+             : *said != '\0' ? said
+                             : "qemu-img has failed");
+    return -EIO;
+}
+
+// --- checks --------------------------------------------------------------------------------------
+
+static uint64_t number_of(struct json_object *object, const char *name)
+{
+    return json_object_get_uint64(json_object_object_get(object, name));
+}
+
+// One line of `qemu-img map`. Its range lies in one extent.
+static bool is_in_file(const struct qemu_layer *layer, const char *line)
+{
+    struct json_object *range = strchr(line, '{') ? json_tokener_parse(strchr(line, '{')) : NULL;
+    const struct qemu_extent *extent = layer->extents;
+    while (extent + 1 < layer->extents + layer->extent_count &&
+           extent->end_bytes <= number_of(range, "start"))
+        extent++;
+    bool is_stored = json_object_get_boolean(json_object_object_get(range, "data")) &&
+                     json_object_object_get(range, "offset") != NULL;
+    uint64_t end = number_of(range, "offset") + number_of(range, "length");
+    json_object_put(range);
+    return !is_stored || end <= extent->file->size_bytes;
+}
+
+// QEMU reads zeroes behind the end of a file, and its check lets that pass for most formats.
+static bool is_all_in_files(const struct run *run, const struct qemu_layer *layer)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t capacity = 0;
+    FILE *map = lseek(run->output, 0, SEEK_SET) == 0 ? fdopen(dup(run->output), "r") : NULL;
+    bool is_whole = map != NULL;
+    while (is_whole && getline(&line, &capacity, map) > 0)
+        is_whole = is_in_file(layer, line);
+    if (map != NULL)
+        fclose(map);
+    return is_whole;
+}
+
+static int check_layer(struct qemu_source *source, const struct run *run, unsigned index)
+{
+    const struct qemu_layer *layer = &source->layers[index];
+    if (layer->content == VHD_CONTENT_RAW)
+        return 0;
+    if (run_on(run, "map", "--output=json", index, NULL) != 0)
+        return fail(run);
+    if (!is_all_in_files(run, layer))
+        return qemu_source_damaged(source, layer, "it has data behind the end of its file");
+    int status = run_on(run, "check", "-q", index, NULL);
+    if (status == CHECK_CORRUPT)
+        return qemu_source_damaged(source, layer, "qemu-img check finds errors");
+    return status == 0 || status == CHECK_LEAKS || status == CHECK_UNSUPPORTED ? 0 : fail(run);
+}
+
+int qemu_convert(struct qemu_source *source, int target)
+{
+    CLEANUP_CLOSE int output = memfd_create("output", MFD_CLOEXEC);
+    CLEANUP_CLOSE int errors = memfd_create("errors", MFD_CLOEXEC);
+    const struct run run = {source, target, output, errors};
+    TEXT(path, 32);
+    int result = output < 0 || errors < 0 ? -errno : 0;
+    for (unsigned i = 0; result == 0 && i < source->layer_count; i++)
+        result = check_layer(source, &run, i);
+    text_add(&path, "/proc/self/fd/%d", target);
+    if (result == 0 && run_on(&run, "convert", "-Oraw", 0, path.bytes) != 0)
+        result = fail(&run);
+    if (result < 0)
+        return result;
+    const struct vhd_file *changed = qemu_source_find_changed(source);
+    if (changed == NULL)
+        return fsync(target) == 0 ? 0 : -errno;
+    text_add(source->why, "%s was changed during the import", changed->name);
+    return -ESTALE;
+}

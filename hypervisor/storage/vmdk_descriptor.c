@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/vmdk_descriptor.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/endian.h"
+#include "fs/base/error.h"
+#include "fs/base/memory.h"
+
+enum { SECTOR_BYTES = 512, TEXT_BYTES_MAX = 1 << 20 };
+#define NO_PARENT   UINT32_MAX
+#define SECTORS_MAX (UINT64_C(1) << 48)
+
+struct __attribute__((packed)) sparse_header_disk {
+    char magic[4];       //  0  "KDMV"
+    uint8_t unused[8];   //  4
+    le64_t sectors;      // 12  0: the descriptor lists other extents, and QEMU would open them
+    le64_t grain;        // 20
+    le64_t text_sector;  // 28  of the descriptor
+    le64_t text_sectors; // 36
+};
+
+struct extent_line {
+    uint64_t sectors, first_sector;
+    const char *type, *path;
+};
+
+// --- keys ----------------------------------------------------------------------------------------
+
+// What follows `key=` at the beginning of a line, without an opening quote; or NULL.
+static const char *find_value(const char *text, const char *key)
+{
+    for (const char *line = text; line != NULL; line = strchr(line, '\n')) {
+        line += strspn(line, " \t\r\n");
+        if (strncmp(line, key, strlen(key)) != 0)
+            continue;
+        const char *rest = line + strlen(key);
+        rest += strspn(rest, " \t");
+        if (*rest == '=')
+            return rest + strspn(rest, "= \t\"");
+    }
+    return NULL;
+}
+
+static uint32_t find_id(const char *text, const char *key)
+{
+    const char *value = find_value(text, key);
+    return value == NULL ? NO_PARENT : (uint32_t)strtoul(value, NULL, 16);
+}
+
+// A path of the host that made the image means nothing here, so the parent is looked for beside
+// the child. QEMU compares its content ID.
+static int take_parent(struct qemu_source *source, struct qemu_layer *layer, const char *text)
+{
+    const char *hint = find_value(text, "parentFileNameHint");
+    if (find_id(text, "parentCID") == NO_PARENT && hint == NULL)
+        return 0;
+    size_t length = hint == NULL ? 0 : strcspn(hint, "\"\r\n");
+    if (length == 0 || length >= sizeof(layer->backing))
+        return qemu_source_damaged(source, layer, "it has a parent, but does not name it");
+    char *path = memcpy(layer->backing, hint, length);
+    for (char *slash = strchr(path, '\\'); slash != NULL; slash = strchr(slash, '\\'))
+        *slash = '/';
+    const char *last = strrchr(path, '/');
+    if (last != NULL && (path[1] == ':' || strncmp(path, "//", 2) == 0 ||
+                         strncmp(path, "/vmfs/", strlen("/vmfs/")) == 0))
+        memmove(path, last + 1, strlen(last));
+    text_copy(layer->backing_format, sizeof(layer->backing_format), "vmdk");
+    return 0;
+}
+
+// --- extents -------------------------------------------------------------------------------------
+
+// `line` follows the access mode: ` 4192256 FLAT "disk-f001.vmdk" 0`. It is cut into its parts.
+static bool parse_extent(char *line, struct extent_line *extent)
+{
+    char *type, *path = strchr(line, '"'), *end = path == NULL ? NULL : strchr(path + 1, '"');
+    if (end == NULL)
+        return false;
+    *path = *end = '\0';
+    extent->sectors = strtoull(line, &type, 10);
+    type += strspn(type, " \t");
+    type[strcspn(type, " \t")] = '\0';
+    extent->type = type;
+    extent->path = path + 1;
+    extent->first_sector = strtoull(end + 1, NULL, 10);
+    return extent->sectors > 0 && extent->sectors < SECTORS_MAX &&
+           extent->first_sector < SECTORS_MAX;
+}
+
+static bool is_flat(const struct extent_line *extent)
+{
+    return strcmp(extent->type, "FLAT") == 0 || strcmp(extent->type, "VMFS") == 0;
+}
+
+static bool is_sparse(const struct extent_line *extent)
+{
+    return strcmp(extent->type, "SPARSE") == 0 || strcmp(extent->type, "VMFSSPARSE") == 0 ||
+           strcmp(extent->type, "SESPARSE") == 0;
+}
+
+// The sectors that the extent adds to the disk: QEMU goes by a sparse extent's own header. 0: the
+// file is too short, or is no such extent.
+static uint64_t measure(const struct extent_line *extent, struct vhd_file *file)
+{
+    uint64_t bytes = 0;
+    struct vhd_probe probe;
+    TEXT(path, 32);
+    if (is_flat(extent))
+        return extent->first_sector + extent->sectors <= file->size_bytes / SECTOR_BYTES
+                   ? extent->sectors
+                   : 0;
+    text_add(&path, "/proc/self/fd/%d", vhd_posix_descriptor(file));
+    if (vhd_probe(file, VHD_CONTENT_VMDK, &probe) < 0 || probe.content != VHD_CONTENT_VMDK ||
+        vhd_posix_capacity(path.bytes, VHD_CONTENT_VMDK, &bytes) < 0)
+        return 0;
+    return bytes / SECTOR_BYTES >= extent->sectors && bytes / SECTOR_BYTES < SECTORS_MAX
+               ? bytes / SECTOR_BYTES
+               : 0;
+}
+
+static int add_extent(struct qemu_source *source, struct qemu_layer *layer, char *line)
+{
+    struct extent_line extent;
+    struct vhd_file *file;
+    TEXT(what, PATH_MAX + 64);
+    if (!parse_extent(line, &extent) || (!is_flat(&extent) && !is_sparse(&extent))) {
+        text_add(source->why,
+                 "%s has an invalid extent, or one of an unsupported type (ZERO, raw "
+                 "device mapping)",
+                 layer->file->name);
+        return -ERROR_IMAGE_FEATURE;
+    }
+    int result = qemu_source_reference(source, layer, "extent", extent.path, &file);
+    if (result < 0)
+        return result;
+    uint64_t sectors = measure(&extent, file);
+    text_add(&what, "the extent %s is smaller than its descriptor says", extent.path);
+    if (sectors == 0)
+        return qemu_source_damaged(source, layer, what.bytes);
+    unsigned count = layer->extent_count;
+    qemu_layer_add_extent(layer, file,
+                          (count > 0 ? layer->extents[count - 1].end_bytes : 0) +
+                              sectors * SECTOR_BYTES);
+    TEXT(offset, 32);
+    if (is_flat(&extent))
+        text_add(&offset, " %" PRIu64, extent.first_sector);
+    int written =
+        dprintf(layer->descriptor, "RW %" PRIu64 " %s \"/proc/self/fd/%d\"%s\n", extent.sectors,
+                is_flat(&extent) ? "FLAT" : extent.type, vhd_posix_descriptor(file), offset.bytes);
+    return written < 0 ? -errno : 0;
+}
+
+// QEMU only checks that it knows the type; each extent's line says how that is read.
+static int rewrite(struct qemu_source *source, struct qemu_layer *layer, char *text)
+{
+    layer->descriptor = memfd_create("vmdk", MFD_CLOEXEC);
+    if (layer->descriptor < 0 ||
+        dprintf(layer->descriptor,
+                "# Disk DescriptorFile\nversion=1\nCID=%08" PRIx32 "\nparentCID=%08" PRIx32
+                "\ncreateType=\"twoGbMaxExtentSparse\"\n",
+                find_id(text, "CID"), find_id(text, "parentCID")) < 0)
+        return -errno;
+    int result = 0;
+    for (char *line; result == 0 && (line = strsep(&text, "\r\n")) != NULL;) {
+        line += strspn(line, " \t");
+        if (strncmp(line, "RW ", 3) == 0 || strncmp(line, "RDONLY ", 7) == 0 ||
+            strncmp(line, "NOACCESS ", 9) == 0)
+            result = add_extent(source, layer, strchr(line, ' '));
+    }
+    if (result == 0 && layer->extent_count == 0)
+        return qemu_source_damaged(source, layer, "the descriptor lists no extent");
+    return result;
+}
+
+// --- the descriptor ------------------------------------------------------------------------------
+
+int vmdk_descriptor_read(struct qemu_source *source, struct qemu_layer *layer)
+{
+    struct sparse_header_disk header;
+    uint64_t offset = 0, bytes = layer->file->size_bytes;
+    if (vhd_file_read(layer->file, 0, &header, sizeof(header)) < 0)
+        return qemu_source_damaged(source, layer, "invalid header");
+    bool is_embedded = memcmp(header.magic, "KDMV", sizeof(header.magic)) == 0;
+    if (is_embedded) {
+        offset = le64_get(header.text_sector) % SECTORS_MAX * SECTOR_BYTES;
+        bytes = le64_get(header.text_sectors) % SECTORS_MAX * SECTOR_BYTES;
+    }
+    CLEANUP_FREE char *text = memory_new(bytes > TEXT_BYTES_MAX ? 1 : bytes + 1);
+    if (bytes == 0 || bytes > TEXT_BYTES_MAX ||
+        vhd_file_read(layer->file, offset, text, bytes) < 0 ||
+        find_value(text, "createType") == NULL)
+        return qemu_source_damaged(source, layer,
+                                   "it has no descriptor; if it is an extent, import the .vmdk "
+                                   "file that lists it");
+    int result = take_parent(source, layer, text);
+    if (result < 0 || (is_embedded && le64_get(header.sectors) != 0))
+        return result;
+    return rewrite(source, layer, text);
+}

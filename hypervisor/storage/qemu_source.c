@@ -139,7 +139,7 @@ static bool read_qcow2_extensions(struct qemu_layer *layer, uint64_t at, uint64_
 static int read_qcow2(struct qemu_source *source, struct qemu_layer *layer)
 {
     struct qcow2_header_disk header;
-    struct vhd_file *data;
+    struct vhd_file *data = NULL;
     char data_file[PATH_MAX] = "";
     if (vhd_file_read(layer->file, 0, &header, sizeof(header)) < 0 ||
         be32_get(header.cluster_bits) > QCOW2_CLUSTER_BITS_MAX)
@@ -239,7 +239,7 @@ static int add_layer(struct qemu_source *source, struct vhd_file *file, enum vhd
 
 static int add_backing(struct qemu_source *source, const struct qemu_layer *layer)
 {
-    struct vhd_file *file;
+    struct vhd_file *file = NULL;
     struct vhd_probe probe;
     const char *recorded = layer->backing_format;
     int result = qemu_source_reference(source, layer, "backing file", layer->backing, &file);

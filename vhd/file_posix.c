@@ -211,7 +211,7 @@ static int wrap(int fd, const struct vhd_walk *walk, const char *path, bool is_w
     posix->modified = status.st_mtim;
     posix->shares_by_copy = is_fuse(fd);
     posix->walk = *walk;
-    vhd_owners_add(&posix->walk.owners, status.st_uid);
+    vhd_owners_add_image(&posix->walk.owners, status.st_uid, status.st_gid);
     *file = &posix->file;
     return 0;
 }

@@ -13,15 +13,15 @@ struct acl_entry_disk { // as in linux/posix_acl_xattr.h
     le32_t id;
 };
 
-// The rights that the user has whichever groups it belongs to. With an ACL, the group bits of the
-// mode are the mask.
-static unsigned certain_rights(uid_t uid, const struct vhd_permissions *file)
+// The rights that the user has whichever other groups it belongs to. With an ACL, the group bits of
+// the mode are the mask.
+static unsigned certain_rights(uid_t uid, gid_t gid, const struct vhd_permissions *file)
 {
     if (file->uid == uid)
         return ACL_READ | ACL_WRITE | ACL_EXECUTE;
     if (file->acl_bytes < 0)
         return 0;
-    unsigned mask = file->mode >> 3 & 7, rights = file->mode & mask;
+    unsigned mask = file->mode >> 3 & 7, rights = file->mode & mask, of_group = mask;
     struct acl_entry_disk entry;
     for (size_t at = ACL_HEADER_BYTES; at + sizeof(entry) <= (size_t)file->acl_bytes;
          at += sizeof(entry)) {
@@ -31,11 +31,18 @@ static unsigned certain_rights(uid_t uid, const struct vhd_permissions *file)
             return le16_get(entry.rights) & mask;
         if (tag == ACL_GROUP_OBJ || tag == ACL_GROUP)
             rights &= le16_get(entry.rights);
+        if (tag == ACL_GROUP_OBJ)
+            of_group &= le16_get(entry.rights);
     }
-    return rights;
+    return gid != 0 && gid == file->gid ? of_group : rights;
 }
 
 void vhd_owners_add(struct vhd_owners *owners, uid_t uid)
+{
+    vhd_owners_add_image(owners, uid, 0);
+}
+
+void vhd_owners_add_image(struct vhd_owners *owners, uid_t uid, gid_t gid)
 {
     if (uid == 0 || owners->count > VHD_OWNERS_MAX)
         return;
@@ -43,15 +50,18 @@ void vhd_owners_add(struct vhd_owners *owners, uid_t uid)
         if (owners->users[i].uid == uid)
             return;
     }
-    if (owners->count < VHD_OWNERS_MAX)
+    if (owners->count < VHD_OWNERS_MAX) {
         owners->users[owners->count].uid = uid;
+        owners->users[owners->count].gid = gid;
+    }
     owners->count++;
 }
 
 void vhd_owners_enter(struct vhd_owners *owners, const struct vhd_permissions *directory)
 {
     for (unsigned i = 0; i < owners->count && i < VHD_OWNERS_MAX; i++) {
-        if ((certain_rights(owners->users[i].uid, directory) & ACL_EXECUTE) == 0)
+        if ((certain_rights(owners->users[i].uid, owners->users[i].gid, directory) & ACL_EXECUTE) ==
+            0)
             owners->users[i].is_locked_out = true;
     }
 }
@@ -65,7 +75,8 @@ bool vhd_owners_may_open(const struct vhd_owners *owners, const struct vhd_permi
     for (unsigned i = 0; i < owners->count; i++) {
         uid_t uid = owners->users[i].uid;
         if (uid != file->uid &&
-            (owners->users[i].is_locked_out || (certain_rights(uid, file) & wanted) != wanted))
+            (owners->users[i].is_locked_out ||
+             (certain_rights(uid, owners->users[i].gid, file) & wanted) != wanted))
             return false;
     }
     return true;

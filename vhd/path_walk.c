@@ -34,6 +34,7 @@ static void read_permissions(int descriptor, struct vhd_permissions *permissions
     struct stat status = {0}; // after a failure: root's, and closed to all
     fstat(descriptor, &status);
     permissions->uid = status.st_uid;
+    permissions->gid = status.st_gid;
     permissions->mode = status.st_mode;
     snprintf(path, sizeof(path), "/proc/self/fd/%d", descriptor); // fgetxattr refuses O_PATH
     permissions->acl_bytes = getxattr(path, VHD_ACL_NAME, permissions->acl, VHD_ACL_BYTES_MAX);

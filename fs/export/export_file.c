@@ -215,7 +215,7 @@ int export_file_new(struct export_opener *opener, const struct export_opened *op
     }
     image->file.size_bytes = (uint64_t)found.stat.st_size;
     image->file.modified_s = found.stat.st_mtim.tv_sec;
-    vhd_owners_add(&image->owners, found.stat.st_uid);
+    vhd_owners_add_image(&image->owners, found.stat.st_uid, found.stat.st_gid);
     *file = &image->file;
     return 0;
 }
@@ -226,6 +226,7 @@ static void read_permissions(struct volume *volume, const struct attributes *of,
                              struct vhd_permissions *permissions)
 {
     permissions->uid = of->stat.st_uid;
+    permissions->gid = of->stat.st_gid;
     permissions->mode = of->stat.st_mode;
     ssize_t bytes = of->xattr_count == 0 ? 0
                                          : operation_get_xattr(volume, of->inode, VHD_ACL_NAME,
@@ -288,7 +289,7 @@ static int open_parent(struct vhd_opener *self, const struct vhd_file *from, con
         operation_release(opener->volume, opened.file);
         return result;
     }
-    vhd_owners_add(&owners, found.stat.st_uid);
+    vhd_owners_add_image(&owners, found.stat.st_uid, found.stat.st_gid);
     image_of(*file)->owners = owners;
     image_of(*file)->is_parent = true;
     return 0;

@@ -101,6 +101,21 @@ static void only_certain_rights_count(void **state)
     assert_false(vhd_owners_may_open(&owners, &file, false));
 }
 
+static void the_group_of_the_image_counts(void **state)
+{
+    struct vhd_owners member = {0}, of_root = {0};
+    struct vhd_permissions template = {.gid = 50, .mode = 0640}, secret = {.mode = 0640};
+    (void)state;
+    vhd_owners_add_image(&member, ALICE, 50);
+    vhd_owners_add_image(&of_root, ALICE, 0);
+    assert_true(vhd_owners_may_open(&member, &template, false));
+    assert_false(vhd_owners_may_open(&member, &template, true));
+    assert_false(vhd_owners_may_open(&member, &secret, false));
+    assert_false(vhd_owners_may_open(&of_root, &secret, false));
+    add_acl_entry(&template, ACL_GROUP_OBJ, 0, 0);
+    assert_false(vhd_owners_may_open(&member, &template, false));
+}
+
 static void an_acl_grants_and_denies(void **state)
 {
     struct vhd_owners owners = {0};
@@ -138,6 +153,7 @@ int main(void)
         cmocka_unit_test(a_gpt_is_read_in_its_own_sectors),
         cmocka_unit_test(an_mbr_needs_uefi_without_boot_code),
         cmocka_unit_test(only_certain_rights_count),
+        cmocka_unit_test(the_group_of_the_image_counts),
         cmocka_unit_test(an_acl_grants_and_denies),
         cmocka_unit_test(a_closed_directory_hides_the_files_of_others),
     };

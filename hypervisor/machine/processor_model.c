@@ -42,6 +42,45 @@ bool processor_set_msr(int vcpu, uint32_t index, uint64_t value)
     return ioctl(vcpu, KVM_SET_MSRS, &msr) == 1;
 }
 
+// --- AMX -----------------------------------------------------------------------------------------
+
+// Guests get no AMX. KVM withholds its tile data from a process that has not asked for it, but
+// reports the instructions, and Linux 6.1 also the tile configuration, with which XSETBV faults.
+
+enum { LEAF_XSAVE = 0xd, XSAVE_TILE_CONFIG = 17, XSAVE_TILE_DATA = 18 };
+enum { LEAF_TILES = 0x1d, LEAF_TILE_MULTIPLY = 0x1e };
+
+// The bits of register e`letter`x that announce AMX.
+static uint32_t amx_bits(uint32_t function, uint32_t index, char letter)
+{
+    static const struct {
+        uint32_t function, index;
+        char letter;
+        uint32_t bits;
+    } rows[] = {
+        {7, 0, 'd', 1 << 22 | 1 << 24 | 1 << 25}, // BF16, TILE, INT8
+        {7, 1, 'a', 1 << 21},                     // FP16
+        {7, 1, 'd', 1 << 8},                      // COMPLEX
+        {LEAF_XSAVE, 0, 'a', 1 << XSAVE_TILE_CONFIG | 1 << XSAVE_TILE_DATA},
+    };
+    if (function == LEAF_TILES || function == LEAF_TILE_MULTIPLY ||
+        (function == LEAF_XSAVE && (index == XSAVE_TILE_CONFIG || index == XSAVE_TILE_DATA)))
+        return UINT32_MAX;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        if (rows[i].function == function && rows[i].index == index && rows[i].letter == letter)
+            return rows[i].bits;
+    }
+    return 0;
+}
+
+static void hide_amx(struct kvm_cpuid_entry2 *leaf)
+{
+    leaf->eax &= ~amx_bits(leaf->function, leaf->index, 'a');
+    leaf->ebx &= ~amx_bits(leaf->function, leaf->index, 'b');
+    leaf->ecx &= ~amx_bits(leaf->function, leaf->index, 'c');
+    leaf->edx &= ~amx_bits(leaf->function, leaf->index, 'd');
+}
+
 // --- the host's ----------------------------------------------------------------------------------
 
 int processor_model_begin(struct processor_model *model, int system, int machine)
@@ -53,6 +92,7 @@ int processor_model_begin(struct processor_model *model, int system, int machine
     *model = (struct processor_model){.leaf_count = leaves.head.nent};
     for (uint32_t i = 0; i < model->leaf_count; i++) {
         model->leaves[i] = leaves.each[i];
+        hide_amx(&model->leaves[i]);
         if (leaves.each[i].function == LEAF_FEATURES)
             model->leaves[i].ecx |= FEATURE_HYPERVISOR | (has_deadline ? FEATURE_TSC_DEADLINE : 0);
     }
@@ -165,11 +205,15 @@ static bool has_features(const struct processor_model *wanted, const struct proc
         {0xd, 0, "ad"},       {0xd, 1, "acd"},      {0x40000001, 0, "a"}, {0x80000001, 0, "cd"},
         {0x80000007, 0, "d"}, {0x80000008, 0, "b"}, {0x8000000a, 0, "d"}, {0x80000021, 0, "a"},
     };
+    // A saved model may announce parts of AMX. Without the tile data its guest cannot use them.
+    bool uses_amx = (word_of(wanted, LEAF_XSAVE, 0, 'a') >> XSAVE_TILE_DATA & 1) != 0;
     for (size_t i = 0; i < sizeof(features) / sizeof(features[0]); i++) {
         uint32_t function = features[i].function, index = features[i].index;
         for (const char *letter = features[i].letters; *letter != '\0'; letter++) {
             uint32_t missing = word_of(wanted, function, index, *letter) &
                                ~word_of(host, function, index, *letter);
+            if (!uses_amx)
+                missing &= ~amx_bits(function, index, *letter);
             if (missing == 0)
                 continue;
             text_add(why,

@@ -25,6 +25,17 @@ static int set_memory_type(const struct vcpu *vcpu)
     return processor_set_msr(vcpu->file, MSR_DEFAULT_TYPE, ENABLED | WRITE_BACK) ? 0 : -1;
 }
 
+// A PC's firmware does this. With the bit clear Linux drops ERMS, and the memmove of Linux 6.1
+// then runs past its end on processors with FSRM. A saved state brings its own value.
+static int enable_fast_strings(const struct vcpu *vcpu)
+{
+    enum { MSR_MISC_ENABLE = 0x1a0, FAST_STRINGS = 1 };
+    uint64_t value;
+    if (!processor_get_msr(vcpu->file, MSR_MISC_ENABLE, &value))
+        return 0; // the guest cannot read it either
+    return processor_set_msr(vcpu->file, MSR_MISC_ENABLE, value | FAST_STRINGS) ? 0 : -1;
+}
+
 static int set_registers(const struct vcpu *vcpu, const struct boot_entry *entry)
 {
     struct kvm_regs registers;
@@ -60,7 +71,8 @@ bool vcpu_init(struct vcpu *vcpu, int system, int machine, const struct boot_ent
     vcpu->file = ioctl(machine, KVM_CREATE_VCPU, vcpu->index);
     if (vcpu->file >= 0 && map_run(vcpu, system) == 0 &&
         processor_model_give(&vcpu->all->model, vcpu->file, vcpu->index) == 0 &&
-        set_memory_type(vcpu) == 0 && set_registers(vcpu, entry) == 0)
+        set_memory_type(vcpu) == 0 && enable_fast_strings(vcpu) == 0 &&
+        set_registers(vcpu, entry) == 0)
         return true;
     text_add(why, "KVM does not make processor %u: %s", vcpu->index, strerror(errno));
     vcpu_deinit(vcpu);

@@ -513,6 +513,11 @@ tests/unit/test_machine_bounce_SOURCES   := tests/unit/test_machine_bounce.c tes
 tests/unit/test_machine_bounce_LIBRARIES := machine base
 tests/unit/test_machine_bounce_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_vcpu_model
+tests/unit/test_vcpu_model_SOURCES   := tests/unit/test_vcpu_model.c
+tests/unit/test_vcpu_model_LIBRARIES := machine base
+tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
+
 UNIT_TESTS += tests/unit/test_moving
 tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_save.c)
 tests/unit/test_moving_LIBRARIES := machine base

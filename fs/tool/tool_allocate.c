@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_file_job.h"
@@ -15,7 +16,7 @@
 static int give_up(const struct tool_file *file, bool is_new, int error)
 {
     if (is_new)
-        unlink(file->name);
+        path_named_unlink(file->name);
     return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", file->name,
                      error == ENOSPC   ? "the volume has less free space than that"
                      : error == EDQUOT ? "a quota allows less than that"

@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "fs/control/clone_request.h"
 #include "fs/control/status_volume.h"
@@ -17,11 +18,12 @@
 
 static int ask(const char *file, struct lunfs_usage *usage)
 {
-    int descriptor = open(file, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int descriptor = path_named_open(file, O_RDONLY | O_NOFOLLOW, 0);
     int result = descriptor >= 0 ? ioctl(descriptor, LUNFS_IOC_USAGE, usage) : -1;
     if (result != 0)
         tool_fail(0, "%s: %s", file,
-                  errno == ENOTTY ? "another file system is mounted here" : strerror(errno));
+                  errno == ENOTTY ? "another file system is mounted here"
+                                  : path_beneath_error_text(-errno));
     if (descriptor >= 0)
         close(descriptor);
     return result;

@@ -12,6 +12,7 @@
 
 #include "fs/base/cleanup.h"
 #include "fs/base/mount_type.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
@@ -22,6 +23,7 @@ struct request {
     const char *foreign;       // of --foreign; NULL: the file is the disk, and no stand-in
     struct json_object *arguments;
     bool json;
+    char file[PATH_MAX]; // `what` without symbolic links, once it is known to be a file; else ""
 };
 
 // --- the command line ----------------------------------------------------------------------------
@@ -99,8 +101,10 @@ static bool parse(struct request *request, int argc, char **argv)
 static bool find_target(const struct request *request, struct tool_target *target)
 {
     TEXT(why, 512);
-    bool is_found = request->what != NULL ? tool_target_find(request->what, target, &why)
-                                          : tool_target_only(target, &why);
+    // An inode number means something only on the volume that a symbolic link leads to.
+    const char *what = request->file[0] != '\0' ? request->file : request->what;
+    bool is_found =
+        what != NULL ? tool_target_find(what, target, &why) : tool_target_only(target, &why);
     if (is_found && !target->is_mounted)
         text_add(&why, "%s is not mounted on this node", target->name);
     if (why.length > 0)
@@ -115,23 +119,33 @@ static struct json_object *ask(struct request *request, const char *verb)
                                          : NULL;
 }
 
+static bool find(const struct request *request, const char *name, char path[PATH_MAX],
+                 struct stat *found)
+{
+    TEXT(link, 32);
+    int access = tool_flag(request->arguments, "read_only") ? R_OK : R_OK | W_OK;
+    CLEANUP_CLOSE int file = path_named_find(name, access);
+    text_add(&link, "/proc/self/fd/%d", file);
+    if (file >= 0 && fstat(file, found) == 0 && path_named_resolve(link.bytes, access, path) == 0)
+        return true;
+    tool_fail(0, "%s: %s", name, path_beneath_error_text(-errno));
+    return false;
+}
+
 // By the name that it was given, if that is absolute: links of udev stay true when the kernel
 // numbers its devices anew.
 static bool name_device(struct request *request)
 {
     struct stat found;
-    CLEANUP_FREE char *path =
-        request->device[0] == '/' ? strdup(request->device) : realpath(request->device, NULL);
-    if (path == NULL || stat(path, &found) != 0) {
-        tool_fail(0, "%s: %s", request->device, strerror(errno));
+    char path[PATH_MAX];
+    if (!find(request, request->device, path, &found))
         return false;
-    }
     if (!S_ISBLK(found.st_mode)) {
         tool_fail(0, "%s is no block device", request->device);
         return false;
     }
     status_add_number(request->arguments, "device", found.st_rdev);
-    status_add_text(request->arguments, "file", path);
+    status_add_text(request->arguments, "file", *request->device == '/' ? request->device : path);
     return true;
 }
 
@@ -140,17 +154,14 @@ static bool name_file(struct request *request)
     struct stat found;
     if (request->device != NULL)
         return name_device(request);
-    CLEANUP_FREE char *path = realpath(request->what, NULL);
-    if (path == NULL || stat(path, &found) != 0) {
-        tool_fail(0, "%s: %s", request->what, strerror(errno));
+    if (!find(request, request->what, request->file, &found))
         return false;
-    }
     if (!S_ISREG(found.st_mode)) {
         tool_fail(0, "%s is not a file", request->what);
         return false;
     }
     status_add_number(request->arguments, "inode", found.st_ino);
-    status_add_text(request->arguments, "file", path);
+    status_add_text(request->arguments, "file", request->file);
     return true;
 }
 
@@ -178,6 +189,8 @@ static bool name_image(struct request *request)
 // A file of a volume would be served past its claim.
 static struct json_object *ask_for_foreign(struct request *request)
 {
+    char path[PATH_MAX];
+    struct stat found;
     if (*request->foreign != '/' || *tool_text(request->arguments, "changes") != '/' ||
         !mount_type_is_foreign(request->foreign)) {
         tool_fail(
@@ -185,6 +198,8 @@ static struct json_object *ask_for_foreign(struct request *request)
             request->foreign);
         return NULL;
     }
+    if (!find(request, request->foreign, path, &found))
+        return NULL;
     status_add_text(request->arguments, "file", request->foreign);
     return ask(request, "export-foreign");
 }

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/progress.h"
 #include "fs/base/stop_request.h"
 #include "fs/base/text.h"
@@ -31,13 +32,13 @@ bool tool_file_open(const char *name, int flags, struct tool_file *file)
         tool_fail(0, "%s", why.bytes);
         return false;
     }
-    file->descriptor = open(name, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0644);
-    if (file->descriptor < 0 || fstat(file->descriptor, &file->found) != 0)
-        tool_fail(0, "%s: %s", name, strerror(errno));
-    else if (S_ISREG(file->found.st_mode))
+    file->descriptor = path_named_open(name, flags | O_NOFOLLOW, 0600);
+    if (file->descriptor >= 0 && fstat(file->descriptor, &file->found) == 0)
         return true;
-    else
+    if (errno == ENXIO)
         tool_fail(0, "%s is no regular file", name);
+    else
+        tool_fail(0, "%s: %s", name, path_beneath_error_text(-errno));
     if (file->descriptor >= 0)
         close(file->descriptor);
     return false;

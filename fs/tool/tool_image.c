@@ -7,6 +7,7 @@
 
 #include "fs/base/block_device.h"
 #include "fs/base/error.h"
+#include "fs/base/path_beneath.h"
 #include "fs/format/format_find.h"
 #include "fs/tool/tool.h"
 #include "fsck/image.h"
@@ -14,13 +15,13 @@
 static int save_to(struct image_request *request, const char *path)
 {
     struct image_report report;
-    request->out = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    request->out = path_named_open(path, O_RDWR | O_CREAT | O_EXCL, 0600);
     if (request->out < 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, strerror(errno));
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, path_beneath_error_text(-errno));
     int result = image_save(request, &report);
     close(request->out);
     if (result < 0) {
-        unlink(path);
+        path_named_unlink(path);
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, error_text(result));
     }
     printf("%llu blocks saved, %llu could not be\n", (unsigned long long)report.saved_count,

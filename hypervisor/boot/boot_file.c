@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/devices/guest_ram.h"
 
@@ -15,13 +16,14 @@ enum { PAGE_BYTES = 4096 };
 bool boot_file_open(struct boot_file *file, const char *path, struct text *why)
 {
     struct stat found;
-    *file = (struct boot_file){.path = path, .file = open(path, O_RDONLY | O_CLOEXEC)};
+    *file = (struct boot_file){.path = path, .file = path_named_open(path, O_RDONLY, 0)};
     if (file->file >= 0 && fstat(file->file, &found) == 0 && S_ISREG(found.st_mode)) {
         file->bytes = (uint64_t)found.st_size;
         return true;
     }
     text_add(why, "%s: cannot be read: %s", path,
-             file->file < 0 ? strerror(errno) : "it is not a file");
+             file->file < 0 && errno != ENXIO ? path_beneath_error_text(-errno)
+                                              : "it is not a file");
     boot_file_close(file);
     return false;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "fs/base/check.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/card_pool.h"
@@ -155,7 +156,7 @@ static void take_back_disk(struct keeper *keeper, unsigned index)
     text_copy(file, sizeof(file), keeper->vm->disks[index]);
     remove_disk(keeper, index);
     if (save(keeper, &ignored) && keeper->change.is_new)
-        unlink(file);
+        path_named_unlink(file);
 }
 
 static bool add_disk(struct keeper *keeper, struct json_object *arguments, struct text *why)
@@ -172,7 +173,7 @@ static bool add_disk(struct keeper *keeper, struct json_object *arguments, struc
     unsigned index = vm->disk_count - 1;
     if (!disk_exports_add(&keeper->exports, why)) {
         if (*is_new)
-            unlink(vm->disks[index]);
+            path_named_unlink(vm->disks[index]);
         vm_remove_disk(vm, index);
         return false;
     }

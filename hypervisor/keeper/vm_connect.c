@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "fs/base/local_socket.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/keeper/far_line.h"
 #include "hypervisor/vm/vm.h"
@@ -16,7 +17,7 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
     vm_run_path(vm, name, path);
     if (runner.error != 0) {
         text_add(why, "%s: the volume does not say whether the machine runs: %s", vm->name,
-                 strerror(runner.error));
+                 path_beneath_error_text(-runner.error));
         return -1;
     }
     if (!runner.is_running) {

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/shared_base.h"
@@ -14,6 +15,7 @@
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/snapshot.h"
+#include "hypervisor/vm/vm_access.h"
 
 // --- before anything is made ---------------------------------------------------------------------
 
@@ -52,7 +54,7 @@ static bool has_disks(struct arrival *arrival, const struct vm *vm)
 static bool can_run(struct arrival *arrival, const struct vm *vm)
 {
     return manifest_fits(&arrival->manifest, vm, &arrival->why) && has_memory(arrival, vm) &&
-           has_disks(arrival, vm);
+           vm_access_check_all(vm, &arrival->why) && has_disks(arrival, vm);
 }
 
 static void begin(struct arrival *arrival)
@@ -144,7 +146,7 @@ static bool welcome(struct receiving *r)
 static bool take_spooled(struct receiving *r)
 {
     if (r->spool.bytes == NULL && state_file_open(&r->spool, r->spool_path, &r->arrival->why))
-        unlink(r->spool_path);
+        path_named_unlink(r->spool_path);
     return pages_receive(&r->spool, &r->arrival->ram) && section_require(&r->spool, "end");
 }
 

@@ -9,6 +9,7 @@
 #include "fs/base/text.h"
 #include "fs/control/control_client.h"
 #include "hypervisor/moving/step.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/program.h"
 
 enum { REQUEST_BYTES_BUT_FILE = 640, JSON_BYTES_A_BYTE_MAX = 6 };
@@ -39,12 +40,14 @@ void hand_over_init(struct hand_over *hand_over, const struct disk_exports *expo
     text_add(&ticket_text, "%" PRIu64, ticket);
     *hand_over = (struct hand_over){.count = exports->count, .takes = ticket != 0};
     for (unsigned i = 0; i < exports->count; i++) {
+        char serial[DISK_SERIAL_BYTES];
         TEXT(generation, 24);
+        disk_serials_find(exports->vm, exports->vm->disks[i], serial);
         text_add(&generation, "%" PRIu64, generations[i]);
-        hand_over->disks[i] = program_ask(
-            (const char *const[]){"lunfs", "export", "resolve", exports->vm->disks[i], "--socket",
-                                  exports->used[i], "--generation", generation.bytes, "--ticket",
-                                  ticket_text.bytes, "--while-locked", exports->folder, NULL});
+        hand_over->disks[i] = program_ask((const char *const[]){
+            "lunfs", "export", "resolve", exports->vm->disks[i], "--socket", exports->used[i],
+            "--generation", generation.bytes, "--ticket", ticket_text.bytes, "--while-locked",
+            exports->folder, "--serial", serial, NULL});
     }
 }
 

@@ -22,9 +22,8 @@ static bool is_spooled(const struct precopy *copy)
 
 static bool open_spool(struct precopy *copy)
 {
-    char path[VM_PATH_BYTES];
-    vm_path(copy->vm, VM_SPOOL, path);
-    int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    vm_remove_file(copy->vm, VM_SPOOL); // the guest's memory goes into no file of a user's
+    int file = vm_open(copy->vm, VM_SPOOL, O_WRONLY | O_CREAT | O_EXCL, 0600);
     section_stream_open(&copy->spool, file, VM_SPOOL, copy->to->why);
     return file >= 0 || section_stream_fail(&copy->spool, "%s", strerror(errno));
 }

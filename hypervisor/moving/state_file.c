@@ -8,20 +8,21 @@
 
 #include "fs/base/cleanup.h"
 #include "fs/base/memory.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 
 enum { RUNS_A_SECTION = SECTION_BYTES_MAX / sizeof(struct state_run) };
 
 static bool fail(struct section_stream *stream)
 {
-    return section_stream_fail(stream, "%s", strerror(errno));
+    return section_stream_fail(stream, "%s", path_beneath_error_text(-errno));
 }
 
 // For writing too: so it is read past the host's cache, where it would stand beside the machine's
 // memory.
 bool state_file_open(struct section_stream *stream, const char *path, struct text *why)
 {
-    section_stream_open(stream, open(path, O_RDWR | O_CLOEXEC), path, why);
+    section_stream_open(stream, path_named_open(path, O_RDWR | O_NOFOLLOW, 0), path, why);
     return stream->file >= 0 || fail(stream);
 }
 
@@ -116,8 +117,9 @@ bool state_index_get(struct state_index *index, const struct state_places *place
 
 bool state_file_create(struct section_stream *to, const struct vm *vm, struct text *why)
 {
-    section_stream_open(to, open(vm->directory, O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600),
-                        "its state", why);
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    int file = folder >= 0 ? openat(folder, ".", O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600) : -1;
+    section_stream_open(to, file, "its state", why);
     return to->file >= 0 || fail(to);
 }
 
@@ -130,7 +132,9 @@ bool state_file_name(struct section_stream *to, const char *directory, const cha
 {
     TEXT(unnamed, 32);
     text_add(&unnamed, "/proc/self/fd/%d", to->file);
-    CLEANUP_CLOSE int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP_CLOSE int found = path_named_find(directory, R_OK | W_OK);
+    CLEANUP_CLOSE int folder =
+        found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
     return (folder >= 0 && linkat(AT_FDCWD, unnamed.bytes, folder, name, AT_SYMLINK_FOLLOW) == 0 &&
             fsync(folder) == 0) ||
            fail(to);

@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "hypervisor/storage/backup.h"
+#include "hypervisor/storage/backup_check.h"
 
 #define HAS              ".backup"
 #define GETS             ".backup-next"
@@ -24,7 +26,7 @@ struct unpacking {
 
 static bool fail(const struct unpacking *u)
 {
-    return section_stream_fail(u->from, "%s: %s", u->directory, strerror(errno));
+    return section_stream_fail(u->from, "%s: %s", u->directory, path_beneath_error_text(-errno));
 }
 
 // One that is not there says "".
@@ -43,8 +45,9 @@ static bool begin(struct unpacking *u)
     if (length == 0 || length == u->from->length)
         return section_stream_fail(u->from, "it names no snapshot");
     const char *since = next + length + 1;
-    bool is_new = *since == '\0' && mkdir(u->directory, 0755) == 0;
-    u->folder = open(u->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_new = *since == '\0' && path_named_mkdir(u->directory, 0755) == 0;
+    CLEANUP_CLOSE int found = path_named_find(u->directory, R_OK | W_OK);
+    u->folder = found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
     if (u->folder < 0 || flock(u->folder, LOCK_EX) != 0)
         return fail(u);
     bool goes_on = says(u, GETS, next);
@@ -90,8 +93,8 @@ static bool take_file(const struct unpacking *u)
     if (from->length <= sizeof(le64_t) || *name == '.' || strchr(name, '/') != NULL)
         return section_stream_fail(from, "it names a file that is no machine's");
     CLEANUP_CLOSE int file =
-        openat(u->folder, strcmp(name, VM_DESCRIPTION) == 0 ? NEXT_DESCRIPTION : name,
-               O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        path_beneath_open(u->folder, strcmp(name, VM_DESCRIPTION) == 0 ? NEXT_DESCRIPTION : name,
+                          O_WRONLY | O_CREAT, 0600);
     if (file < 0 || ftruncate(file, number_at(from, 0)) != 0)
         return fail(u);
     while (section_get(from)) {
@@ -116,7 +119,8 @@ bool backup_unpack(struct section_stream *from, const char *directory)
     bool is_good = section_expect(from, "backup") && begin(&u) && section_get(from);
     while (is_good && section_is(from, "file"))
         is_good = take_file(&u);
-    is_good = is_good && section_require(from, "end") && end(&u);
+    is_good = is_good && section_require(from, "end") &&
+              backup_check_unpacked(directory, NEXT_DESCRIPTION, from->why) && end(&u);
     if (u.folder >= 0)
         close(u.folder);
     return is_good;

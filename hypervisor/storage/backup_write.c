@@ -8,10 +8,12 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/progress.h"
 #include "fs/base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
+#include "hypervisor/storage/backup_check.h"
 #include "hypervisor/storage/changes.h"
 #include "hypervisor/vm/snapshot.h"
 
@@ -27,7 +29,7 @@ struct writing {
 
 static bool fail(const struct writing *w)
 {
-    text_add(w->to->why, "%s: %s", w->path, strerror(errno));
+    text_add(w->to->why, "%s: %s", w->path, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -83,11 +85,11 @@ static bool put_file(struct writing *w, const char *name)
     struct changes changes;
     struct stat found;
     snapshot_path(w->vm, w->snapshot, name, w->path);
-    CLEANUP_CLOSE int file = open(w->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    CLEANUP_CLOSE int file = snapshot_open(w->vm, w->snapshot, name, O_RDONLY);
+    if (file == -ENXIO)
+        return section_stream_fail(w->to, "%s is no plain file, and would be missing", w->path);
     if (file < 0 || fstat(file, &found) != 0)
         return fail(w);
-    if (!S_ISREG(found.st_mode))
-        return section_stream_fail(w->to, "%s is no plain file, and would be missing", w->path);
     bool has_before = w->since != NULL && strcmp(name, VM_DESCRIPTION) != 0 &&
                       snapshot_has(w->vm, w->since, name);
     if (has_before)
@@ -108,8 +110,7 @@ static bool put_file(struct writing *w, const char *name)
 
 static int is_wanted(const struct dirent *entry)
 {
-    return entry->d_name[0] != '.' && strcmp(entry->d_name, VM_LOCK) != 0 &&
-           strcmp(entry->d_name, VM_STATE) != 0;
+    return backup_includes(entry->d_name);
 }
 
 bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
@@ -118,10 +119,11 @@ bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
     struct writing w = {.vm = vm, .snapshot = snapshot, .since = since, .to = to};
     struct dirent **entries = NULL;
     progress_init(&w.progress);
-    if (!put_head(&w))
+    if (!backup_check_snapshot(vm, snapshot, to->why) || !put_head(&w))
         return false;
     snapshot_path(vm, snapshot, "", w.path);
-    int count = scandir(w.path, &entries, is_wanted, alphasort);
+    CLEANUP_CLOSE int folder = snapshot_open(vm, snapshot, "", O_PATH | O_DIRECTORY);
+    int count = folder >= 0 ? scandirat(folder, ".", &entries, is_wanted, alphasort) : -1;
     bool is_put = count >= 0 || fail(&w);
     for (int i = 0; i < count; i++) {
         is_put = is_put && put_file(&w, entries[i]->d_name);

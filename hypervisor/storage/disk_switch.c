@@ -5,8 +5,11 @@
 #include <unistd.h>
 
 #include "fs/base/mount_type.h"
+#include "fs/base/path_beneath.h"
 #include "hypervisor/storage/mirror.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
+#include "hypervisor/vm/vm_access.h"
 
 static bool serve(struct disk_exports *exports, unsigned index, struct text *why)
 {
@@ -30,6 +33,9 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, co
 {
     struct mirror mirror = {.source = vm->disks[index], .target = target, .why = why};
     struct foreign_disk foreign;
+    if (vm_access_check(vm, mirror.source, why) == VM_ACCESS_DENIED ||
+        !disk_serials_inherit(vm, mirror.source, target, why) || !vm_access_grant(vm, target, why))
+        return false;
     foreign_disk_name(&foreign, vm, mirror.source);
     mirror.is_foreign = mount_type_is_foreign(mirror.source);
     mirror.changes = mirror.is_foreign && exports != NULL ? foreign.changes : NULL;
@@ -48,6 +54,6 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, co
     vm_forget(vm, vm->disks[index]);
     vm->disks[index] = mirror.source;
     if (is_described(vm, index) && serve(exports, index, why))
-        unlink(target);
+        path_named_unlink(target);
     return false;
 }

@@ -16,6 +16,7 @@
 #include "fs/base/endian.h"
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
+#include "fs/base/path_beneath.h"
 #include "hypervisor/storage/image_changes.h"
 #include "hypervisor/vm/program.h"
 #include "vhd/create.h"
@@ -67,7 +68,10 @@ static void name_files(struct round *r, const struct mirror *mirror)
 static bool check(const struct round *r, const char *path, int result)
 {
     if (result != 0)
-        text_add(r->mirror->why, "%s: %s", path, error_text(result));
+        text_add(r->mirror->why, "%s: %s", path,
+                 result == -ENOLINK || result == -ELOOP || result == -EMLINK
+                     ? path_beneath_error_text(result)
+                     : error_text(result));
     return result == 0;
 }
 
@@ -226,7 +230,7 @@ static bool begin_round(struct round *r)
         return true;
     }
     const char *clone = r->clones[round % 2];
-    unlink(clone);
+    path_named_unlink(clone);
     if (!program_run_quietly(
             (const char *const[]){"lunfs", "clone", r->mirror->source, clone, NULL},
             r->mirror->why))
@@ -275,11 +279,36 @@ static bool copy_resting(struct round *r)
 
 static bool publish(const struct round *r)
 {
+    char name[NAME_MAX + 1];
+    CLEANUP_CLOSE int folder = path_named_parent(r->mirror->target, name);
     bool is_there =
-        fremovexattr(r->file, MARK) == 0 &&
-        renameat2(AT_FDCWD, r->partial, AT_FDCWD, r->mirror->target, RENAME_NOREPLACE) == 0 &&
+        folder >= 0 && fremovexattr(r->file, MARK) == 0 &&
+        renameat2(folder, strrchr(r->partial, '/') + 1, folder, name, RENAME_NOREPLACE) == 0 &&
         fsync(r->file) == 0;
     return check(r, r->mirror->target, is_there ? 0 : -errno);
+}
+
+// It may be a block device.
+static int open_named(const char *path, int flags)
+{
+    TEXT(link, 32);
+    CLEANUP_CLOSE int found = path_named_find(path, R_OK);
+    text_add(&link, "/proc/self/fd/%d", found);
+    return found >= 0 ? open(link.bytes, flags) : -1;
+}
+
+// A file that another user has put there would give that user the disk's contents.
+static int open_partial(const char *path)
+{
+    struct stat found;
+    if (lstat(path, &found) == 0 && found.st_uid != geteuid())
+        path_named_unlink(path);
+    int file = path_named_open(path, O_RDWR | O_CREAT, 0600);
+    if (file < 0 || (fstat(file, &found) == 0 && found.st_uid == geteuid()))
+        return file;
+    close(file);
+    errno = EEXIST;
+    return -1;
 }
 
 // Nobody else clones this source, or moves to this target, meanwhile.
@@ -290,10 +319,10 @@ static bool run(struct mirror *mirror, bool publishes)
     bool rests = mirror->is_foreign && mirror->changes == NULL;
     // No device that is mounted.
     int flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | (rests ? O_EXCL : 0);
-    CLEANUP_CLOSE int source = r.source = open(mirror->source, flags);
+    CLEANUP_CLOSE int source = r.source = open_named(mirror->source, flags);
     if (source < 0 || (!mirror->is_foreign && flock(source, LOCK_EX | LOCK_NB) != 0))
         return check(&r, mirror->source, errno == EAGAIN ? -EALREADY : -errno);
-    CLEANUP_CLOSE int file = r.file = open(r.partial, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    CLEANUP_CLOSE int file = r.file = open_partial(r.partial);
     if (file < 0 || flock(file, LOCK_EX | LOCK_NB) != 0)
         return check(&r, mirror->target, errno == EAGAIN ? -EALREADY : -errno);
     if (mirror->changes != NULL &&
@@ -320,7 +349,7 @@ void mirror_clear(const struct mirror *mirror)
 {
     struct round r;
     name_files(&r, mirror);
-    unlink(r.partial);
-    unlink(r.clones[0]);
-    unlink(r.clones[1]);
+    path_named_unlink(r.partial);
+    path_named_unlink(r.clones[0]);
+    path_named_unlink(r.clones[1]);
 }

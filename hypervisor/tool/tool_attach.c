@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
@@ -44,7 +45,7 @@ static bool attach_resting(struct vm *vm, const struct tool_options *options, st
     unsigned made_count = 0;
     bool is_done = vm_take(vm, why) && attach_all(vm, options, made, &made_count, why);
     while (!is_done && made_count > 0)
-        unlink(made[--made_count]);
+        path_named_unlink(made[--made_count]);
     return is_done;
 }
 
@@ -98,7 +99,7 @@ static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
     char path[PATH_MAX];
     uint64_t bytes;
     if (!text_parse_size(wish, &bytes) && !machine_disk_find(vm->directory, wish, path)) {
-        text_add(why, "%s: %s", wish, strerror(errno));
+        text_add(why, "%s: %s", wish, path_beneath_error_text(-errno));
         return false;
     }
     struct json_object *arguments = json_object_new_object();

@@ -33,6 +33,11 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
         machine->boot.command_line = wanted->boot.command_line;
     if (tool_is_given(options, 'l'))
         vm->on_disk_loss = (enum vm_loss)options->on_disk_loss;
+    if (tool_is_given(options, 'i') && !tool_is_given(options, 'k') &&
+        machine->boot.kernel == NULL) {
+        text_add(why, "%s: an initrd needs a kernel, and this VM has none", vm->name);
+        return false;
+    }
     if (tool_is_given(options, 'k')) {
         if (!machine_file_take_in(vm->directory, wanted->boot.kernel, "kernel", why))
             return false;

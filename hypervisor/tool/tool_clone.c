@@ -2,16 +2,21 @@
 // A clone of a machine: its directory's files share their blocks with the other's, as of one
 // moment, also while that runs; then it is as if that one's power had failed. A linked one gets the
 // other's state, too.
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/moving/linked_clone.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_access.h"
 
 static bool share(const char *from, const char *to, struct text *why)
 {
@@ -23,10 +28,9 @@ static bool share(const char *from, const char *to, struct text *why)
 }
 
 // Of a disk that stands elsewhere the clone has one in its own directory.
-static bool take_in_disk(struct vm *clone, unsigned index, char name[NAME_MAX + 1],
-                         struct text *why)
+static bool take_in_disk(struct vm *clone, unsigned index, const char *from,
+                         char name[NAME_MAX + 1], struct text *why)
 {
-    const char *from = clone->disks[index];
     TEXT(to, PATH_MAX + NAME_MAX + 2);
     snprintf(name, NAME_MAX + 1, "%u-%.200s", index, strrchr(from, '/') + 1);
     text_add(&to, "%s/%s", clone->directory, name);
@@ -34,15 +38,56 @@ static bool take_in_disk(struct vm *clone, unsigned index, char name[NAME_MAX + 
     return share(from, to.bytes, why);
 }
 
-static bool take_in_disks(const struct vm *vm, struct vm *clone, struct text *why)
+// What a path of the clone's description means in the original's directory, if root may use that.
+static bool find_original(const struct vm *original, const struct vm *clone, const char *named,
+                          char path[VM_PATH_BYTES], struct text *why)
+{
+    if (vm_inside(clone, named) != NULL)
+        vm_path(original, vm_inside(clone, named), path);
+    else
+        text_copy(path, VM_PATH_BYTES, named);
+    return vm_access_check(original, path, why) != VM_ACCESS_DENIED;
+}
+
+static bool make_private(const struct vm *clone, const char *name, struct text *why)
+{
+    CLEANUP_CLOSE int file = vm_open(clone, name, O_RDONLY, 0);
+    if (file >= 0 && fchmod(file, 0600) == 0)
+        return true;
+    text_add(why, "%s/%s: %s", clone->directory, name, path_beneath_error_text(-errno));
+    return false;
+}
+
+static bool check_boot_files(const struct vm *original, const struct vm *clone, struct text *why)
+{
+    const struct boot_options *boot = &clone->machine.boot;
+    const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware};
+    char path[VM_PATH_BYTES];
+    for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++) {
+        if (boot_files[i] != NULL &&
+            (!find_original(original, clone, boot_files[i], path, why) ||
+             !vm_access_grant(clone, boot_files[i], why) ||
+             vm_access_check(clone, boot_files[i], why) == VM_ACCESS_DENIED))
+            return false;
+    }
+    return true;
+}
+
+static bool take_in_disks(const struct vm *original, struct vm *clone, struct text *why)
 {
     static char names[MACHINE_DISKS_MAX][NAME_MAX + 1];
+    char path[VM_PATH_BYTES], real[PATH_MAX];
     for (unsigned i = 0; i < clone->disk_count; i++) {
-        const char *name = vm_inside(vm, clone->disks[i]);
-        if (name != NULL)
-            clone->disks[i] = name;
-        else if (vm_inside(clone, clone->disks[i]) == NULL &&
-                 !take_in_disk(clone, i, names[i], why))
+        if (!find_original(original, clone, clone->disks[i], path, why))
+            return false;
+        vm_forget(clone, clone->disks[i]);
+        if (vm_holds(original, path) && path_named_resolve(path, R_OK, real) == 0 &&
+            vm_inside(original, real) != NULL) {
+            clone->disks[i] = vm_keep(clone, vm_inside(original, real));
+        } else if (!take_in_disk(clone, i, path, names[i], why)) {
+            return false;
+        }
+        if (!make_private(clone, clone->disks[i], why))
             return false;
     }
     return true;
@@ -69,10 +114,13 @@ static bool fill(void *context, const char *partial, struct text *why)
     if (!share(vm->directory, partial, why) || !vm_load(&clone, partial, why))
         return false;
     vm_remove_file(&clone, VM_LOCK);
-    vm_remove_file(&clone, VM_STATE); // it knows the other's disks
+    vm_remove_file(&clone, VM_STATE);   // it knows the other's disks
+    vm_remove_file(&clone, VM_SERIALS); // its disks are new ones
     if (wish->is_linked)
         fit_for_link(&clone);
-    bool is_done = take_in_disks(vm, &clone, why);
+    // The copy is checked, because the original may have changed since it was loaded.
+    clone.origin.is_user_writable |= vm->origin.is_user_writable;
+    bool is_done = check_boot_files(vm, &clone, why) && take_in_disks(vm, &clone, why);
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++)
         is_done = tool_choose_mac(clone.machine.cards[i].mac);
     is_done = is_done && vm_save(&clone, partial, why);

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/disk_firmware.h"
@@ -62,7 +63,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     vm->machine = making->options.machine;
     vm->memory = making->options.memory;
     vm->on_disk_loss = (enum vm_loss)making->options.on_disk_loss;
-    if (mkdir(partial, 0755) != 0) {
+    if (path_named_mkdir(partial, 0755) != 0) {
         text_add(why, "%s: %s", partial, strerror(errno));
         return false;
     }

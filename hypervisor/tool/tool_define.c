@@ -10,10 +10,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_check.h"
 
 // --- a description that makes sense --------------------------------------------------------------
 
@@ -41,13 +44,16 @@ static bool has_files(const struct vm *vm, struct text *why)
     return has_all;
 }
 
-static bool replace(const char *directory, const char *file, struct text *why)
+// `edited`: NULL, or the description that the file began as.
+static bool replace(const char *directory, const char *file, const struct vm *edited,
+                    struct text *why)
 {
     static struct vm vm;
     if (!vm_read(&vm, file, directory, why))
         return false;
-    bool is_saved =
-        has_files(&vm, why) && card_pool_claim(&vm, why) && vm_save(&vm, directory, why);
+    bool is_saved = has_files(&vm, why) && vm_check_description(&vm, why) &&
+                    vm_access_grant_new(&vm, edited, why) && card_pool_claim(&vm, why) &&
+                    vm_save(&vm, directory, why);
     vm_unload(&vm);
     return is_saved;
 }
@@ -59,10 +65,10 @@ static bool define(const char *target, const char *file, struct text *why)
 {
     static struct vm vm;
     TEXT(lock, PATH_MAX + 16);
-    bool is_new = mkdir(target, 0755) == 0;
+    bool is_new = path_named_mkdir(target, 0755) == 0;
     if (!vm_find(&vm, target, why))
         return false;
-    bool is_done = vm_lock(&vm, why) && replace(vm.directory, file, why);
+    bool is_done = vm_lock(&vm, why) && replace(vm.directory, file, NULL, why);
     if (is_new && !is_done) {
         text_add(&lock, "%s/running", vm.directory);
         unlink(lock.bytes);
@@ -132,7 +138,7 @@ static int edit(struct vm *vm, const struct tool_options *options)
     if (!is_done)
         text_add(&why, "the editor has failed (VISUAL and EDITOR name one)");
     is_done = is_done && vm_take(vm, &why) && is_as_it_was(vm, before, &why) &&
-              replace(vm->directory, path, &why);
+              replace(vm->directory, path, vm, &why);
     json_object_put(before);
     if (!is_done)
         return tool_fail("%s\nlunvm: what you have written is still in %s", why.bytes, path);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "fs/base/mount_type.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/progress.h"
 #include "fs/base/stop_request.h"
 #include "hypervisor/keeper/control_call.h"
@@ -17,7 +18,9 @@
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/storage/mirror.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
+#include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_parts.h"
 
 enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
@@ -110,10 +113,14 @@ static int move_disk(struct moving *moving, unsigned index)
         return TOOL_EXIT_OK;
     if (access(target.bytes, F_OK) == 0)
         return tool_fail("%s is there already: remove it, or name another directory", target.bytes);
+    if (vm_access_check(moving->vm, source.bytes, &why) == VM_ACCESS_DENIED)
+        return tool_fail("%s", why.bytes);
     if (tool_is_given(moving->options, 'A')) {
         mirror_clear(&mirror);
         return TOOL_EXIT_OK;
     }
+    if (!disk_serials_inherit(moving->vm, source.bytes, target.bytes, &why))
+        return tool_fail("%s", why.bytes);
     if (mount_type_is_foreign(source.bytes) && !prepare_foreign(moving, &mirror))
         return tool_fail(
             "%s is on no lunfs volume: give this command on %s, where the machine runs",
@@ -122,7 +129,7 @@ static int move_disk(struct moving *moving, unsigned index)
         return tool_fail("%s; the same command goes on from there, or gives it up with --abandon",
                          why.bytes);
     mirror_clear(&mirror);
-    bool is_removed = vm_inside(moving->vm, source.bytes) != NULL && unlink(source.bytes) == 0;
+    bool is_removed = vm_holds(moving->vm, source.bytes) && path_named_unlink(source.bytes) == 0;
     tool_say("%s is %s now%s", source.bytes, target.bytes,
              is_removed ? "" : "; the old file stays");
     return TOOL_EXIT_OK;
@@ -132,8 +139,8 @@ static int move_disks(struct vm *vm, const struct tool_options *options)
 {
     struct moving moving = {.progress = {report}, .vm = vm, .options = options};
     TEXT(why, PATH_MAX + 200);
-    if (realpath(options->second, moving.folder) == NULL)
-        return tool_fail("%s: %s", options->second, strerror(errno));
+    if (path_named_resolve(options->second, R_OK | W_OK, moving.folder) != 0)
+        return tool_fail("%s: %s", options->second, path_beneath_error_text(-errno));
     vm_find_runner(vm, &moving.runner);
     if (!disk_exports_can_serve(moving.folder, &why) ||
         (!moving.runner.is_running && !vm_take(vm, &why)))

@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
+#include <fcntl.h>
 #include <json-c/json.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_parts.h"
 
 // Its size stands in the file, and lunvhd knows where.
@@ -40,9 +44,11 @@ static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes
 static bool resize_resting(const char *file, const char *size, uint64_t bytes, struct text *why)
 {
     const char *const arguments[] = {"lunvhd", "resize", file, size, NULL};
-    if (is_image(file) ? program_run(arguments) : truncate(file, (off_t)bytes) == 0)
+    CLEANUP_CLOSE int raw = is_image(file) ? -1 : path_named_open(file, O_WRONLY, 0);
+    if (is_image(file) ? program_run(arguments) : raw >= 0 && ftruncate(raw, (off_t)bytes) == 0)
         return true;
-    text_add(why, "%s: %s", file, is_image(file) ? "it has not grown" : strerror(errno));
+    text_add(why, "%s: %s", file,
+             is_image(file) ? "it has not grown" : path_beneath_error_text(-errno));
     return false;
 }
 
@@ -54,10 +60,13 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     char file[PATH_MAX];
     int index = vm_find_disk(vm, wish);
     if (index < 0 || stat(vm->disks[index], &found) != 0) {
-        text_add(why, "%s: %s", wish, index < 0 ? "the machine has no such disk" : strerror(errno));
+        text_add(why, "%s: %s", wish,
+                 index < 0 ? "the machine has no such disk" : path_beneath_error_text(-errno));
         return false;
     }
     text_copy(file, sizeof(file), vm->disks[index]);
+    if (vm_access_check(vm, file, why) == VM_ACCESS_DENIED)
+        return false;
     if (!text_parse_size(size, &bytes) || (!is_image(file) && bytes < (uint64_t)found.st_size)) {
         text_add(why, "%s: is no size, or less than the disk has", size);
         return false;

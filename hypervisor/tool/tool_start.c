@@ -13,6 +13,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_access.h"
 
 // What the keeper says goes to a file that outlives this terminal.
 static int open_log(const struct vm *vm)
@@ -67,7 +68,8 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
 
 static bool settle(struct vm *vm, struct text *why)
 {
-    return vm_settle_here(vm, why) && memory_pool_admit(vm, why) && card_pool_claim(vm, why);
+    return vm_access_check_all(vm, why) && vm_settle_here(vm, why) && memory_pool_admit(vm, why) &&
+           card_pool_claim(vm, why);
 }
 
 static int take_and_start(struct vm *vm, const struct tool_options *options)

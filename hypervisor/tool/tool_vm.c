@@ -5,8 +5,10 @@
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_check.h"
 
 int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
                int (*work)(struct vm *vm, const struct tool_options *options))
@@ -54,8 +56,10 @@ int tool_make_machine(const char *target,
     TEXT(ignored, PATH_MAX + 300);
     if (!machine_directory_make(target, fill, context, &why) || !vm_load(&vm, target, &why))
         return tool_fail("%s", why.bytes);
-    bool is_done = card_pool_claim(&vm, &why);
-    if (!is_done)
+    bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, &why);
+    if (is_done)
+        disk_serials_record(&vm, &ignored); // else its first start does
+    else
         machine_directory_remove(vm.directory, &ignored);
     vm_unload(&vm);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);

@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/vm/vm.h"
 
@@ -38,16 +40,18 @@ static bool find_volume(const char *directory, char volume[PATH_MAX])
     return true;
 }
 
+static int make_and_open(int parent, const char *name)
+{
+    if (parent < 0 || (mkdirat(parent, name, 0755) != 0 && errno != EEXIST))
+        return -1;
+    return path_beneath_open(parent, name, O_RDONLY | O_DIRECTORY, 0);
+}
+
 static int open_directory(const char *volume)
 {
-    TEXT(path, PATH_MAX + 16);
-    text_add(&path, "%s/.lunvm", volume);
-    if (mkdir(path.bytes, 0755) != 0 && errno != EEXIST)
-        return -1;
-    text_add(&path, "/cards");
-    if (mkdir(path.bytes, 0755) != 0 && errno != EEXIST)
-        return -1;
-    return open(path.bytes, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP_CLOSE int root = path_named_find(volume, R_OK | W_OK);
+    CLEANUP_CLOSE int ours = make_and_open(root, ".lunvm");
+    return make_and_open(ours, "cards");
 }
 
 static void close_pool(const struct pool *pool)
@@ -65,7 +69,7 @@ static bool open_pool(struct pool *pool, const struct vm *vm)
     if (find_volume(vm->directory, pool->volume))
         pool->directory = open_directory(pool->volume);
     if (pool->directory >= 0)
-        pool->lock = openat(pool->directory, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+        pool->lock = path_beneath_open(pool->directory, "lock", O_RDWR | O_CREAT, 0644);
     int result = -1;
     while (pool->lock >= 0 && (result = fcntl(pool->lock, F_OFD_SETLKW, &all)) != 0 &&
            errno == EINTR)
@@ -88,7 +92,7 @@ struct owner {
 static void read_owner(const struct pool *pool, const char *mac, struct owner *owner)
 {
     char *end, bytes[PATH_MAX + 32] = "";
-    int file = openat(pool->directory, mac, O_RDONLY | O_CLOEXEC);
+    int file = path_beneath_open(pool->directory, mac, O_RDONLY, 0);
     ssize_t count = file >= 0 ? read(file, bytes, sizeof(bytes) - 1) : 0;
     if (file >= 0)
         close(file);
@@ -128,7 +132,7 @@ static bool write_owner(const struct pool *pool, const char *mac, const struct v
 {
     TEXT(line, PATH_MAX + 32);
     text_add(&line, "%" PRIu64 " %s", vm->inode, vm->directory + strlen(pool->volume));
-    int file = openat(pool->directory, mac, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    int file = path_beneath_open(pool->directory, mac, O_WRONLY | O_CREAT | O_TRUNC, 0644);
     bool is_written = file >= 0 && write(file, line.bytes, line.length) == (ssize_t)line.length;
     if (file >= 0)
         close(file);
@@ -145,7 +149,8 @@ static bool claim(const struct pool *pool, const struct vm *vm, const uint8_t ma
     if (owner.inode != vm->inode && is_in_use(&owner, mac))
         text_add(why, "%s: %s has a network card with this address", name.bytes, owner.path);
     else if (!write_owner(pool, name.bytes, vm))
-        text_add(why, "%s/.lunvm/cards/%s: %s", pool->volume, name.bytes, strerror(errno));
+        text_add(why, "%s/.lunvm/cards/%s: %s", pool->volume, name.bytes,
+                 path_beneath_error_text(-errno));
     return why->length == 0;
 }
 
@@ -167,7 +172,7 @@ bool card_pool_claim(const struct vm *vm, struct text *why)
     if (machine->card_count == 0)
         return true;
     if (!open_pool(&pool, vm)) {
-        text_add(why, "%s/.lunvm/cards: %s", pool.volume, strerror(errno));
+        text_add(why, "%s/.lunvm/cards: %s", pool.volume, path_beneath_error_text(-errno));
         return false;
     }
     for (unsigned i = 0; i < machine->card_count && why->length == 0; i++) {

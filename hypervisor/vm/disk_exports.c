@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/disk_exports.h"
 
+#include <fcntl.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,9 +9,12 @@
 #include <unistd.h>
 
 #include "fs/base/mount_type.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/program.h"
+#include "hypervisor/vm/vm_access.h"
 
 // The one at our socket, whoever else has the file. `file` stands on the same volume.
 static bool end_export(const char *file, const char *socket)
@@ -81,19 +85,22 @@ bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, st
 }
 
 static bool serve_foreign(const struct disk_exports *exports, const char *disk, const char *socket,
-                          struct text *why)
+                          const char *serial, struct text *why)
 {
     struct foreign_disk foreign;
     foreign_disk_name(&foreign, exports->vm, disk);
     const char *const arguments[] = {
-        "lunfs",          "export",        "create", foreign.stand_in, "--socket",
-        socket,           "--foreign",     disk,     "--changes",      foreign.changes,
-        "--while-locked", exports->folder, NULL};
-    bool is_new = mknod(foreign.stand_in, S_IFREG | 0600, 0) == 0;
+        "lunfs",          "export",        "create",   foreign.stand_in, "--socket",
+        socket,           "--foreign",     disk,       "--changes",      foreign.changes,
+        "--while-locked", exports->folder, "--serial", serial,           NULL};
+    int created = path_named_open(foreign.stand_in, O_RDONLY | O_CREAT | O_EXCL, 0600);
+    bool is_new = created >= 0;
+    if (is_new)
+        close(created);
     if (ask_lunfs(disk, arguments, why))
         return true;
     if (is_new)
-        unlink(foreign.stand_in);
+        path_named_unlink(foreign.stand_in);
     else if (disk_exports_find_claim(foreign.stand_in) != 0)
         text_add(why, " (%s)", foreign.stand_in);
     return false;
@@ -102,16 +109,26 @@ static bool serve_foreign(const struct disk_exports *exports, const char *disk, 
 bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct text *why)
 {
     const char *disk = exports->vm->disks[index], *socket = exports->used[index];
-    const char *const arguments[] = {"lunfs", "export",         "create",        disk, "--socket",
-                                     socket,  "--while-locked", exports->folder, NULL};
-    exports->is_foreign[index] =
-        mount_type_is_foreign(disk) && !mount_type_is_foreign(exports->vm->directory);
-    return exports->is_foreign[index] ? serve_foreign(exports, disk, socket, why)
+    char serial[DISK_SERIAL_BYTES];
+    enum vm_access access = vm_access_check(exports->vm, disk, why);
+    if (access == VM_ACCESS_DENIED)
+        return false;
+    disk_serials_find(exports->vm, disk, serial);
+    const char *const arguments[] = {
+        "lunfs",          "export",        "create",   disk,   "--socket", socket,
+        "--while-locked", exports->folder, "--serial", serial, NULL};
+    // The daemon opens a foreign disk by its path, which a user must not be able to redirect.
+    exports->is_foreign[index] = access == VM_ACCESS_GRANTED && mount_type_is_foreign(disk) &&
+                                 !mount_type_is_foreign(exports->vm->directory);
+    return exports->is_foreign[index] ? serve_foreign(exports, disk, socket, serial, why)
                                       : ask_lunfs(disk, arguments, why);
 }
 
 bool disk_exports_add(struct disk_exports *exports, struct text *why)
 {
+    TEXT(ignored,
+         1); // a VM also starts on a full volume; its disks then have their default serials
+    disk_serials_record(exports->vm, &ignored);
     exports->used[exports->count] = choose_socket(exports);
     bool is_done = disk_exports_resume(exports, exports->count, why);
     exports->count += is_done;
@@ -197,6 +214,9 @@ bool disk_exports_prove_idle(struct vm *vm, struct text *why)
 {
     for (unsigned i = 0; i < vm->disk_count; i++) {
         struct foreign_disk foreign;
+        TEXT(ignored, 1);
+        if (vm_access_check(vm, vm->disks[i], &ignored) == VM_ACCESS_DENIED)
+            continue; // this VM has never run on it
         foreign_disk_name(&foreign, vm, vm->disks[i]);
         const char *claimed = access(foreign.stand_in, F_OK) == 0 ? foreign.stand_in : vm->disks[i];
         if (disk_exports_find_claim(claimed) != 0 && !take_and_leave(vm, i, why))

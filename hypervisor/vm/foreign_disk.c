@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "fs/base/crc32c.h"
+#include "fs/base/path_beneath.h"
 
 void foreign_disk_name(struct foreign_disk *foreign, const struct vm *vm, const char *disk)
 {
@@ -21,6 +22,6 @@ void foreign_disk_remove(const struct vm *vm, const char *disk)
 {
     struct foreign_disk foreign;
     foreign_disk_name(&foreign, vm, disk);
-    unlink(foreign.stand_in);
+    path_named_unlink(foreign.stand_in);
     unlink(foreign.changes);
 }

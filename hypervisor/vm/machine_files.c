@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <libgen.h>
 #include <linux/fs.h>
 #include <stdint.h>
@@ -17,11 +16,12 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 
 static bool fail(struct text *why, const char *path)
 {
-    text_add(why, "%s: %s", path, strerror(errno));
+    text_add(why, "%s: %s", path, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -40,26 +40,30 @@ static void name_partial(const char *target, struct text *partial)
 
 bool machine_file_remove(const char *path)
 {
-    if (remove(path) == 0 || errno == ENOENT)
-        return true;
-    if (errno != EPERM || strstr(path, "/" MACHINE_SNAPSHOTS "/") == NULL)
-        return false;
-    CLEANUP_CLOSE int file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    return file >= 0 && ioctl(file, FS_IOC_SETFLAGS, &(long){0}) == 0 && remove(path) == 0;
-}
-
-static int remove_entry(const char *path, const struct stat *found, int kind, struct FTW *place)
-{
-    (void)found;
-    (void)kind;
-    (void)place;
-    return machine_file_remove(path) ? 0 : -1;
+    int result = path_named_unlink(path);
+    if (result == -EPERM && strstr(path, "/" MACHINE_SNAPSHOTS "/") != NULL) {
+        CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY | O_NOFOLLOW, 0);
+        if (file >= 0 && ioctl(file, FS_IOC_SETFLAGS, &(long){0}) == 0)
+            result = path_named_unlink(path);
+    }
+    return result == 0 || result == -ENOENT;
 }
 
 static bool throw_away(const char *directory, struct text *why)
 {
-    return nftw(directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
-           errno == ENOENT || fail(why, directory);
+    char name[NAME_MAX + 1];
+    CLEANUP_CLOSE int parent = path_named_parent(directory, name);
+    return (parent >= 0 && path_beneath_remove_tree(parent, name, MACHINE_SNAPSHOTS) == 0) ||
+           fail(why, directory);
+}
+
+// Both are in one directory. False with errno.
+static bool rename_beside(const char *from, const char *to, unsigned flags)
+{
+    char from_name[NAME_MAX + 1], to_name[NAME_MAX + 1];
+    CLEANUP_CLOSE int source = path_named_parent(from, from_name);
+    CLEANUP_CLOSE int target = path_named_parent(to, to_name);
+    return source >= 0 && target >= 0 && renameat2(source, from_name, target, to_name, flags) == 0;
 }
 
 static bool has_parent(const char *partial, struct text *why)
@@ -84,7 +88,7 @@ bool machine_directory_make(const char *target,
     if (!has_parent(partial.bytes, why))
         return false;
     bool is_made = throw_away(partial.bytes, why) && fill(context, partial.bytes, why);
-    if (is_made && renameat2(AT_FDCWD, partial.bytes, AT_FDCWD, target, RENAME_NOREPLACE) != 0)
+    if (is_made && !rename_beside(partial.bytes, target, RENAME_NOREPLACE))
         is_made = fail(why, target);
     if (!is_made)
         throw_away(partial.bytes, &ignored);
@@ -97,7 +101,7 @@ bool machine_directory_remove(const char *directory, struct text *why)
     name_partial(directory, &partial);
     if (!throw_away(partial.bytes, why))
         return false;
-    if (rename(directory, partial.bytes) != 0)
+    if (!rename_beside(directory, partial.bytes, 0))
         return fail(why, directory);
     return throw_away(partial.bytes, why);
 }
@@ -138,14 +142,15 @@ bool machine_file_take_in(const char *directory, const char *from, const char *n
     TEXT(next, PATH_MAX + 64);
     text_add(&path, "%s/%s", directory, name);
     text_add(&next, "%s/.%s", directory, name);
-    CLEANUP_CLOSE int source = open(from, O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int source = path_named_open(from, O_RDONLY, 0);
     if (source < 0)
         return fail(why, from);
-    CLEANUP_CLOSE int target = open(next.bytes, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    if (copy(source, target) && rename(next.bytes, path.bytes) == 0)
+    path_named_unlink(next.bytes);
+    CLEANUP_CLOSE int target = path_named_open(next.bytes, O_WRONLY | O_CREAT | O_EXCL, 0600);
+    if (copy(source, target) && rename_beside(next.bytes, path.bytes, 0))
         return true;
     fail(why, path.bytes);
-    unlink(next.bytes);
+    path_named_unlink(next.bytes);
     return false;
 }
 
@@ -161,7 +166,7 @@ static int create_numbered(const char *directory, char name[PATH_MAX])
         TEXT(path, PATH_MAX + 32);
         snprintf(name, PATH_MAX, "disk%u.raw", i);
         text_add(&path, "%s/%s", directory, name);
-        file = open(path.bytes, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        file = path_named_open(path.bytes, O_WRONLY | O_CREAT | O_EXCL, 0600);
     }
     return file;
 }
@@ -169,9 +174,10 @@ static int create_numbered(const char *directory, char name[PATH_MAX])
 bool machine_disk_resolve(const char *wish, char name[PATH_MAX])
 {
     struct stat found;
-    if (*wish != '/' || stat(wish, &found) != 0 || !S_ISBLK(found.st_mode))
-        return realpath(wish, name) != NULL;
-    text_copy(name, PATH_MAX, wish);
+    if (path_named_resolve(wish, R_OK | W_OK, name) != 0)
+        return false;
+    if (*wish == '/' && stat(name, &found) == 0 && S_ISBLK(found.st_mode))
+        text_copy(name, PATH_MAX, wish);
     return true;
 }
 
@@ -180,7 +186,18 @@ bool machine_disk_find(const char *directory, const char *wish, char name[PATH_M
     TEXT(path, 2 * PATH_MAX);
     text_add(&path, "%s/%s", directory, wish);
     return machine_disk_resolve(wish, name) ||
-           (strchr(wish, '/') == NULL && realpath(path.bytes, name) != NULL);
+           (strchr(wish, '/') == NULL && path_named_resolve(path.bytes, R_OK | W_OK, name) == 0);
+}
+
+bool machine_disk_check_type(const char *path, struct text *why)
+{
+    struct stat found;
+    if (stat(path, &found) != 0)
+        return fail(why, path);
+    bool is_disk = S_ISREG(found.st_mode) || S_ISBLK(found.st_mode);
+    if (!is_disk)
+        text_add(why, "%s: a disk must be a file or a block device", path);
+    return is_disk;
 }
 
 bool machine_disk_make(const char *directory, const char *wish, char name[PATH_MAX],
@@ -188,7 +205,8 @@ bool machine_disk_make(const char *directory, const char *wish, char name[PATH_M
 {
     uint64_t bytes;
     if (!text_parse_size(wish, &bytes))
-        return machine_disk_find(directory, wish, name) || fail(why, wish);
+        return machine_disk_find(directory, wish, name) ? machine_disk_check_type(name, why)
+                                                        : fail(why, wish);
     if (bytes < DISK_BYTES_MIN) {
         text_add(why, "%s: a disk has 1M at least", wish);
         return false;
@@ -196,7 +214,7 @@ bool machine_disk_make(const char *directory, const char *wish, char name[PATH_M
     CLEANUP_CLOSE int file = create_numbered(directory, name);
     if (file >= 0 && ftruncate(file, (off_t)bytes) == 0)
         return true;
-    text_add(why, "%s/%s of %s: %s", directory, name, wish, strerror(errno));
+    text_add(why, "%s/%s of %s: %s", directory, name, wish, path_beneath_error_text(-errno));
     if (file >= 0)
         machine_disk_unmake(directory, name);
     return false;
@@ -207,5 +225,5 @@ void machine_disk_unmake(const char *directory, const char *name)
     TEXT(path, 2 * PATH_MAX);
     text_add(&path, "%s/%s", directory, name);
     if (strchr(name, '/') == NULL)
-        unlink(path.bytes);
+        path_named_unlink(path.bytes);
 }

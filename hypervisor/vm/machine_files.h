@@ -26,6 +26,8 @@ bool machine_disk_resolve(const char *wish, char name[PATH_MAX]);
 // A file that is there: what was detached is named as it was when it was the machine's. False with
 // errno.
 bool machine_disk_find(const char *directory, const char *wish, char name[PATH_MAX]);
+// Whether `path` is a regular file or a block device.
+bool machine_disk_check_type(const char *path, struct text *why);
 // `wish` is a size, for a new thin disk there, or a file that is there. `name` is what vm.json says
 // of it; a new one's has no slash.
 bool machine_disk_make(const char *directory, const char *wish, char name[PATH_MAX],

@@ -2,14 +2,20 @@
 #include "hypervisor/vm/snapshot.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/vm/disk_exports.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
+#include "hypervisor/vm/vm_access.h"
 
 bool snapshot_is_name(const char *name)
 {
@@ -23,11 +29,18 @@ void snapshot_path(const struct vm *vm, const char *name, const char *file,
     snprintf(path, VM_PATH_BYTES, "%s/" MACHINE_SNAPSHOTS "/%s/%s", vm->directory, name, file);
 }
 
-bool snapshot_has(const struct vm *vm, const char *name, const char *file)
+int snapshot_open(const struct vm *vm, const char *name, const char *file, int flags)
 {
     char path[VM_PATH_BYTES];
     snapshot_path(vm, name, file, path);
-    return access(path, F_OK) == 0;
+    return vm_open(vm, vm_inside(vm, path), flags, 0);
+}
+
+bool snapshot_has(const struct vm *vm, const char *name, const char *file)
+{
+    CLEANUP_CLOSE int found =
+        snapshot_open(vm, name, file, O_PATH | (*file == '\0' ? O_DIRECTORY : 0));
+    return found >= 0;
 }
 
 bool snapshot_find(const struct vm *vm, const char *name, struct text *why)
@@ -39,9 +52,40 @@ bool snapshot_find(const struct vm *vm, const char *name, struct text *why)
     return is_there;
 }
 
+static bool has_disk(const struct vm *described, const char *name, const char *disk)
+{
+    char path[VM_PATH_BYTES], real[PATH_MAX];
+    const char *file = vm_inside(described, disk);
+    if (file == NULL)
+        return false;
+    if (snapshot_has(described, name, file))
+        return true;
+    snapshot_path(described, name, file,
+                  path); // it may be the administrator's link to another file
+    size_t length = strlen(path) - strlen(file);
+    return path_named_resolve(path, R_OK, real) == 0 && strncmp(real, path, length) == 0;
+}
+
+bool snapshot_load(struct vm *described, const struct vm *vm, const char *name, struct text *why)
+{
+    char path[VM_PATH_BYTES];
+    snapshot_path(vm, name, VM_DESCRIPTION, path);
+    if (!snapshot_find(vm, name, why) ||
+        !vm_load_file(described, vm->directory, vm_inside(vm, path), why))
+        return false;
+    for (unsigned i = 0; i < described->disk_count; i++) {
+        if (has_disk(described, name, described->disks[i]))
+            continue;
+        text_add(why, "snapshot %s does not contain the disk %s", name, described->disks[i]);
+        vm_unload(described);
+        return false;
+    }
+    return true;
+}
+
 static bool fail(const struct vm *vm, struct text *why)
 {
-    text_add(why, "%s: %s", vm->directory, strerror(errno));
+    text_add(why, "%s: %s", vm->directory, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -60,12 +104,15 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
                  name);
     else if (snapshot_has(vm, name, ""))
         text_add(why, "%s has a snapshot %s already", vm->name, name);
+    else if (outside != NULL && access(outside, F_OK) != 0)
+        text_add(why, "%s would be missing: %s", outside, path_beneath_error_text(-errno));
     else if (outside != NULL)
         text_add(why,
                  "%s would be missing: `lunvm move-storage` brings it into the machine's directory",
                  outside);
     else
-        return vm_remove_file(vm, SNAPSHOT_STATE) || fail(vm, why);
+        return vm_access_check_all(vm, why) && disk_serials_record(vm, why) &&
+               (vm_remove_file(vm, SNAPSHOT_STATE) || fail(vm, why));
     return false;
 }
 
@@ -81,13 +128,27 @@ bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)
 
 // The file that we have locked must not be replaced. A state that a crash leaves is refused: the
 // disks are other files now.
-bool snapshot_revert(struct vm *vm, const char *name, struct text *why)
+static bool revert_files(struct vm *vm, const char *name, struct text *why)
 {
     char lock[VM_PATH_BYTES];
     snapshot_path(vm, name, VM_LOCK, lock);
-    return snapshot_find(vm, name, why) && disk_exports_prove_idle(vm, why) &&
-           (machine_file_remove(lock) || fail(vm, why)) && ask_lunfs(vm, "revert", name, why) &&
+    return (machine_file_remove(lock) || fail(vm, why)) && ask_lunfs(vm, "revert", name, why) &&
            ((vm_remove_file(vm, VM_STATE) && vm_remove_file(vm, SNAPSHOT_STATE)) ||
             fail(vm, why)) &&
            vm_reload(vm, why);
+}
+
+// The snapshot may be older than the VM's record of serial numbers.
+bool snapshot_revert(struct vm *vm, const char *name, struct text *why)
+{
+    struct vm described;
+    if (!snapshot_load(&described, vm, name, why))
+        return false;
+    vm_unload(&described);
+    if (!disk_exports_prove_idle(vm, why))
+        return false;
+    struct json_object *serials = disk_serials_collect(vm);
+    bool is_done = revert_files(vm, name, why) && disk_serials_merge(vm, serials, why);
+    json_object_put(serials);
+    return is_done;
 }

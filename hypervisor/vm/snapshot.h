@@ -15,8 +15,13 @@ bool snapshot_is_name(const char *name);
 // Of `file` in it; "": of itself.
 void snapshot_path(const struct vm *vm, const char *name, const char *file,
                    char path[VM_PATH_BYTES]);
+// As vm_open, of that file.
+int snapshot_open(const struct vm *vm, const char *name, const char *file, int flags);
 bool snapshot_has(const struct vm *vm, const char *name, const char *file);
 bool snapshot_find(const struct vm *vm, const char *name, struct text *why);
+// Loads the snapshot's description with the paths that it would have after a revert. Fails unless
+// the snapshot contains every disk that it names.
+bool snapshot_load(struct vm *described, const struct vm *vm, const char *name, struct text *why);
 
 // Before a guest is made to wait for it.
 bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why);

@@ -13,8 +13,10 @@
 #include "fs/base/check.h"
 #include "fs/base/cleanup.h"
 #include "fs/base/memory.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/devices/vhost_vsock.h"
+#include "hypervisor/vm/machine_files.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
 
@@ -48,7 +50,10 @@ void vm_forget(struct vm *vm, const char *text)
 // NULL: it is none.
 static const char *text_of(struct json_object *value)
 {
-    return json_object_is_type(value, json_type_string) ? json_object_get_string(value) : NULL;
+    if (!json_object_is_type(value, json_type_string))
+        return NULL;
+    const char *text = json_object_get_string(value);
+    return strlen(text) == (size_t)json_object_get_string_len(value) ? text : NULL;
 }
 
 static uint64_t number_of(struct json_object *value)
@@ -285,11 +290,12 @@ static bool parse(struct vm *vm, const char *bytes, size_t count, struct text *w
 }
 
 // 0 bytes with errno: it cannot be read.
-static size_t read_all(const char *path, char *bytes)
+static size_t read_all(int file, char *bytes)
 {
-    CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC);
     size_t count = 0;
     ssize_t got = file >= 0 ? 1 : -1;
+    if (file >= 0)
+        errno = 0;
     while (got > 0 && count < FILE_BYTES_MAX) {
         got = read(file, bytes + count, FILE_BYTES_MAX - count);
         count += got > 0 ? (size_t)got : 0;
@@ -297,17 +303,16 @@ static size_t read_all(const char *path, char *bytes)
     return got < 0 ? 0 : count;
 }
 
-static bool read_description(struct vm *vm, const char *path, struct text *why)
+static bool read_description(struct vm *vm, int file, const char *path, struct text *why)
 {
     CLEANUP_FREE char *bytes = memory_new(FILE_BYTES_MAX);
     TEXT(problem, 300);
-    errno = 0;
-    size_t count = read_all(path, bytes);
+    size_t count = read_all(file, bytes);
     bool is_read = count > 0 && parse(vm, bytes, count, &problem);
     if (!is_read) {
         text_add(why, "%s: %s", path,
                  count > 0    ? problem.bytes
-                 : errno != 0 ? strerror(errno)
+                 : errno != 0 ? path_beneath_error_text(-errno)
                               : "the file is empty");
         vm_unload(vm);
     }
@@ -318,31 +323,60 @@ bool vm_find(struct vm *vm, const char *directory, struct text *why)
 {
     struct stat found;
     *vm = (struct vm){.lock = -1, .here = -1};
-    if (realpath(directory, vm->directory) == NULL || stat(vm->directory, &found) != 0) {
-        text_add(why, "%s: %s", directory, strerror(errno));
+    CLEANUP_CLOSE int folder = path_named_resolve(directory, R_OK | W_OK, vm->directory) == 0
+                                   ? vm_open(vm, ".", O_PATH | O_DIRECTORY, 0)
+                                   : -1;
+    if (folder < 0 || fstat(folder, &found) != 0) {
+        text_add(why, "%s: %s", directory, path_beneath_error_text(-errno));
         return false;
     }
     vm->name = strrchr(vm->directory, '/') + 1;
     vm->inode = found.st_ino;
+    vm->origin.is_user_writable = !path_is_root_only(&found);
+    vm->origin.directory_owner = found.st_uid;
     return true;
+}
+
+static void note_origin(struct vm *vm, int description)
+{
+    struct stat found;
+    if (description < 0 || fstat(description, &found) != 0)
+        return;
+    vm->origin.is_user_writable |= !path_is_root_only(&found);
+    vm->origin.owner = found.st_uid;
+    vm->origin.group = found.st_gid;
+    vm->origin.mode = found.st_mode & DEFFILEMODE;
 }
 
 bool vm_read(struct vm *vm, const char *file, const char *directory, struct text *why)
 {
-    return vm_find(vm, directory, why) && read_description(vm, file, why);
+    if (!vm_find(vm, directory, why))
+        return false;
+    CLEANUP_CLOSE int replaced = vm_open(vm, VM_DESCRIPTION, O_PATH, 0);
+    note_origin(vm, replaced);
+    CLEANUP_CLOSE int opened = path_named_open(file, O_RDONLY, 0);
+    CLEANUP_CLOSE int pipe = opened == -ENXIO ? open(file, O_RDONLY | O_CLOEXEC) : -1;
+    return read_description(vm, pipe >= 0 ? pipe : opened, file, why);
+}
+
+bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct text *why)
+{
+    char path[VM_PATH_BYTES];
+    if (!vm_find(vm, directory, why))
+        return false;
+    vm_path(vm, name, path);
+    CLEANUP_CLOSE int file = vm_open(vm, name, O_RDONLY, 0);
+    if (file == -ENOENT) {
+        text_add(why, "%s: there is no machine (`lunvm create` makes one)", vm->directory);
+        return false;
+    }
+    note_origin(vm, file);
+    return read_description(vm, file, path, why);
 }
 
 bool vm_load(struct vm *vm, const char *directory, struct text *why)
 {
-    TEXT(path, PATH_MAX + 16);
-    if (!vm_find(vm, directory, why))
-        return false;
-    text_add(&path, "%s/vm.json", vm->directory);
-    if (access(path.bytes, F_OK) != 0) {
-        text_add(why, "%s: there is no machine (`lunvm create` makes one)", vm->directory);
-        return false;
-    }
-    return read_description(vm, path.bytes, why);
+    return vm_load_file(vm, directory, VM_DESCRIPTION, why);
 }
 
 void vm_unload(struct vm *vm)
@@ -371,11 +405,27 @@ const char *vm_inside(const struct vm *vm, const char *path)
     return is_inside ? path + length + 1 : NULL;
 }
 
+// The directory is looked up each time: a descriptor would not survive a new mount of the volume.
+int vm_open(const struct vm *vm, const char *name, int flags, mode_t mode)
+{
+    CLEANUP_CLOSE int directory = path_named_find(vm->directory, R_OK | W_OK);
+    return directory >= 0 ? path_beneath_open(directory, name, flags, mode) : directory;
+}
+
+bool vm_holds(const struct vm *vm, const char *path)
+{
+    char real[PATH_MAX];
+    struct stat file, directory;
+    const char *name = path_named_resolve(path, R_OK, real) == 0 ? vm_inside(vm, real) : NULL;
+    return name != NULL && strstr(name - 1, "/" MACHINE_SNAPSHOTS "/") == NULL &&
+           stat(real, &file) == 0 && stat(vm->directory, &directory) == 0 &&
+           S_ISREG(file.st_mode) && file.st_dev == directory.st_dev;
+}
+
 const char *vm_find_outside_disk(const struct vm *vm)
 {
     for (unsigned i = 0; i < vm->disk_count; i++) {
-        char real[PATH_MAX]; // a link may lead out
-        if (vm_inside(vm, realpath(vm->disks[i], real) != NULL ? real : vm->disks[i]) == NULL)
+        if (!vm_holds(vm, vm->disks[i]))
             return vm->disks[i];
     }
     return NULL;
@@ -390,7 +440,7 @@ bool vm_is_saved(const struct vm *vm)
 
 bool vm_sync(const struct vm *vm)
 {
-    CLEANUP_CLOSE int directory = open(vm->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
     return directory >= 0 && fsync(directory) == 0;
 }
 
@@ -398,5 +448,5 @@ bool vm_remove_file(const struct vm *vm, const char *name)
 {
     char path[VM_PATH_BYTES];
     vm_path(vm, name, path);
-    return unlink(path) == 0 ? vm_sync(vm) : errno == ENOENT;
+    return path_named_unlink(path) == 0 ? vm_sync(vm) : errno == ENOENT;
 }

@@ -5,6 +5,7 @@
 //             running    whoever runs or changes it holds a lock on this file, which goes with him,
 //                        and has written there which node that is, and in which group it is reached
 //             state      of a machine that is saved (docs/moving.md)
+//             serials.json   the serial numbers of its disks (disk_serials.h)
 //             kernel, initrd, disk0.raw ...
 //
 //   /run/lunvm/NAME-INODE/   of the node that runs it: sockets of its disks, its console and its
@@ -14,6 +15,7 @@
 #include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "hypervisor/machine/machine.h"
 
@@ -38,10 +40,20 @@ struct vm_memory {
 };
 enum { VM_SHARES_MAX = 1 << 20 };
 
+// Who can have written the description (vm_access.h). Zeroed: a new one, of the caller.
+struct vm_origin {
+    bool is_user_writable; // the directory or vm.json
+    uid_t directory_owner;
+    uid_t owner; // of vm.json, as the next two; vm_save keeps all three
+    gid_t group;
+    mode_t mode;
+};
+
 struct vm {
     char directory[PATH_MAX]; // without links
     const char *name;         // its last part
     uint64_t inode;
+    struct vm_origin origin;
     struct machine_options machine; // but for the sockets of its disks
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;
@@ -66,6 +78,8 @@ const char *vm_keep_path(struct vm *vm, const char *name);
 void vm_forget(struct vm *vm, const char *text);
 // Reads a description from `file` for a machine that is to stand in `directory`, which is there.
 bool vm_read(struct vm *vm, const char *file, const char *directory, struct text *why);
+// Loads the description `name` of the VM's directory, such as a snapshot's, in place of vm.json.
+bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct text *why);
 // What vm.json says; the caller's.
 struct json_object *vm_describe(const struct vm *vm);
 // Writes vm.json into `directory`, the machine's or one that will become it: after a crash the old
@@ -82,13 +96,19 @@ uint64_t vm_reserved_bytes(const struct vm *vm);
 #define VM_STATE       "state"
 #define VM_SPOOL       ".memory" // of one that moves through the volume
 #define VM_LOCK        "running"
+#define VM_SERIALS     "serials.json"
 enum { VM_PATH_BYTES = PATH_MAX + 2 * NAME_MAX + 16 };
 
 // A file of its directory, or of one of its snapshots.
 void vm_path(const struct vm *vm, const char *name, char path[VM_PATH_BYTES]);
 // What follows its directory in a path; NULL: that does not stand there.
 const char *vm_inside(const struct vm *vm, const char *path);
-// The first of its disks that does not; NULL: all do.
+// path_beneath_open below its directory, which is how all of its files are opened: a descriptor, or
+// a negative error that is also in errno.
+int vm_open(const struct vm *vm, const char *name, int flags, mode_t mode);
+// Whether `path` is a regular file that a snapshot or clone of the directory includes.
+bool vm_holds(const struct vm *vm, const char *path);
+// The first disk that it does not hold; NULL: it holds all.
 const char *vm_find_outside_disk(const struct vm *vm);
 bool vm_is_saved(const struct vm *vm);
 // The names in its directory are durable; that one is gone, durably. False with errno.

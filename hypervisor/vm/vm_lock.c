@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/vm/vm.h"
 
@@ -19,9 +20,10 @@ enum { SETTLE_TRIES = 300, SETTLE_REST_US = 10000 };
 
 static int open_lock(const struct vm *vm, int flags)
 {
-    char path[VM_PATH_BYTES];
-    vm_path(vm, VM_LOCK, path);
-    return (int)TEMP_FAILURE_RETRY(open(path, flags | O_CLOEXEC, 0644));
+    int file;
+    while ((file = vm_open(vm, VM_LOCK, flags, 0644)) == -EINTR)
+        continue;
+    return file >= 0 ? file : -1;
 }
 
 // -1 with errno.
@@ -97,7 +99,8 @@ static bool refuse(const struct vm *vm, int error, struct text *why)
         read_runner(file, &runner);
         text_add(why, "%s: the machine runs on %s", vm->directory, runner.node);
     } else {
-        text_add(why, "%s: it cannot be locked: %s", vm->directory, strerror(error));
+        text_add(why, "%s: it cannot be locked: " VM_LOCK ": %s", vm->directory,
+                 path_beneath_error_text(-error));
     }
     if (file >= 0)
         close(file);

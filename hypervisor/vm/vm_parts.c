@@ -6,7 +6,10 @@
 
 #include "fs/base/text.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_check.h"
 
 // --- disks ---------------------------------------------------------------------------------------
 
@@ -31,6 +34,10 @@ bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why
         text_add(why, "%s: the machine has this disk", wish);
     else if (machine_disk_make(vm->directory, wish, name, why)) {
         *is_new = strchr(name, '/') == NULL;
+        if (*is_new)
+            disk_serials_forget(vm, name);
+        else if (!vm_check_disk_name(vm, name, why) || !vm_access_grant(vm, name, why))
+            return false;
         vm->disks[vm->disk_count++] = vm_keep_path(vm, name);
         return true;
     }
@@ -76,6 +83,8 @@ bool vm_add_card(struct vm *vm, const struct card_options *card, struct text *wh
         text_add(why, "%s: a machine has 8 network cards at most", vm->name);
         return false;
     }
+    if (!vm_check_tap_name(card->tap, why))
+        return false;
     machine->cards[machine->card_count] = *card;
     machine->cards[machine->card_count++].tap = vm_keep(vm, card->tap);
     return true;

@@ -7,8 +7,10 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_access.h"
 
 // What stands in the machine's directory is named without it, so that this can be renamed.
 static struct json_object *name_of(const struct vm *vm, const char *path)
@@ -70,30 +72,42 @@ struct json_object *vm_describe(const struct vm *vm)
     return json;
 }
 
-static int write_to(const char *path, struct json_object *json)
+// A user's description that became root's would be trusted from then on.
+static bool keep_origin(int file, const struct vm_origin *origin)
 {
-    int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    if (origin->mode == 0 && origin->owner == 0)
+        return true;
+    return (geteuid() != 0 || fchown(file, origin->owner, origin->group) == 0) &&
+           fchmod(file, origin->mode) == 0;
+}
+
+static bool write_to(int folder, const char *name, const struct vm *vm)
+{
+    unlinkat(folder, name, 0);
+    int file = path_beneath_open(folder, name, O_WRONLY | O_CREAT | O_EXCL, 0644);
     if (file < 0)
-        return -1;
-    int result =
-        json_object_to_fd(file, json, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE);
-    if (result == 0 && (write(file, "\n", 1) != 1 || fsync(file) != 0))
-        result = -1;
-    return close(file) == 0 ? result : -1;
+        return false;
+    struct json_object *json = vm_describe(vm);
+    bool is_written =
+        keep_origin(file, &vm->origin) &&
+        json_object_to_fd(file, json, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE) ==
+            0 &&
+        write(file, "\n", 1) == 1 && fsync(file) == 0;
+    json_object_put(json);
+    return close(file) == 0 && is_written;
 }
 
 bool vm_save(const struct vm *vm, const char *directory, struct text *why)
 {
-    TEXT(path, PATH_MAX + 16);
-    TEXT(next, PATH_MAX + 16);
-    text_add(&path, "%s/vm.json", directory);
-    text_add(&next, "%s/.vm.json", directory);
-    struct json_object *json = vm_describe(vm);
-    CLEANUP_CLOSE int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool is_saved = folder >= 0 && write_to(next.bytes, json) == 0 &&
-                    rename(next.bytes, path.bytes) == 0 && fsync(folder) == 0;
-    json_object_put(json);
-    if (!is_saved)
-        text_add(why, "%s: %s", path.bytes, strerror(errno));
+    static const char next[] = "." VM_DESCRIPTION;
+    CLEANUP_CLOSE int found = path_named_find(directory, R_OK | W_OK);
+    CLEANUP_CLOSE int folder =
+        found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
+    bool is_saved = folder >= 0 && write_to(folder, next, vm) &&
+                    renameat(folder, next, folder, VM_DESCRIPTION) == 0 && fsync(folder) == 0;
+    if (is_saved)
+        vm_access_update(vm, folder);
+    else
+        text_add(why, "%s/" VM_DESCRIPTION ": %s", directory, path_beneath_error_text(-errno));
     return is_saved;
 }

@@ -504,7 +504,8 @@ tests/unit/test_machine_slots_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_keeper_devices
 tests/unit/test_keeper_devices_SOURCES   := tests/unit/test_keeper_devices.c \
-    $(addprefix hypervisor/,vm/card_pool.c keeper/control_socket.c vm/disk_exports.c vm/foreign_disk.c keeper/keeper_devices.c vm/machine_files.c vm/program.c keeper/qmp.c vm/vm.c vm/vm_lock.c vm/vm_parts.c vm/vm_save.c)
+    $(addprefix hypervisor/,vm/card_pool.c keeper/control_socket.c vm/disk_exports.c vm/foreign_disk.c keeper/keeper_devices.c vm/machine_files.c vm/program.c keeper/qmp.c vm/vm.c vm/vm_lock.c vm/vm_parts.c vm/vm_save.c \
+      vm/vm_access.c vm/vm_check.c vm/disk_serials.c)
 tests/unit/test_keeper_devices_LIBRARIES := machine base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka -levent_core -ljson-c
 
@@ -519,7 +520,7 @@ tests/unit/test_vcpu_model_LIBRARIES := machine base
 tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
 UNIT_TESTS += tests/unit/test_moving
-tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_save.c)
+tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_access.c vm/vm_save.c)
 tests/unit/test_moving_LIBRARIES := machine base
 tests/unit/test_moving_LDLIBS    := -lcmocka -ljson-c -lzstd
 

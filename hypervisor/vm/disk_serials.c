@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/disk_serials.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "fs/base/check.h"
+#include "fs/base/cleanup.h"
+#include "fs/base/memory.h"
+#include "fs/base/mount_type.h"
+#include "fs/base/path_beneath.h"
+#include "fs/base/text.h"
+#include "hypervisor/vm/foreign_disk.h"
+#include "hypervisor/vm/program.h"
+
+enum { RECORD_BYTES_MAX = 1 << 20 };
+
+static uint64_t random_number(void)
+{
+    uint64_t number;
+    CHECK(getrandom(&number, sizeof(number), 0) == sizeof(number));
+    return number;
+}
+
+// --- the file ------------------------------------------------------------------------------------
+
+// Never NULL: a record that is missing or damaged is empty.
+static struct json_object *load(const struct vm *vm)
+{
+    CLEANUP_FREE char *bytes = memory_new(RECORD_BYTES_MAX);
+    CLEANUP_CLOSE int file = vm_open(vm, VM_SERIALS, O_RDONLY, 0);
+    bool is_read = file >= 0 && read(file, bytes, RECORD_BYTES_MAX - 1) > 0;
+    struct json_object *record = is_read ? json_tokener_parse(bytes) : NULL;
+    if (json_object_is_type(record, json_type_object))
+        return record;
+    json_object_put(record);
+    return json_object_new_object();
+}
+
+// The temporary name is random: a snapshot of a running VM records without the VM's lock.
+static bool store(const struct vm *vm, struct json_object *record, struct text *why)
+{
+    TEXT(next, 48);
+    text_add(&next, "." VM_SERIALS ".%016" PRIx64, random_number());
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    CLEANUP_CLOSE int file =
+        folder >= 0 ? path_beneath_open(folder, next.bytes, O_WRONLY | O_CREAT | O_EXCL, 0644) : -1;
+    if (file >= 0 &&
+        json_object_to_fd(file, record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE) ==
+            0 &&
+        write(file, "\n", 1) == 1 && fsync(file) == 0 &&
+        renameat(folder, next.bytes, folder, VM_SERIALS) == 0 && fsync(folder) == 0)
+        return true;
+    text_add(why, "%s/" VM_SERIALS ": %s", vm->directory, path_beneath_error_text(-errno));
+    if (file >= 0)
+        unlinkat(folder, next.bytes, 0);
+    return false;
+}
+
+// Takes the record.
+static bool store_if_changed(const struct vm *vm, struct json_object *record, struct text *why)
+{
+    struct json_object *stored = load(vm);
+    bool is_done = json_object_equal(stored, record) != 0 || store(vm, record, why);
+    json_object_put(stored);
+    json_object_put(record);
+    return is_done;
+}
+
+// --- entries -------------------------------------------------------------------------------------
+
+static const char *key_of(const struct vm *vm, const char *disk)
+{
+    const char *name = vm_inside(vm, disk);
+    return name != NULL ? name : disk;
+}
+
+// "": none.
+static const char *get(struct json_object *record, const char *key)
+{
+    struct json_object *value = json_object_object_get(record, key);
+    const char *serial =
+        json_object_is_type(value, json_type_string) ? json_object_get_string(value) : "";
+    return strlen(serial) < DISK_SERIAL_BYTES ? serial : "";
+}
+
+// A disk that was moved has passed its number on; its old file may be attached again.
+static bool is_taken(const struct vm *vm, struct json_object *record, unsigned index,
+                     const char *serial)
+{
+    for (unsigned i = 0; i < index; i++) {
+        if (strcmp(get(record, key_of(vm, vm->disks[i])), serial) == 0)
+            return true;
+    }
+    return false;
+}
+
+// As export_open.c makes it. Nothing is added if the daemon does not answer.
+static void add_default(const char *file, struct text *serial)
+{
+    struct json_object *answer =
+        program_ask((const char *const[]){"lunfs", "stat", file, "--json", NULL});
+    if (answer != NULL)
+        text_add(serial, "%" PRIx64 ".%" PRIx64,
+                 json_object_get_uint64(json_object_object_get(answer, "inode")),
+                 json_object_get_uint64(json_object_object_get(answer, "generation")) & 0xffffff);
+    json_object_put(answer);
+}
+
+// A foreign disk has the number of its stand-in, which exists only while the disk is served.
+static void add_present(const struct vm *vm, const char *disk, struct text *serial)
+{
+    char real[PATH_MAX];
+    struct foreign_disk foreign;
+    foreign_disk_name(&foreign, vm, disk);
+    if (path_named_resolve(disk, R_OK, real) != 0)
+        return;
+    if (!mount_type_is_foreign(real))
+        add_default(real, serial);
+    else if (access(foreign.stand_in, F_OK) == 0)
+        add_default(foreign.stand_in, serial);
+    else
+        text_add(serial, "%016" PRIx64, random_number());
+}
+
+struct json_object *disk_serials_collect(const struct vm *vm)
+{
+    struct json_object *record = load(vm);
+    if (mount_type_is_foreign(vm->directory))
+        return record;
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        const char *key = key_of(vm, vm->disks[i]);
+        TEXT(serial, DISK_SERIAL_BYTES);
+        text_add(&serial, "%s", get(record, key));
+        if (serial.length == 0)
+            add_present(vm, vm->disks[i], &serial);
+        if (serial.length == 0)
+            continue;
+        if (is_taken(vm, record, i, serial.bytes))
+            snprintf(serial.bytes, serial.capacity, "%016" PRIx64, random_number());
+        json_object_object_add(record, key, json_object_new_string(serial.bytes));
+    }
+    return record;
+}
+
+void disk_serials_find(const struct vm *vm, const char *disk, char serial[DISK_SERIAL_BYTES])
+{
+    struct json_object *record = load(vm);
+    text_copy(serial, DISK_SERIAL_BYTES, get(record, key_of(vm, disk)));
+    json_object_put(record);
+}
+
+bool disk_serials_record(const struct vm *vm, struct text *why)
+{
+    return store_if_changed(vm, disk_serials_collect(vm), why);
+}
+
+bool disk_serials_merge(const struct vm *vm, struct json_object *collected, struct text *why)
+{
+    struct json_object *record = load(vm);
+    json_object_object_foreach(collected, key, value)
+    {
+        if (*get(record, key) == '\0')
+            json_object_object_add(record, key, json_object_get(value));
+    }
+    return store_if_changed(vm, record, why);
+}
+
+// The source's entry stays, for a revert to a snapshot that has no record.
+bool disk_serials_inherit(const struct vm *vm, const char *source, const char *target,
+                          struct text *why)
+{
+    struct json_object *record = disk_serials_collect(vm);
+    json_object_object_add(record, key_of(vm, target),
+                           json_object_new_string(get(record, key_of(vm, source))));
+    return store_if_changed(vm, record, why);
+}
+
+void disk_serials_forget(const struct vm *vm, const char *disk)
+{
+    TEXT(ignored, 1);
+    struct json_object *record = load(vm);
+    json_object_object_del(record, key_of(vm, disk));
+    store_if_changed(vm, record, &ignored);
+}

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/vm_access.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/xattr.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/crc32c.h"
+#include "fs/base/memory.h"
+#include "fs/base/path_beneath.h"
+#include "fs/base/text.h"
+
+// Followed by a checksum of the path. The value is the path.
+#define GRANT "trusted.lunvm.grant."
+
+enum { GRANT_NAME_BYTES = sizeof(GRANT) + 8, FILES_MAX = MACHINE_DISKS_MAX + 3 };
+
+struct files {
+    const char *each[FILES_MAX];
+    unsigned count;
+};
+
+static struct files files_of(const struct vm *vm)
+{
+    const struct boot_options *boot = &vm->machine.boot;
+    const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware};
+    struct files files = {.count = vm->disk_count};
+    memcpy(files.each, vm->disks, vm->disk_count * sizeof(*files.each));
+    for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++) {
+        if (boot_files[i] != NULL)
+            files.each[files.count++] = boot_files[i];
+    }
+    return files;
+}
+
+static bool names(const struct vm *vm, const char *path)
+{
+    struct files files = files_of(vm);
+    for (unsigned i = 0; i < files.count; i++) {
+        if (strcmp(files.each[i], path) == 0)
+            return true;
+    }
+    return false;
+}
+
+// A caller other than root has only its own permissions, which the kernel checks.
+static bool is_trusted(const struct vm *vm)
+{
+    return !vm->origin.is_user_writable || geteuid() != 0;
+}
+
+// --- grants --------------------------------------------------------------------------------------
+
+static bool can_be_granted(const struct vm *vm, const char *path)
+{
+    return *path == '/' && vm_inside(vm, path) == NULL;
+}
+
+static void name_grant(const char *path, char name[GRANT_NAME_BYTES])
+{
+    snprintf(name, GRANT_NAME_BYTES, GRANT "%08x", crc32c(0, path, strlen(path)));
+}
+
+static bool read_grant(int directory, const char *name, char path[PATH_MAX])
+{
+    ssize_t length = fgetxattr(directory, name, path, PATH_MAX - 1);
+    path[length > 0 ? length : 0] = '\0';
+    return length > 0;
+}
+
+static bool has_grant(int directory, const char *path)
+{
+    char name[GRANT_NAME_BYTES], granted[PATH_MAX];
+    name_grant(path, name);
+    return read_grant(directory, name, granted) && strcmp(granted, path) == 0;
+}
+
+static bool add_grant(int directory, const char *path)
+{
+    char name[GRANT_NAME_BYTES];
+    name_grant(path, name);
+    return has_grant(directory, path) || fsetxattr(directory, name, path, strlen(path), 0) == 0;
+}
+
+bool vm_access_grant(const struct vm *vm, const char *path, struct text *why)
+{
+    if (is_trusted(vm) || !can_be_granted(vm, path))
+        return true;
+    CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    if (directory >= 0 && add_grant(directory, path))
+        return true;
+    text_add(why, "%s: cannot record that the VM may use %s: %s", vm->directory, path,
+             path_beneath_error_text(-errno));
+    return false;
+}
+
+bool vm_access_grant_new(const struct vm *vm, const struct vm *before, struct text *why)
+{
+    struct files files = files_of(vm);
+    for (unsigned i = 0; i < files.count; i++) {
+        if ((before == NULL || !names(before, files.each[i])) &&
+            !vm_access_grant(vm, files.each[i], why))
+            return false;
+    }
+    return true;
+}
+
+static void revoke_unused(const struct vm *vm, int directory)
+{
+    char path[PATH_MAX];
+    CLEANUP_FREE char *list = memory_new(XATTR_LIST_MAX);
+    ssize_t length = flistxattr(directory, list, XATTR_LIST_MAX);
+    for (ssize_t at = 0; at < length; at += (ssize_t)strlen(list + at) + 1) {
+        if (strncmp(list + at, GRANT, strlen(GRANT)) == 0 &&
+            read_grant(directory, list + at, path) && !names(vm, path))
+            fremovexattr(directory, list + at);
+    }
+}
+
+void vm_access_update(const struct vm *vm, int directory)
+{
+    struct files files = files_of(vm);
+    if (geteuid() != 0)
+        return;
+    revoke_unused(vm, directory);
+    for (unsigned i = 0; i < files.count && is_trusted(vm); i++) {
+        if (can_be_granted(vm, files.each[i]))
+            add_grant(directory, files.each[i]);
+    }
+}
+
+// --- checks --------------------------------------------------------------------------------------
+
+// Only if one user alone can have written the description.
+static bool is_users_own(const struct vm *vm, int directory, const char *path)
+{
+    const struct vm_origin *origin = &vm->origin;
+    uid_t user = origin->owner != 0 ? origin->owner : origin->directory_owner;
+    struct stat file, folder;
+    CLEANUP_CLOSE int found = path_named_find(path, R_OK | W_OK);
+    return user != 0 && found >= 0 && fstat(found, &file) == 0 && fstat(directory, &folder) == 0 &&
+           (folder.st_uid == 0 || folder.st_uid == user) &&
+           ((folder.st_mode | origin->mode) & S_IWOTH) == 0 && S_ISREG(file.st_mode) &&
+           file.st_uid == user && file.st_dev == folder.st_dev;
+}
+
+static enum vm_access check_users_path(const struct vm *vm, const char *path, struct text *why)
+{
+    const char *name = *path == '/' ? vm_inside(vm, path) : path;
+    CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    CLEANUP_CLOSE int file = directory < 0  ? directory
+                             : name != NULL ? path_beneath_open(directory, name, O_PATH, 0)
+                                            : -EXDEV;
+    if (file >= 0 || file == -ENOENT)
+        return VM_ACCESS_USERS;
+    if (file == -EXDEV && has_grant(directory, path))
+        return VM_ACCESS_GRANTED;
+    if ((file == -EXDEV || file == -ELOOP) && is_users_own(vm, directory, path))
+        return VM_ACCESS_USERS;
+    if (file == -EXDEV)
+        text_add(why,
+                 "%s: refused: it is outside the VM's directory, and a user other than root can "
+                 "change this VM; to allow it, name its absolute path with `lunvm attach` or "
+                 "`lunvm define`",
+                 path);
+    else
+        text_add(why, "%s: refused: %s", path, path_beneath_error_text(file));
+    return VM_ACCESS_DENIED;
+}
+
+enum vm_access vm_access_check(const struct vm *vm, const char *path, struct text *why)
+{
+    return is_trusted(vm) ? VM_ACCESS_GRANTED : check_users_path(vm, path, why);
+}
+
+bool vm_access_check_all(const struct vm *vm, struct text *why)
+{
+    struct files files = files_of(vm);
+    for (unsigned i = 0; i < files.count; i++) {
+        if (vm_access_check(vm, files.each[i], why) == VM_ACCESS_DENIED)
+            return false;
+    }
+    return true;
+}

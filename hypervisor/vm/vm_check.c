@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/vm_check.h"
+
+#include <net/if.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/base/text.h"
+#include "hypervisor/vm/machine_files.h"
+
+bool vm_check_tap_name(const char *name, struct text *why)
+{
+    bool is_valid = *name != '\0' && strlen(name) < IFNAMSIZ && strpbrk(name, "/: \t\n") == NULL;
+    if (!is_valid)
+        text_add(why, "invalid tap device name '%s': use 1 to 15 bytes without '/', ':' or spaces",
+                 name);
+    return is_valid;
+}
+
+bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why)
+{
+    static const char *const reserved[] = {VM_DESCRIPTION, VM_LOCK, VM_STATE, VM_SPOOL, VM_SERIALS};
+    const char *name = vm_inside(vm, path);
+    for (size_t i = 0; name != NULL && i < sizeof(reserved) / sizeof(reserved[0]); i++) {
+        if (strcmp(name, reserved[i]) == 0) {
+            text_add(why, "%s cannot be a disk: lunvm uses this file itself", path);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_same_disk(const char *one, const char *other)
+{
+    struct stat a, b;
+    if (stat(one, &a) != 0 || stat(other, &b) != 0)
+        return false;
+    if (S_ISBLK(a.st_mode) && S_ISBLK(b.st_mode))
+        return a.st_rdev == b.st_rdev;
+    return a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+static bool check_disk(const struct vm *vm, unsigned index, struct text *why)
+{
+    const char *disk = vm->disks[index];
+    for (unsigned i = 0; i < index; i++) {
+        if (is_same_disk(vm->disks[i], disk)) {
+            text_add(why, "%s: the VM would have this disk twice", disk);
+            return false;
+        }
+    }
+    return vm_check_disk_name(vm, disk, why) && machine_disk_check_type(disk, why);
+}
+
+bool vm_check_devices(const struct vm *vm, struct text *why)
+{
+    bool is_valid = true;
+    for (unsigned i = 0; i < vm->disk_count && is_valid; i++)
+        is_valid = check_disk(vm, i, why);
+    for (unsigned i = 0; i < vm->machine.card_count && is_valid; i++)
+        is_valid = vm_check_tap_name(vm->machine.cards[i].tap, why);
+    return is_valid;
+}
+
+static bool check_boot_file(const char *path, struct text *why)
+{
+    struct stat found;
+    bool is_valid = path == NULL || (stat(path, &found) == 0 && S_ISREG(found.st_mode));
+    if (!is_valid)
+        text_add(why, "%s: a kernel, initrd or firmware must be a regular file", path);
+    return is_valid;
+}
+
+bool vm_check_description(const struct vm *vm, struct text *why)
+{
+    const struct boot_options *boot = &vm->machine.boot;
+    if (boot->kernel == NULL && boot->initrd != NULL) {
+        text_add(why, "the description has an initrd but no kernel");
+        return false;
+    }
+    if (boot->kernel == NULL && boot->firmware == NULL && vm->disk_count == 0) {
+        text_add(why, "the description has nothing to boot: name a kernel, firmware or a disk");
+        return false;
+    }
+    return check_boot_file(boot->kernel, why) && check_boot_file(boot->initrd, why) &&
+           check_boot_file(boot->firmware, why) && vm_check_devices(vm, why);
+}

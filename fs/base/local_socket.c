@@ -2,12 +2,16 @@
 #include "fs/base/local_socket.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 
 static int open_named(const char *path, int flags, struct sockaddr_un *address)
@@ -20,21 +24,58 @@ static int open_named(const char *path, int flags, struct sockaddr_un *address)
     return descriptor >= 0 ? descriptor : -errno;
 }
 
-int local_socket_listen(const char *path, int backlog)
+// Through a descriptor, so that nothing else is given away if the name was replaced meanwhile.
+static int give_away(const char *path, const struct local_socket_access *access)
+{
+    struct stat found;
+    CLEANUP_CLOSE int file = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (file < 0 || fstat(file, &found) != 0)
+        return -errno;
+    if (!S_ISSOCK(found.st_mode) || found.st_uid != geteuid() || found.st_nlink != 1)
+        return -EEXIST;
+    if (found.st_uid == access->owner && found.st_gid == access->group)
+        return 0;
+    return fchownat(file, "", access->owner, access->group, AT_EMPTY_PATH) == 0 ? 0 : -errno;
+}
+
+int local_socket_listen_for(const char *path, int backlog, const struct local_socket_access *access)
 {
     struct sockaddr_un address;
     int descriptor = open_named(path, SOCK_NONBLOCK, &address);
     if (descriptor < 0)
         return descriptor;
     unlink(path);
-    mode_t before = umask(0177);
-    int result = bind(descriptor, (struct sockaddr *)&address, sizeof(address));
+    mode_t before = umask(access != NULL ? ~access->mode & ACCESSPERMS : 0177);
+    int result = bind(descriptor, (struct sockaddr *)&address, sizeof(address)) == 0 ? 0 : -errno;
     umask(before);
-    if (result == 0 && listen(descriptor, backlog) == 0)
+    if (result == 0 && access != NULL && (result = give_away(path, access)) != 0)
+        unlink(path);
+    if (result == 0 && listen(descriptor, backlog) != 0)
+        result = -errno;
+    if (result == 0)
         return descriptor;
-    result = -errno;
     close(descriptor);
     return result;
+}
+
+int local_socket_listen(const char *path, int backlog)
+{
+    return local_socket_listen_for(path, backlog, NULL);
+}
+
+bool local_socket_find_access(const char *path, bool is_bound, struct local_socket_access *access)
+{
+    char folder[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
+    struct stat directory, found;
+    text_copy(folder, sizeof(folder), path);
+    if (stat(dirname(folder), &directory) != 0 || lstat(path, &found) != 0 ||
+        !S_ISSOCK(found.st_mode))
+        return false;
+    bool is_sticky = directory.st_uid == 0 && (directory.st_mode & S_ISVTX) != 0;
+    if (!path_is_root_only(&directory) && !(is_bound && is_sticky))
+        return false;
+    *access = (struct local_socket_access){found.st_uid, found.st_gid, found.st_mode & ACCESSPERMS};
+    return true;
 }
 
 int local_socket_connect(const char *path)

@@ -3,10 +3,24 @@
 #pragma once
 
 #include <stdbool.h>
+#include <sys/types.h>
+
+// Who may connect.
+struct local_socket_access {
+    uid_t owner;
+    gid_t group;
+    mode_t mode;
+};
 
 // Removes what stands at `path`; only the owner's processes may connect. A descriptor that never
 // blocks, or -errno.
 int local_socket_listen(const char *path, int backlog);
+// The same with this owner, group and mode; NULL: as above. Another owner takes CAP_CHOWN.
+int local_socket_listen_for(const char *path, int backlog,
+                            const struct local_socket_access *access);
+// Those of the socket at `path`. False if there is none, or if a user may have put it there.
+// `is_bound`: the caller has bound this name, which a sticky directory has protected since.
+bool local_socket_find_access(const char *path, bool is_bound, struct local_socket_access *access);
 // A descriptor, or -errno.
 int local_socket_connect(const char *path);
 // Whoever connected had root's rights then.

@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+#include "fs/base/escape.h"
+#include "fs/base/text.h"
+
 enum { LINE_BYTES = 1024 };
 
 void log_line(struct log *log, enum log_level level, int code, const char *format, ...)
@@ -14,7 +17,9 @@ void log_line(struct log *log, enum log_level level, int code, const char *forma
     va_start(arguments, format);
     vsnprintf(line, sizeof(line), format, arguments);
     va_end(arguments);
-    log->write(log, level, code, line);
+    TEXT(escaped, LINE_BYTES);
+    escape_add(&escaped, line);
+    log->write(log, level, code, escaped.bytes);
 }
 
 static void write_stderr(struct log *log, enum log_level level, int code, const char *line)

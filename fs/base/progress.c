@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 
 enum { BAR_WIDTH = 40 };
@@ -74,7 +75,8 @@ static void draw(const struct progress *progress, uint64_t now_ns, uint64_t done
 {
     TEXT(text, 160);
     progress_to_text(progress, now_ns, done, total, &text);
-    fprintf(progress->out, "\r\033[K%-22s %s", progress->what, text.bytes);
+    fputs("\r\033[K", progress->out);
+    escape_fprintf(progress->out, "%-22s %s", progress->what, text.bytes);
     fflush(progress->out);
 }
 

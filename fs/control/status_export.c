@@ -19,6 +19,11 @@ void status_export_add_options(struct json_object *object, const struct export_o
     status_add_text(object, "format", export_format_name(options->format));
     status_add_number(object, "folder", options->folder);
     status_add_text(object, "socket", options->path);
+    if (options->has_access) {
+        status_add_number(object, "socket_owner", options->access.owner);
+        status_add_number(object, "socket_group", options->access.group);
+        status_add_number(object, "socket_mode", options->access.mode);
+    }
     if (options->changes[0] != '\0')
         status_add_text(object, "changes", options->changes);
     if (options->lock[0] != '\0')
@@ -107,12 +112,27 @@ static bool take_format(struct json_object *arguments, struct export_options *op
            export_format_parse(format, options->file, &options->format);
 }
 
+static bool take_access(struct json_object *arguments, struct export_options *options,
+                        const char **why)
+{
+    bool has_mode = json_object_object_get_ex(arguments, "socket_mode", NULL);
+    uint64_t owner = take_number(arguments, "socket_owner");
+    uint64_t group = take_number(arguments, "socket_group");
+    uint64_t mode = has_mode ? take_number(arguments, "socket_mode") : 0600;
+    options->has_access = has_mode || json_object_object_get_ex(arguments, "socket_owner", NULL) ||
+                          json_object_object_get_ex(arguments, "socket_group", NULL);
+    options->access = (struct local_socket_access){(uid_t)owner, (gid_t)group, (mode_t)mode};
+    *why = "invalid socket owner, group or mode: IDs are below 4294967295, a mode is at most 0777";
+    return owner < UINT32_MAX && group < UINT32_MAX && mode <= 0777;
+}
+
 bool status_export_take_options(struct json_object *arguments, struct export_options *options,
                                 const char **why)
 {
     struct json_object *member;
     *options = (struct export_options){.queues = EXPORT_QUEUES_DEFAULT};
-    if (!take_inode(arguments, &options->inode, why) || !take_no_space(arguments, options, why))
+    if (!take_inode(arguments, &options->inode, why) || !take_no_space(arguments, options, why) ||
+        !take_access(arguments, options, why))
         return false;
     if (json_object_object_get_ex(arguments, "queues", &member))
         options->queues = (unsigned)json_object_get_int(member);

@@ -5,7 +5,8 @@
 //   export-create {"inode": 8241, "file": "/vm/a.img", "queues": 4, "read_only": true,
 //                  "socket": "/run/a.sock", "serial": "a", "force": true,
 //                  "requests_per_s": 5000, "bytes_per_s": 0, "burst_ms": 1000,
-//                  "while_locked": "/run/a",
+//                  "while_locked": "/run/a", "socket_owner": 107, "socket_group": 107,
+//                  "socket_mode": 432,
 //                  "no_space": "wait" or "fail"}                   all but the first may be missing
 //   export-delete {"inode": 8241}
 //   export-resize {"inode": 8241, "size_bytes": 21474836480}  the file and the disk grow

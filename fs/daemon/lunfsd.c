@@ -25,6 +25,7 @@
 #include "dlm/fence.h"
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
+#include "fs/base/escape.h"
 #include "fs/base/reservation_device.h"
 #include "fs/base/text.h"
 #include "fs/daemon/guard.h"
@@ -62,7 +63,7 @@ static int fail(int exit_code, const char *format, ...)
     va_list arguments;
     va_start(arguments, format);
     fputs("lunfsd: ", stderr);
-    vfprintf(stderr, format, arguments);
+    escape_vfprintf(stderr, format, arguments);
     fputc('\n', stderr);
     va_end(arguments);
     return exit_code;

@@ -88,6 +88,8 @@ static const struct condition KNOWN_FAMILIES = {
               {0, WHOLE, AF_INET6},
               {0, WHOLE, AF_NETLINK}},
 };
+static const struct condition WITH_EMPTY_PATH = {.test_count = 1,
+                                                 .tests = {{4, WHOLE, AT_EMPTY_PATH}}};
 static const struct condition LOCAL_FAMILY = {.test_count = 1, .tests = {{0, WHOLE, AF_UNIX}}};
 static const struct condition LIMITS_READ = {.test_count = 1, .tests = {{2, UINT64_MAX, 0}}};
 static const struct condition NO_SIGNAL = {.test_count = 1, .tests = {{1, WHOLE, 0}}};
@@ -227,13 +229,13 @@ bool sandbox_next_refused(struct sandbox_refused *refused, char name[SANDBOX_CAL
 
 // --- capabilities ----------------------------------------------------------------------------
 
-// The guard: memory that it maps later is to be locked as well. The worker: that, and the
-// heartbeat's priority.
+// The guard: memory that it maps later is to be locked as well. The worker: that, the
+// heartbeat's priority, and the owners of export sockets.
 static uint64_t kept_capabilities(enum sandbox_process process, uint16_t port)
 {
     uint64_t kept = (uint64_t)1 << CAP_IPC_LOCK;
     if (process == SANDBOX_WORKER)
-        kept |= (uint64_t)1 << CAP_SYS_NICE;
+        kept |= (uint64_t)1 << CAP_SYS_NICE | (uint64_t)1 << CAP_CHOWN;
     if (port > 0 && port < 1024)
         kept |= (uint64_t)1 << CAP_NET_BIND_SERVICE;
     return kept;

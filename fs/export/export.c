@@ -172,6 +172,28 @@ static struct vhost_handover *find_inherited(const struct exports *exports, uint
     return NULL;
 }
 
+// The administrator may have used chown and chmod on the socket. True: that has changed the
+// options.
+static bool adopt_access(struct export_options *options, bool is_bound)
+{
+    const struct local_socket_access ours = {geteuid(), getegid(), 0600};
+    const struct local_socket_access *known = options->has_access ? &options->access : &ours;
+    struct local_socket_access found;
+    if (!local_socket_find_access(options->path, is_bound, &found) ||
+        (found.owner == known->owner && found.group == known->group && found.mode == known->mode))
+        return false;
+    options->access = found;
+    options->has_access = true;
+    return true;
+}
+
+// Before the socket is removed, for the worker that will make it again.
+static void remember_access(struct export *export)
+{
+    if (adopt_access(&export->options, true))
+        export_state_save(export->exports->run_id, &export->options, &export->claim);
+}
+
 static int start_server(struct export *export, bool resumes)
 {
     struct vhost_server_config config = {
@@ -179,6 +201,7 @@ static int start_server(struct export *export, bool resumes)
         .queues = export->queues,
         .queue_count = export->options.queues,
         .path = export->options.path,
+        .access = export->options.has_access ? &export->options.access : NULL,
         .lock = export->options.lock,
         .log = export->exports->volume->log,
         .inherited = resumes ? find_inherited(export->exports, export->options.inode) : NULL,
@@ -278,8 +301,10 @@ static int create(struct exports *exports, const struct export_options *options,
     if (result != 0)
         return result;
     struct export *export = export_new(exports, options);
-    if (resumed != NULL)
+    if (resumed != NULL) {
         export->claim = *resumed;
+        adopt_access(&export->options, false);
+    }
     LIST_INSERT_HEAD(&exports->all, export, link); // nobody else begins with the file meanwhile
     result = export_open(export, resumed != NULL, why);
     if (result == 0) {
@@ -366,6 +391,8 @@ static int end(struct export *export)
     export->is_ending = export->served.core.is_ending = true;
     if (!export->keeps)
         atomic_store(&export->served.disk.space.is_waited_for, false);
+    else
+        remember_access(export);
     vhost_server_end(export->server);
     while (!export->has_ended)
         wait_queue_wait(exports->volume->scheduler, &exports->ended);
@@ -459,8 +486,10 @@ void exports_fail(struct exports *exports)
     struct export *export;
     LIST_FOREACH (export, &exports->all, link) {
         export->served.core.is_ending = true;
-        if (export->server != NULL)
-            vhost_server_end(export->server);
+        if (export->server == NULL)
+            continue;
+        remember_access(export);
+        vhost_server_end(export->server);
     }
 }
 

@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fs/base/local_socket.h"
 #include "fs/export/export_format.h"
 #include "fs/export/virtio_block.h"
 
@@ -40,10 +41,12 @@ struct exports_config {
 struct export_options {
     uint64_t inode; // or EXPORT_DEVICE
     enum export_format format;
-    uint64_t folder;              // the directory that an image's parents are looked for from
-    char file[PATH_MAX];          // as it was named: for people, and where a device is opened
-    char path[EXPORT_PATH_BYTES]; // of the socket; "": one in RUN_DIRECTORY
-    char lock[EXPORT_PATH_BYTES]; // not "": it is deleted when nobody has this file's flock(2)
+    uint64_t folder;                   // the directory that an image's parents are looked for from
+    char file[PATH_MAX];               // as it was named: for people, and where a device is opened
+    char path[EXPORT_PATH_BYTES];      // of the socket; "": one in RUN_DIRECTORY
+    bool has_access;                   // else the socket is the daemon's, with mode 0600
+    struct local_socket_access access; // of the socket
+    char lock[EXPORT_PATH_BYTES];      // not "": it is deleted when nobody has this file's flock(2)
     // Not "": `file` is a foreign disk (export_foreign.h), this is its change map, and `inode` is a
     // stand-in that has nothing but the claim.
     char changes[EXPORT_PATH_BYTES];

@@ -328,7 +328,7 @@ int vhost_server_start(const struct vhost_server_config *config, struct vhost_se
     if (config->inherited != NULL)
         server->inherited = *config->inherited;
     server->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    server->listener = local_socket_listen(config->path, 1);
+    server->listener = local_socket_listen_for(config->path, 1, config->access);
     int result = server->wake < 0 ? -errno : server->listener < 0 ? server->listener : 0;
     if (result == 0) {
         snprintf(server->path, sizeof(server->path), "%s", config->path);

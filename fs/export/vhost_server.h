@@ -8,6 +8,7 @@
 
 struct export_disk;
 struct export_queue;
+struct local_socket_access;
 struct log;
 struct vhost_handover;
 struct vhost_server;
@@ -16,7 +17,8 @@ struct vhost_server_config {
     struct export_disk *disk;
     struct export_queue *const *queues;
     unsigned queue_count;
-    const char *path; // of the socket, mode 0600; what stands there is removed
+    const char *path;                         // of the socket; what stands there is removed
+    const struct local_socket_access *access; // NULL: ours, with mode 0600
     // Not "": it ends by itself when there is no front end, and nobody has this file's flock(2).
     const char *lock;
     struct log *log;

@@ -18,6 +18,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/control/control_client.h"
 #include "fs/daemon/mount_options.h"
@@ -39,7 +40,7 @@ static int fail(int exit_code, const char *format, ...)
     va_list arguments;
     va_start(arguments, format);
     fputs("mount.lunfs: ", stderr);
-    vfprintf(stderr, format, arguments);
+    escape_vfprintf(stderr, format, arguments);
     fputc('\n', stderr);
     va_end(arguments);
     return exit_code;
@@ -117,8 +118,8 @@ static int become_daemon(const struct request *request, const char *device)
     if (!daemon_path(path))
         return fail(MOUNT_EXIT_SYSTEM, "/proc/self/exe: %s", strerror(errno));
     if (request->is_verbose)
-        fprintf(stderr, "mount.lunfs: %s -o %s %s %s\n", path, request->options.bytes, device,
-                request->directory);
+        escape_fprintf(stderr, "mount.lunfs: %s -o %s %s %s\n", path, request->options.bytes,
+                       device, request->directory);
     execl(path, "lunfsd", "-o", request->options.bytes, "--", device, request->directory,
           (char *)NULL);
     return fail(MOUNT_EXIT_SYSTEM, "%s: %s", path, strerror(errno));

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/base/escape.h"
+
 static const struct tool_verb verbs[] = {
     {"info", "MOUNT|DEVICE [--json]", "shows the volume and the state of its mount",
      "  lunfs info /vm\n"
@@ -91,6 +93,7 @@ static const struct tool_verb verbs[] = {
      "serves a file as a virtual machine's disk, without the mount in between",
      "  lunfs export create /vm/guest1.img        prints the socket for vhost-user-blk\n"
      "  lunfs export create /vm/guest1.img --socket /run/guest1.sock --queues 4 --read-only\n"
+     "  lunfs export create /vm/guest1.img --owner qemu:kvm --mode 0660    of the socket\n"
      "  lunfs export create /vm/guest1.img --force    although another node's machine had it\n"
      "  lunfs export create /vm/guest1.img --iops 5000 --bandwidth 200M\n"
      "  lunfs export create /vm/guest1.img --no-space fail    or wait, the default\n"
@@ -151,7 +154,7 @@ int tool_fail(int exit_code, const char *format, ...)
     va_list arguments;
     va_start(arguments, format);
     fputs("lunfs: ", stderr);
-    vfprintf(stderr, format, arguments);
+    escape_vfprintf(stderr, format, arguments);
     fputc('\n', stderr);
     va_end(arguments);
     return exit_code;
@@ -188,6 +191,6 @@ int main(int argc, char **argv)
         if (strcmp(argv[1], verbs[i].name) == 0)
             return verbs[i].run(&verbs[i], argc - 1, argv + 1);
     }
-    fprintf(stderr, "lunfs: unknown verb '%s'\n", argv[1]);
+    escape_fprintf(stderr, "lunfs: unknown verb '%s'\n", argv[1]);
     return usage(false);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_file_job.h"
@@ -31,7 +32,7 @@ static bool defragment(const struct tool_file *file)
     bool is_good = tool_file_work(file, "defrag");
     if (!look(file, &after))
         return false;
-    printf("%s: %s before, %s now\n", file->name, before.bytes, after.bytes);
+    escape_printf("%s: %s before, %s now\n", file->name, before.bytes, after.bytes);
     return is_good;
 }
 

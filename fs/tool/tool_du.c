@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "fs/control/clone_request.h"
@@ -32,8 +33,8 @@ static int ask(const char *file, struct lunfs_usage *usage)
 static void show(const char *file, const struct lunfs_usage *usage, struct json_object *rows)
 {
     if (rows == NULL) {
-        printf("%16llu %16llu  %s\n", (unsigned long long)usage->exclusive_bytes,
-               (unsigned long long)usage->shared_bytes, file);
+        escape_printf("%16llu %16llu  %s\n", (unsigned long long)usage->exclusive_bytes,
+                      (unsigned long long)usage->shared_bytes, file);
         return;
     }
     struct json_object *row = json_object_new_object();

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Exported disks: the daemon serves them, this verb asks for it.
 #include <errno.h>
+#include <grp.h>
 #include <json-c/json.h>
 #include <libgen.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +13,7 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/escape.h"
 #include "fs/base/mount_type.h"
 #include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
@@ -49,11 +52,56 @@ static bool take_no_space(struct request *request, const char *value)
     return is_known;
 }
 
+static bool parse_number(const char *text, int base, uint64_t most, uint64_t *number)
+{
+    char *end;
+    *number = strtoull(text, &end, base);
+    return *text >= '0' && *text <= '9' && *end == '\0' && *number <= most;
+}
+
+// USER, USER:GROUP or :GROUP, by name or number. A user's name alone brings the login group.
+static bool take_owner(struct request *request, const char *value)
+{
+    CLEANUP_FREE char *user_name = strndup(value, strcspn(value, ":"));
+    const char *group_name = strchr(value, ':') != NULL ? strchr(value, ':') + 1 : NULL;
+    const struct passwd *user = user_name != NULL ? getpwnam(user_name) : NULL;
+    uint64_t owner = user != NULL ? user->pw_uid : 0, group = user != NULL ? user->pw_gid : 0;
+    if (user == NULL && *value != ':' &&
+        (user_name == NULL || !parse_number(user_name, 10, UINT32_MAX - 1, &owner))) {
+        tool_fail(0, "--owner %s: no such user", value);
+        return false;
+    }
+    const struct group *named = group_name != NULL ? getgrnam(group_name) : NULL;
+    if (named == NULL && group_name != NULL &&
+        !parse_number(group_name, 10, UINT32_MAX - 1, &group)) {
+        tool_fail(0, "--owner %s: no such group", value);
+        return false;
+    }
+    status_add_number(request->arguments, "socket_owner", owner);
+    status_add_number(request->arguments, "socket_group", named != NULL ? named->gr_gid : group);
+    return true;
+}
+
+static bool take_mode(struct request *request, const char *value)
+{
+    uint64_t mode;
+    bool is_valid = parse_number(value, 8, 0777, &mode);
+    if (is_valid)
+        status_add_number(request->arguments, "socket_mode", mode);
+    else
+        tool_fail(0, "invalid --mode '%s' (example: 0660)", value);
+    return is_valid;
+}
+
 static bool take_value(struct request *request, const char *option, const char *value)
 {
     uint64_t number = 0;
     if (strcmp(option, "--no-space") == 0)
         return take_no_space(request, value);
+    if (strcmp(option, "--owner") == 0)
+        return take_owner(request, value);
+    if (strcmp(option, "--mode") == 0)
+        return take_mode(request, value);
     for (unsigned i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
         if (strcmp(option, options[i].option) != 0)
             continue;
@@ -204,6 +252,12 @@ static struct json_object *ask_for_foreign(struct request *request)
     return ask(request, "export-foreign");
 }
 
+static bool has_access(struct json_object *object)
+{
+    return json_object_object_get_ex(object, "socket_owner", NULL) ||
+           json_object_object_get_ex(object, "socket_mode", NULL);
+}
+
 static int create(struct request *request)
 {
     if (!name_image(request))
@@ -217,9 +271,17 @@ static int create(struct request *request)
         return tool_fail(TOOL_EXIT_NOTHING,
                          "%s: somebody else has had the disk since that generation", request->what);
     }
+    if (has_access(request->arguments) && !has_access(result)) {
+        tool_fail(0,
+                  "%s is exported at %s, but the running daemon is too old for --owner and --mode: "
+                  "use chown and chmod, or `lunfs restart`",
+                  request->what, tool_text(result, "socket"));
+        json_object_put(result);
+        return TOOL_EXIT_FAILURE;
+    }
     if (request->json)
         return tool_print_json(result);
-    puts(tool_text(result, "socket"));
+    escape_printf("%s\n", tool_text(result, "socket"));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
@@ -294,10 +356,10 @@ static void print_export(struct json_object *row)
     text_add_size(&size, tool_number(row, "size_bytes"));
     if (strcmp(format, "raw") != 0)
         text_add(&size, ", %s", format);
-    printf("%s: %s%s, %s\n  socket %s, %llu queues, serial %s\n", tool_text(row, "file"),
-           size.bytes, tool_flag(row, "read_only") ? ", read-only" : "",
-           tool_flag(row, "connected") ? "in use" : "not connected", tool_text(row, "socket"),
-           tool_number(row, "queues"), tool_text(row, "serial"));
+    escape_printf("%s: %s%s, %s\n  socket %s, %llu queues, serial %s\n", tool_text(row, "file"),
+                  size.bytes, tool_flag(row, "read_only") ? ", read-only" : "",
+                  tool_flag(row, "connected") ? "in use" : "not connected",
+                  tool_text(row, "socket"), tool_number(row, "queues"), tool_text(row, "serial"));
     printf("  %llu reads, %llu writes, %llu through the core, %llu errors\n",
            tool_number(row, "lane_reads"), tool_number(row, "lane_writes"),
            tool_number(row, "core_requests"), tool_number(row, "lane_errors"));

@@ -2,6 +2,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
@@ -9,7 +10,7 @@
 static void print_line(const char *name, const char *value)
 {
     if (value[0] != '\0')
-        printf("%-14s %s\n", name, value);
+        escape_printf("%-14s %s\n", name, value);
 }
 
 static void print_size(const char *name, unsigned long long bytes)

@@ -3,6 +3,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
+#include "fs/base/escape.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
 #include "fs/tool/tool.h"
@@ -31,13 +32,13 @@ static int ask_for_label(const struct tool_target *target, const char *text)
 static int show(const struct tool_target *target)
 {
     if (!target->is_mounted) {
-        puts(target->geometry.label);
+        escape_printf("%s\n", target->geometry.label);
         return TOOL_EXIT_OK;
     }
     struct json_object *info = tool_target_ask(target, "info", NULL);
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
-    puts(tool_text(info, "label"));
+    escape_printf("%s\n", tool_text(info, "label"));
     json_object_put(info);
     return TOOL_EXIT_OK;
 }

@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
@@ -23,9 +24,9 @@ static void print_lock(struct json_object *lock)
     print_range(lock, &detail);
     if (tool_text(lock, "held_for")[0] != '\0')
         text_add(&detail, "held for a %s", tool_text(lock, "held_for"));
-    printf("%-10s %12llu  %7llu  %-6s %-7s %s\n", tool_text(lock, "type"), tool_number(lock, "id"),
-           tool_number(lock, "node_id"), tool_text(lock, "granted"),
-           tool_flag(lock, "waiting") ? tool_text(lock, "requested") : "-", detail.bytes);
+    escape_printf("%-10s %12llu  %7llu  %-6s %-7s %s\n", tool_text(lock, "type"),
+                  tool_number(lock, "id"), tool_number(lock, "node_id"), tool_text(lock, "granted"),
+                  tool_flag(lock, "waiting") ? tool_text(lock, "requested") : "-", detail.bytes);
 }
 
 int tool_locks(const struct tool_verb *verb, int argc, char **argv)

@@ -10,6 +10,7 @@
 #include "fs/base/block_device.h"
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/control/control_client.h"
 #include "fs/control/control_protocol.h"
@@ -167,20 +168,21 @@ static void print_nodes(struct json_object *result, bool is_mounted)
     for (unsigned i = 0; i < count; i++) {
         struct json_object *node = tool_element(result, "nodes", i);
         unsigned long long age = tool_number(node, "heartbeat_age_ms");
-        printf("%4llu  %-16s %7llu  %-34s %llu.%llu s ago%s\n", tool_number(node, "slot"),
-               tool_text(node, "name"), tool_number(node, "node_id"), tool_text(node, "state"),
-               age / 1000, age % 1000 / 100, tool_flag(node, "self") ? "  (this node)" : "");
+        escape_printf("%4llu  %-16s %7llu  %-34s %llu.%llu s ago%s\n", tool_number(node, "slot"),
+                      tool_text(node, "name"), tool_number(node, "node_id"),
+                      tool_text(node, "state"), age / 1000, age % 1000 / 100,
+                      tool_flag(node, "self") ? "  (this node)" : "");
     }
     if (count == 0)
         puts(is_mounted ? "this node is joining the volume and knows no members yet"
                         : "no slot is in use");
     if (tool_text(result, "fenced_by")[0] != '\0')
-        printf("a node that fails is fenced by: %s\n", tool_text(result, "fenced_by"));
+        escape_printf("a node that fails is fenced by: %s\n", tool_text(result, "fenced_by"));
     for (unsigned i = 0; i < tool_count(result, "warnings"); i++)
-        printf("warning: %s\n", json_object_get_string(tool_element(result, "warnings", i)));
+        escape_printf("warning: %s\n", json_object_get_string(tool_element(result, "warnings", i)));
     tool_print_needs_fsck(result);
     for (unsigned i = 0; i < tool_count(result, "why"); i++)
-        printf("waiting: %s\n", json_object_get_string(tool_element(result, "why", i)));
+        escape_printf("waiting: %s\n", json_object_get_string(tool_element(result, "why", i)));
     tool_print_freeze(result);
 }
 

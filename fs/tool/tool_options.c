@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/tool/tool.h"
 
@@ -54,8 +55,8 @@ int tool_begin(const struct tool_verb *verb, int argc, char **argv, struct tool_
 
 int tool_print_json(struct json_object *result)
 {
-    puts(json_object_to_json_string_ext(result,
-                                        JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE));
+    escape_puts_json(json_object_to_json_string_ext(result, JSON_C_TO_STRING_PRETTY |
+                                                                JSON_C_TO_STRING_NOSLASHESCAPE));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "fs/base/error.h"
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/daemon/volume_probe.h"
 #include "fs/tool/tool.h"
@@ -48,9 +49,9 @@ static void print_words(const char *device, const struct geometry *geometry)
 {
     TEXT(uuid, 40);
     text_add_uuid(&uuid, geometry->uuid);
-    printf("%s: lunfs UUID=%s", device, uuid.bytes);
+    escape_printf("%s: lunfs UUID=%s", device, uuid.bytes);
     if (geometry->label[0] != '\0')
-        printf(" LABEL=%s", geometry->label);
+        escape_printf(" LABEL=%s", geometry->label);
     putchar('\n');
 }
 
@@ -60,7 +61,7 @@ static int print_lun(const char *device, bool for_udev)
     if (for_udev)
         printf("ID_FS_TYPE=lunfs_member\nID_FS_USAGE=raid\nID_FS_VERSION=%u\n", FORMAT_VERSION);
     else
-        printf("%s: a further LUN of a lunfs volume\n", device);
+        escape_printf("%s: a further LUN of a lunfs volume\n", device);
     return TOOL_EXIT_OK;
 }
 

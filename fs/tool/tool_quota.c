@@ -12,6 +12,7 @@
 
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/control/control_client.h"
 #include "fs/control/status_volume.h"
@@ -186,7 +187,7 @@ static void print_row(struct json_object *object)
     };
     TEXT(line, 512);
     tool_quota_row_to_text(&row, (uint64_t)time(NULL), &line);
-    puts(line.bytes);
+    escape_printf("%s\n", line.bytes);
 }
 
 static void print_head(enum quota_kind kind)

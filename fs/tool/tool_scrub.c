@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "fs/base/block_device.h"
+#include "fs/base/escape.h"
 #include "fs/base/progress.h"
 #include "fs/base/stop_request.h"
 #include "fs/base/text.h"
@@ -52,7 +53,7 @@ static void show_lines(struct scrubbing *scrubbing, struct json_object *answer)
         struct json_object *line = tool_element(answer, "lines", i);
         json_object_array_add(scrubbing->lines, json_object_get(line));
         if (!scrubbing->options.json)
-            puts(json_object_get_string(line));
+            escape_printf("%s\n", json_object_get_string(line));
     }
     scrubbing->seen += count;
 }
@@ -119,7 +120,7 @@ static void print_end(const struct scrubbing *scrubbing, struct json_object *ans
     unsigned long long ms = tool_number(answer, "elapsed_ms");
     if (problems > scrubbing->seen)
         printf("%llu more are in the log\n", problems - scrubbing->seen);
-    printf("%s: ", scrubbing->target.name);
+    escape_printf("%s: ", scrubbing->target.name);
     if (problems == 0)
         printf("nothing wrong in %llu blocks", blocks);
     else

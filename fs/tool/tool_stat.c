@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
@@ -27,12 +28,13 @@ static void print_extents(struct json_object *result)
 
 static void print_stat(const char *file, struct json_object *result)
 {
-    printf("%s: inode %llu generation %llu, mode %llo, %llu links, %llu bytes, %llu allocated, "
-           "%llu extents, mean %llu bytes\n",
-           file, tool_number(result, "inode"), tool_number(result, "generation"),
-           tool_number(result, "mode"), tool_number(result, "links"), tool_number(result, "size"),
-           tool_number(result, "allocated_bytes"), tool_number(result, "extent_count"),
-           tool_number(result, "mean_extent_bytes"));
+    escape_printf(
+        "%s: inode %llu generation %llu, mode %llo, %llu links, %llu bytes, %llu allocated, "
+        "%llu extents, mean %llu bytes\n",
+        file, tool_number(result, "inode"), tool_number(result, "generation"),
+        tool_number(result, "mode"), tool_number(result, "links"), tool_number(result, "size"),
+        tool_number(result, "allocated_bytes"), tool_number(result, "extent_count"),
+        tool_number(result, "mean_extent_bytes"));
     if (tool_number(result, "disk_of_node") != 0)
         printf("the disk of a machine on node %llu: nobody else writes to it\n",
                tool_number(result, "disk_of_node"));

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "fs/base/check.h"
+#include "fs/base/escape.h"
 #include "fs/base/local_socket.h"
 #include "fs/base/text.h"
 #include "fs/export/vhost_user.h"
@@ -416,10 +417,11 @@ static bool find_again(struct vhost_user_disk *disk)
 void vhost_user_disk_resume(struct vhost_user_disk *disk)
 {
     if (disk->socket >= 0)
-        fprintf(stderr, "lunvm: %s: who serves this disk is gone; the guest waits\n", disk->path);
+        escape_fprintf(stderr, "lunvm: %s: who serves this disk is gone; the guest waits\n",
+                       disk->path);
     hang_up(disk);
     if (find_again(disk))
-        fprintf(stderr, "lunvm: %s: the disk is back\n", disk->path);
+        escape_fprintf(stderr, "lunvm: %s: the disk is back\n", disk->path);
     else
         hang_up(disk);
 }

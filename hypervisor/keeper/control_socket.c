@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #include "fs/base/check.h"
+#include "fs/base/cleanup.h"
+#include "fs/base/escape.h"
 #include "fs/base/local_socket.h"
 #include "fs/base/memory.h"
 #include "fs/base/text.h"
@@ -54,10 +56,10 @@ static void end(struct client *client)
 
 static void tell(struct client *client, struct json_object *message)
 {
-    size_t length;
-    const char *text = json_object_to_json_string_length(
-        message, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE, &length);
-    struct iovec parts[] = {{(char *)text, length}, {(char *)"\r\n", 2}};
+    CLEANUP_FREE char *text = escape_json(json_object_to_json_string_ext(
+        message, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE));
+    size_t length = strlen(text);
+    struct iovec parts[] = {{text, length}, {(char *)"\r\n", 2}};
     struct msghdr line = {.msg_iov = parts, .msg_iovlen = 2};
     ssize_t sent = sendmsg(client->descriptor, &line, MSG_DONTWAIT | MSG_NOSIGNAL);
     json_object_put(message);

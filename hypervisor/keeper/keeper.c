@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "fs/base/check.h"
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "hypervisor/keeper/far_line.h"
 #include "hypervisor/keeper/keeper_devices.h"
@@ -217,7 +218,7 @@ static bool tell_end(struct keeper *keeper)
 static bool report_socket(const char *path, int error)
 {
     if (error != 0)
-        fprintf(stderr, "lunvm: %s: %s\n", path, strerror(-error));
+        escape_fprintf(stderr, "lunvm: %s: %s\n", path, strerror(-error));
     return error == 0;
 }
 
@@ -250,7 +251,7 @@ static void keep(struct keeper *keeper)
             live(keeper);
         } while (tell_end(keeper));
     } else {
-        fprintf(stderr, "lunvm: %s\n", why.bytes);
+        escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
     }
     event_free(again);
     disk_exports_end(&keeper->exports);

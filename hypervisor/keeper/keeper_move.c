@@ -16,6 +16,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/cleanup.h"
+#include "fs/base/escape.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/moving/arrival.h"
@@ -75,7 +76,7 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
     const char *trouble = *departure->why != '\0' ? departure->why : "the move was cut off";
     text_add(&why, "%s; %s", move->cancelled != NULL ? move->cancelled : trouble, whereabouts);
     if (!is_done)
-        fprintf(stderr, "lunvm: %s\n", why.bytes);
+        escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
     announce(keeper, is_done ? "completed" : move->cancelled != NULL ? "cancelled" : "failed");
     stop_timer(move);
     munmap(departure, sizeof(*departure));
@@ -88,7 +89,7 @@ static void end_arrival(struct keeper_move *move, const char *trouble)
 {
     if (trouble != NULL) {
         section_stream_fail(&move->arrival->from, "%s", trouble);
-        fprintf(stderr, "lunvm: %s\n", move->arrival->why.bytes);
+        escape_fprintf(stderr, "lunvm: %s\n", move->arrival->why.bytes);
     }
     stop_timer(move);
     hand_over_deinit(&move->hand_over);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "fs/base/descriptors.h"
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "hypervisor/machine/machine.h"
 
@@ -56,7 +57,7 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, files->channel, &why);
     if (end == MACHINE_FAILED)
-        fprintf(stderr, "lunvm: %s\n", why.bytes);
+        escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
     _exit(statuses[end]);
 }
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/machine/kvm_machine.h"
@@ -49,7 +50,7 @@ static void plug(struct machine *machine, const struct message *order,
         pci_slots_tell(&machine->slots);
     port_bus_unlock(&machine->ports);
     if (!is_added)
-        fprintf(stderr, "lunvm: %s\n", why.bytes);
+        escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
     machine_report(machine, is_added ? REPORT_PLUGGED : REPORT_REFUSED, order->index, 0);
 }
 

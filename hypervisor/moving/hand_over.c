@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/control/control_client.h"
 #include "hypervisor/moving/step.h"
@@ -106,7 +107,8 @@ static enum hand_over_outcome judge(const char *file, struct json_object *result
 {
     if (result != NULL && !json_object_object_get_ex(result, "error", NULL))
         return json_object_object_get_ex(result, "taken", NULL) ? HAND_OVER_LOST : HAND_OVER_OURS;
-    fprintf(stderr, "lunvm: %s: %s\n", file, result != NULL ? text_of(result, "error") : why);
+    escape_fprintf(stderr, "lunvm: %s: %s\n", file,
+                   result != NULL ? text_of(result, "error") : why);
     return HAND_OVER_OPEN;
 }
 

@@ -16,6 +16,7 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/memory.h"
 #include "fs/base/text.h"
 #include "hypervisor/machine/host_clock.h"
@@ -146,8 +147,8 @@ static void *run(void *context)
         eventfd_write(load->complete, 1);
         fputs("lunvm: all of the guest's memory is read\n", stderr);
     } else if (load->why.length > 0 && !load->is_unmapped) {
-        fprintf(stderr, "lunvm: %s; the machine ends, as if its power had failed\n",
-                load->why.bytes);
+        escape_fprintf(stderr, "lunvm: %s; the machine ends, as if its power had failed\n",
+                       load->why.bytes);
         pidfd_send_signal(load->process, SIGKILL, NULL, 0);
     }
     close_state(load);

@@ -3,6 +3,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
@@ -57,9 +58,9 @@ static void print_interface(struct json_object *interface)
         json_object_is_type(addresses, json_type_array) ? json_object_array_length(addresses) : 0;
     for (size_t i = 0; i < count; i++) {
         struct json_object *address = json_object_array_get_idx(addresses, i);
-        printf("%-10s %s  %s/%s\n", text_of(interface, "name"),
-               text_of(interface, "hardware-address"), text_of(address, "ip-address"),
-               text_of(address, "prefix"));
+        escape_printf("%-10s %s  %s/%s\n", text_of(interface, "name"),
+                      text_of(interface, "hardware-address"), text_of(address, "ip-address"),
+                      text_of(address, "prefix"));
     }
 }
 
@@ -71,7 +72,7 @@ static int show_addresses(struct vm *vm, const struct tool_options *options)
     size_t count =
         json_object_is_type(interfaces, json_type_array) ? json_object_array_length(interfaces) : 0;
     if (options->json)
-        puts(json_object_to_json_string_ext(interfaces, JSON_C_TO_STRING_PRETTY));
+        escape_puts_json(json_object_to_json_string_ext(interfaces, JSON_C_TO_STRING_PRETTY));
     for (size_t i = 0; i < count && !options->json; i++)
         print_interface(json_object_array_get_idx(interfaces, i));
     json_object_put(interfaces);

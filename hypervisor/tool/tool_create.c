@@ -107,6 +107,6 @@ int tool_import(const struct tool_verb *verb, int argc, char **argv)
 {
     return make(
         verb, argc, argv, disk_import,
-        "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install\n"
+        "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install "
         "virtio-win (viostor, NetKVM) while the disk is still where it came from.");
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
@@ -131,13 +132,14 @@ static void print_row(struct json_object *row)
     const char *name = json_object_get_string(json_object_object_get(row, "name"));
     TEXT(memory, 32);
     if (problem != NULL) {
-        printf("%-20s %s\n", name, json_object_get_string(problem));
+        escape_printf("%-20s %s\n", name, json_object_get_string(problem));
         return;
     }
     text_add_size(&memory, (uint64_t)number_of(row, "memory_bytes"));
-    printf("%-20s %-16s %-9s %10s %5d", name, node != NULL ? json_object_get_string(node) : "-",
-           json_object_get_string(json_object_object_get(row, "state")), memory.bytes,
-           (int)number_of(row, "vcpus"));
+    escape_printf("%-20s %-16s %-9s %10s %5d", name,
+                  node != NULL ? json_object_get_string(node) : "-",
+                  json_object_get_string(json_object_object_get(row, "state")), memory.bytes,
+                  (int)number_of(row, "vcpus"));
     print_rates(row);
     putchar('\n');
 }
@@ -145,8 +147,8 @@ static void print_row(struct json_object *row)
 static void print(struct json_object *rows, const struct tool_options *options)
 {
     if (options->json) {
-        puts(json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PRETTY |
-                                                      JSON_C_TO_STRING_NOSLASHESCAPE));
+        escape_puts_json(json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PRETTY |
+                                                                  JSON_C_TO_STRING_NOSLASHESCAPE));
         return;
     }
     printf("%-20s %-16s %-9s %10s %5s%s\n", "MACHINE", "NODE", "STATE", "MEMORY", "VCPUS",

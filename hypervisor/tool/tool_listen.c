@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/base/escape.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/link.h"
@@ -35,7 +36,7 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
     }
     int status = tool_launch(&vm, &arrival);
     if (status == TOOL_EXIT_OK)
-        fprintf(stderr, "lunvm: %s has come from %s\n", vm.directory, peer);
+        escape_fprintf(stderr, "lunvm: %s has come from %s\n", vm.directory, peer);
     return status;
 }
 

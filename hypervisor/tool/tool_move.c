@@ -5,6 +5,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/progress.h"
 #include "fs/base/stop_request.h"
 #include "fs/base/text.h"
@@ -52,7 +53,7 @@ static void hear(void *context, struct json_object *event)
     watch->last = json_object_get(json_object_object_get(event, "data"));
     if (watch->json) {
         json_object_object_add(event, "machine", json_object_new_string(watch->vm->name));
-        puts(json_object_to_json_string_ext(event, JSON_C_TO_STRING_PLAIN));
+        escape_puts_json(json_object_to_json_string_ext(event, JSON_C_TO_STRING_PLAIN));
         fflush(stdout);
     }
     draw(watch);
@@ -110,8 +111,9 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
     bool is_done = follow(&watch, ways[way].command, arguments, &why);
     text_add_size(&copied, figure(&watch, "copied_bytes"));
     if (is_done && !options->json)
-        printf("%s %s%s: %s copied, and the guest waited %.0f ms for the last of it\n", vm->name,
-               ways[way].outcome, name, copied.bytes, (double)figure(&watch, "downtime_us") / 1000);
+        escape_printf("%s %s%s: %s copied, and the guest waited %.0f ms for the last of it\n",
+                      vm->name, ways[way].outcome, name, copied.bytes,
+                      (double)figure(&watch, "downtime_us") / 1000);
     json_object_put(watch.last);
     json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);

@@ -6,6 +6,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/cleanup.h"
+#include "fs/base/escape.h"
 #include "hypervisor/tool/tool.h"
 
 static struct json_object *outcome; // NULL: people read it
@@ -20,7 +21,7 @@ int tool_outcome_end(int status)
 {
     if (outcome != NULL) {
         json_object_set_int(json_object_object_get(outcome, "status"), status);
-        puts(json_object_to_json_string_ext(outcome, JSON_C_TO_STRING_NOSLASHESCAPE));
+        escape_puts_json(json_object_to_json_string_ext(outcome, JSON_C_TO_STRING_NOSLASHESCAPE));
     }
     return status;
 }
@@ -28,14 +29,17 @@ int tool_outcome_end(int status)
 static void tell(bool is_error, const char *format, va_list arguments)
 {
     CLEANUP_FREE char *sentence = NULL;
-    CHECK(vasprintf(&sentence, format, arguments) >= 0);
+    va_list again;
+    va_copy(again, arguments);
+    CHECK(vasprintf(&sentence, format, again) >= 0);
+    va_end(again);
     if (outcome != NULL)
         json_object_array_add(json_object_object_get(outcome, is_error ? "errors" : "notes"),
                               json_object_new_string(sentence));
-    if (is_error)
-        fprintf(stderr, "lunvm: %s\n", sentence);
-    else if (outcome == NULL)
-        puts(sentence);
+    CLEANUP_FREE char *line = NULL;
+    CHECK(asprintf(&line, "%s%s\n", is_error ? "lunvm: " : "", format) >= 0);
+    if (is_error || outcome == NULL)
+        escape_vfprintf(is_error ? stderr : stdout, line, arguments);
 }
 
 void tool_say(const char *format, ...)

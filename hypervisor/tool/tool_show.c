@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
@@ -16,19 +17,19 @@ static void print_disk(const char *path)
         text_add_size(&size, (uint64_t)found.st_size);
     else
         text_add(&size, "is missing");
-    printf("disk     %s, %s\n", path, size.bytes);
+    escape_printf("disk     %s, %s\n", path, size.bytes);
 }
 
 static void print_start(const struct boot_options *boot)
 {
     if (boot->kernel == NULL) {
-        printf("firmware %s\n", boot->firmware != NULL ? boot->firmware : BOOT_FIRMWARE);
+        escape_printf("firmware %s\n", boot->firmware != NULL ? boot->firmware : BOOT_FIRMWARE);
         return;
     }
-    printf("kernel   %s\n", boot->kernel);
+    escape_printf("kernel   %s\n", boot->kernel);
     if (boot->initrd != NULL)
-        printf("initrd   %s\n", boot->initrd);
-    printf("append   %s\n", boot->command_line);
+        escape_printf("initrd   %s\n", boot->initrd);
+    escape_printf("append   %s\n", boot->command_line);
 }
 
 static void print(const struct vm *vm, const struct vm_runner *runner, const char *state)
@@ -36,9 +37,9 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     const struct machine_options *machine = &vm->machine;
     TEXT(memory, 32);
     text_add_size(&memory, machine->memory_bytes);
-    printf("machine  %s\nstate    %s%s%s\n", vm->directory, state, runner->is_running ? " on " : "",
-           runner->is_running ? runner->node : "");
-    printf("memory   %s\nvcpus    %u\n", memory.bytes, machine->vcpu_count);
+    escape_printf("machine  %s\nstate    %s%s%s\n", vm->directory, state,
+                  runner->is_running ? " on " : "", runner->is_running ? runner->node : "");
+    escape_printf("memory   %s\nvcpus    %u\n", memory.bytes, machine->vcpu_count);
     if (machine->vsock_cid != 0)
         printf("vsock    %u\n", machine->vsock_cid);
     print_start(&machine->boot);
@@ -47,7 +48,7 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     for (unsigned i = 0; i < machine->card_count; i++) {
         TEXT(mac, 20);
         card_add_mac(&mac, machine->cards[i].mac);
-        printf("card     %s, %s\n", machine->cards[i].tap, mac.bytes);
+        escape_printf("card     %s, %s\n", machine->cards[i].tap, mac.bytes);
     }
 }
 
@@ -65,8 +66,8 @@ static int show(struct vm *vm, const struct tool_options *options)
     json_object_object_add(json, "state", json_object_new_string(state.bytes));
     json_object_object_add(json, "node",
                            runner.is_running ? json_object_new_string(runner.node) : NULL);
-    puts(json_object_to_json_string_ext(json,
-                                        JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE));
+    escape_puts_json(json_object_to_json_string_ext(json, JSON_C_TO_STRING_PRETTY |
+                                                              JSON_C_TO_STRING_NOSLASHESCAPE));
     json_object_put(json);
     return TOOL_EXIT_OK;
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/escape.h"
 #include "fs/base/stop_request.h"
 #include "fs/base/text.h"
 #include "hypervisor/keeper/control_call.h"
@@ -84,11 +85,12 @@ static int list(struct vm *vm, const struct tool_options *options)
         bool has_memory = snapshot_has(vm, name, SNAPSHOT_STATE);
         json_object_object_add(row, "memory", json_object_new_boolean(has_memory));
         if (!options->json)
-            printf("%s  %-6s  %s\n", json_object_get_string(json_object_object_get(row, "made")),
-                   has_memory ? "memory" : "disks", name);
+            escape_printf("%s  %-6s  %s\n",
+                          json_object_get_string(json_object_object_get(row, "made")),
+                          has_memory ? "memory" : "disks", name);
     }
     if (options->json)
-        puts(json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PRETTY));
+        escape_puts_json(json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PRETTY));
     json_object_put(rows);
     return TOOL_EXIT_OK;
 }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/mount_type.h"
 #include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
@@ -23,7 +24,7 @@ static bool end_export(const char *file, const char *socket)
     TEXT(why, 500);
     bool is_done = program_run_quietly(arguments, &why);
     if (!is_done && access(socket, F_OK) == 0) // else it was handed over
-        fprintf(stderr, "%s\n", why.bytes);
+        escape_fprintf(stderr, "%s\n", why.bytes);
     return is_done;
 }
 

@@ -11,7 +11,22 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
+#include "fs/base/escape.h"
+#include "fs/base/memory.h"
 #include "fs/base/text.h"
+
+// Ours, and the request for the exact bytes of names. The caller frees the array.
+static char **environment_for_answer(void)
+{
+    size_t count = 0;
+    while (environ[count] != NULL)
+        count++;
+    char **variables = memory_new((count + 2) * sizeof(*variables));
+    variables[0] = (char *)ESCAPE_RAW_JSON_VARIABLE "=1";
+    memcpy(variables + 1, environ, count * sizeof(*variables));
+    return variables;
+}
 
 // -1: it cannot be run, and we have said so. `end` becomes `its_file`, one of its standard ones;
 // -1: it has ours.
@@ -30,12 +45,13 @@ static pid_t begin(const char *const *arguments, int end, int its_file)
         posix_spawn_file_actions_adddup2(&files, end, its_file);
     if (its_file == STDERR_FILENO)
         posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    int result =
-        posix_spawnp(&child, arguments[0], &files, &attributes, (char *const *)arguments, environ);
+    CLEANUP_FREE char **variables = its_file == STDOUT_FILENO ? environment_for_answer() : NULL;
+    int result = posix_spawnp(&child, arguments[0], &files, &attributes, (char *const *)arguments,
+                              variables != NULL ? variables : environ);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
     if (result != 0)
-        fprintf(stderr, "lunvm: %s cannot be run: %s\n", arguments[0], strerror(result));
+        escape_fprintf(stderr, "lunvm: %s cannot be run: %s\n", arguments[0], strerror(result));
     return result == 0 ? child : -1;
 }
 
@@ -69,6 +85,8 @@ bool program_run_quietly(const char *const *arguments, struct text *why)
     while ((got = read(ends[0], bytes, sizeof(bytes))) > 0 || (got < 0 && errno == EINTR)) {
         while (got > 0 && bytes[got - 1] == '\n')
             got--;
+        for (ssize_t i = 0; i < got; i++)
+            bytes[i] = bytes[i] == '\n' ? ' ' : bytes[i];
         text_add(why, "%.*s", got > 0 ? (int)got : 0, bytes);
     }
     close(ends[0]);

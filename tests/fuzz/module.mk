@@ -11,7 +11,7 @@ FUZZ_block   := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/format_text.c fs/structure
 FUZZ_journal := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/journal_format.c journal/ring.c journal/header.c \
                 journal/record.c journal/plan.c journal/io.c journal/header_store.c journal/scan.c \
                 journal/replay.c fs/base/block_device.c fs/base/coroutine.c fs/base/environment.c \
-                fs/base/environment_tool.c fs/base/log.c
+                fs/base/environment_tool.c fs/base/log.c fs/base/escape.c
 FUZZ_lock_message := $(FUZZ_BASE) fs/base/siphash.c $(filter dlm/core% dlm/mode.c dlm/message.c \
                      dlm/session.c,$(dlm_PURE))
 FUZZ_membership   := $(FUZZ_BASE) $(filter dlm/membership%,$(dlm_PURE)) dlm/membership_guard.c

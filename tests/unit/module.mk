@@ -6,6 +6,16 @@ tests/unit/test_base_SOURCES   := tests/unit/test_base.c
 tests/unit/test_base_LIBRARIES := base
 tests/unit/test_base_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_path_beneath
+tests/unit/test_path_beneath_SOURCES   := tests/unit/test_path_beneath.c
+tests/unit/test_path_beneath_LIBRARIES := base
+tests/unit/test_path_beneath_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_escape
+tests/unit/test_escape_SOURCES   := tests/unit/test_escape.c
+tests/unit/test_escape_LIBRARIES := base
+tests/unit/test_escape_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_format
 tests/unit/test_format_SOURCES   := tests/unit/test_format.c
 tests/unit/test_format_LIBRARIES := format base

@@ -120,7 +120,7 @@ static void has_given_up(unsigned long long capabilities)
     EXPECT(status_of("CapInh") == 0 && status_of("CapAmb") == 0);
 }
 
-enum { IPC_LOCK = 1 << 14, SYS_NICE = 1 << 23, NET_BIND_SERVICE = 1 << 10 };
+enum { CHOWN = 1 << 0, IPC_LOCK = 1 << 14, SYS_NICE = 1 << 23, NET_BIND_SERVICE = 1 << 10 };
 
 static void guard_has_given_up(void)
 {
@@ -129,12 +129,12 @@ static void guard_has_given_up(void)
 
 static void worker_has_given_up(void)
 {
-    has_given_up(IPC_LOCK | SYS_NICE);
+    has_given_up(IPC_LOCK | SYS_NICE | CHOWN);
 }
 
 static void low_port_has_given_up(void)
 {
-    has_given_up(IPC_LOCK | SYS_NICE | NET_BIND_SERVICE);
+    has_given_up(IPC_LOCK | SYS_NICE | CHOWN | NET_BIND_SERVICE);
 }
 
 static void test_rights_are_gone(void **state)
@@ -179,6 +179,7 @@ static void asks_for_what_root_may(void)
     EXPECT_REFUSED(syscall(SYS_init_module, NULL, 0, ""));
     EXPECT_REFUSED(syscall(SYS_process_vm_readv, getppid(), NULL, 0, NULL, 0, 0));
     EXPECT_REFUSED(chmod("/tmp", 0777));
+    EXPECT_REFUSED(fchownat(AT_FDCWD, "", (uid_t)-1, (gid_t)-1, 0));
     EXPECT_REFUSED(socket(AF_PACKET, SOCK_RAW, 0));
 }
 

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdarg.h>
 
+#include "fs/base/escape.h"
 #include "fsck/check.h"
 
 static const uint64_t claim_beat_ns = 1000000000;
@@ -30,9 +31,9 @@ int check_fail(struct check *check, int error, const char *format, ...)
 {
     va_list arguments;
     progress_clear(&check->progress);
-    fprintf(stderr, "fsck.lunfs: %s: ", check->options->path);
+    escape_fprintf(stderr, "fsck.lunfs: %s: ", check->options->path);
     va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
+    escape_vfprintf(stderr, format, arguments);
     va_end(arguments);
     fputc('\n', stderr);
     return error;
@@ -41,7 +42,7 @@ int check_fail(struct check *check, int error, const char *format, ...)
 static void print_line(struct check *check, const char *format, va_list arguments)
 {
     progress_clear(&check->progress);
-    vfprintf(check->out, format, arguments);
+    escape_vfprintf(check->out, format, arguments);
     fputc('\n', check->out);
 }
 

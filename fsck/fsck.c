@@ -8,6 +8,7 @@
 #include "fs/base/device_timeouts.h"
 #include "fs/base/environment_tool.h"
 #include "fs/base/error.h"
+#include "fs/base/escape.h"
 #include "fsck/check.h"
 #include "fsck/lun_labels.h"
 
@@ -17,7 +18,7 @@ static int refuse(const struct fsck_options *options, int error)
                       : error == -ENOTBLK ? "neither a block device nor a regular file"
                       : error == -EINVAL  ? "its sectors are larger than 4096 bytes"
                                           : error_text(error);
-    fprintf(stderr, "fsck.lunfs: %s: %s\n", options->path, why);
+    escape_fprintf(stderr, "fsck.lunfs: %s: %s\n", options->path, why);
     return FSCK_EXIT_OPERATIONAL;
 }
 
@@ -29,7 +30,7 @@ static int open_device(const struct fsck_options *options, struct lun_labels *la
     TEXT(why, 512);
     int result = lun_labels_open(labels, options->path, flags, device, &why);
     if (result < 0 && why.length > 0) {
-        fprintf(stderr, "fsck.lunfs: %s: %s\n", options->path, why.bytes);
+        escape_fprintf(stderr, "fsck.lunfs: %s: %s\n", options->path, why.bytes);
         return FSCK_EXIT_OPERATIONAL;
     }
     if (result < 0)

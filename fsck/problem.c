@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 
 enum { SHOWN_MAX = 50, LINE_BYTES = 2048 };
@@ -55,7 +56,7 @@ void problem_report(struct problems *problems, enum problem problem, uint64_t bl
     if (problems->line != NULL)
         problems->line(problems->context, line.bytes);
     else
-        fprintf(problems->out, "%s\n", line.bytes);
+        escape_fprintf(problems->out, "%s\n", line.bytes);
 }
 
 void problem_report_end(const struct problems *problems)

@@ -10,6 +10,7 @@
 #include "fs/base/cleanup.h"
 #include "fs/base/environment_tool.h"
 #include "fs/base/error.h"
+#include "fs/base/escape.h"
 #include "fs/base/stop_request.h"
 #include "fs/base/text.h"
 #include "fs/format/format_find.h"
@@ -24,7 +25,7 @@
 // `why` begins with the LUN that it speaks of.
 static int refuse(const struct text *why)
 {
-    fprintf(stderr, "mkfs.lunfs: %s\n", why->bytes);
+    escape_fprintf(stderr, "mkfs.lunfs: %s\n", why->bytes);
     return MKFS_EXIT_REFUSED;
 }
 
@@ -70,7 +71,7 @@ static void print_json(const struct geometry *g, const struct mkfs_options *opti
     add_number(object, "root_inode", g->root_inode);
     add_number(object, "written_bytes", written_bytes);
     json_object_object_add(object, "dry_run", json_object_new_boolean(options->is_dry_run));
-    puts(json_object_to_json_string_ext(object, JSON_C_TO_STRING_PRETTY));
+    escape_puts_json(json_object_to_json_string_ext(object, JSON_C_TO_STRING_PRETTY));
     json_object_put(object);
 }
 

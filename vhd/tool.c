@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "fs/base/error.h"
+#include "fs/base/escape.h"
 
 static const struct tool_verb verbs[] = {
     {"create", "FILE SIZE", "makes an empty image", "Ffbs",
@@ -81,7 +82,7 @@ int tool_fail(int exit_code, const char *format, ...)
     va_list arguments;
     va_start(arguments, format);
     fputs("lunvhd: ", stderr);
-    vfprintf(stderr, format, arguments);
+    escape_vfprintf(stderr, format, arguments);
     fputc('\n', stderr);
     va_end(arguments);
     return exit_code;
@@ -135,6 +136,6 @@ int main(int argc, char **argv)
     for (unsigned i = 0; i < VERB_COUNT; i++)
         if (strcmp(argv[1], verbs[i].name) == 0)
             return run(&verbs[i], argc - 1, argv + 1);
-    fprintf(stderr, "lunvhd: unknown verb '%s'\n", argv[1]);
+    escape_fprintf(stderr, "lunvhd: unknown verb '%s'\n", argv[1]);
     return usage(false);
 }

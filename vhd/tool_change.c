@@ -2,6 +2,7 @@
 // The verbs that change one image where it is: resize, compact.
 #include <stdio.h>
 
+#include "fs/base/escape.h"
 #include "vhd/compact.h"
 #include "vhd/resize.h"
 #include "vhd/tool.h"
@@ -67,7 +68,7 @@ int tool_compact(struct tool_options *options)
         text_add_size(&text, information.file_bytes);
         text_add(&text, " -> ");
         text_add_size(&text, now_bytes);
-        printf("%s: %s\n", path, text.bytes);
+        escape_printf("%s: %s\n", path, text.bytes);
     }
     return tool_close(image, path, exit_code);
 }

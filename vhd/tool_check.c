@@ -2,6 +2,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
+#include "fs/base/escape.h"
 #include "vhd/check.h"
 #include "vhd/tool.h"
 
@@ -16,7 +17,7 @@ static void report(struct vhd_check *check, const char *sentence)
     struct tool_check *tool = (struct tool_check *)check;
     json_object_array_add(tool->findings, json_object_new_string(sentence));
     if (!tool->is_json)
-        puts(sentence);
+        escape_printf("%s\n", sentence);
 }
 
 static void print(const struct tool_check *tool, const char *path, const char *parent_problem)
@@ -25,15 +26,16 @@ static void print(const struct tool_check *tool, const char *path, const char *p
     TEXT(lost, 32);
     text_add_size(&lost, check->lost_bytes);
     if (parent_problem[0] != '\0')
-        puts(parent_problem);
+        escape_printf("%s\n", parent_problem);
     if (check->lost_bytes > 0)
         printf("%s at the end of the file belong to nothing; the next writer gives them back\n",
                lost.bytes);
     if (check->problem_count == 0 && parent_problem[0] == '\0')
-        printf("%s: nothing wrong\n", path);
+        escape_printf("%s: nothing wrong\n", path);
     else if (check->problem_count > 0)
-        printf("%s: %llu problems, %llu put right\n", path,
-               (unsigned long long)check->problem_count, (unsigned long long)check->repaired_count);
+        escape_printf("%s: %llu problems, %llu put right\n", path,
+                      (unsigned long long)check->problem_count,
+                      (unsigned long long)check->repaired_count);
 }
 
 static void print_json(const struct tool_check *tool, const char *path, const char *parent_problem)
@@ -46,8 +48,8 @@ static void print_json(const struct tool_check *tool, const char *path, const ch
     json_object_object_add(object, "findings", json_object_get(tool->findings));
     if (parent_problem[0] != '\0')
         json_object_object_add(object, "parent_problem", json_object_new_string(parent_problem));
-    puts(json_object_to_json_string_ext(object,
-                                        JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE));
+    escape_puts_json(json_object_to_json_string_ext(object, JSON_C_TO_STRING_PRETTY |
+                                                                JSON_C_TO_STRING_NOSLASHESCAPE));
     json_object_put(object);
 }
 

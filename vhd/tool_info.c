@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "fs/base/escape.h"
 #include "vhd/tool.h"
 
 static const char *const kinds[] = {"fixed", "dynamic", "differencing"};
@@ -39,7 +40,7 @@ static void print_blocks(const struct vhd_information *i)
 
 static void print_parent(const struct vhd_information *i)
 {
-    printf("%-16s %s\n", "parent", i->parent_name != NULL ? i->parent_name : "(not named)");
+    escape_printf("%-16s %s\n", "parent", i->parent_name != NULL ? i->parent_name : "(not named)");
     print_uuid(i->format == VHD_FORMAT_VHDX ? "parent's state" : "parent's UUID", i->parent_uuid);
 }
 
@@ -47,7 +48,7 @@ static void print_image(const struct vhd_image *image)
 {
     struct vhd_information i;
     vhd_image_information(image, &i);
-    printf("%-16s %s\n", "image", vhd_image_file(image)->name);
+    escape_printf("%-16s %s\n", "image", vhd_image_file(image)->name);
     printf("%-16s %s", "format", tool_format_text(i.format));
     printf(i.format == VHD_FORMAT_RAW ? "\n" : ", %s\n", kinds[i.kind]);
     print_size("disk", i.size_bytes);
@@ -57,7 +58,7 @@ static void print_image(const struct vhd_image *image)
         print_blocks(&i);
     if (i.format != VHD_FORMAT_RAW) {
         print_uuid("UUID", i.uuid);
-        printf("%-16s %s\n", "made by", i.creator);
+        escape_printf("%-16s %s\n", "made by", i.creator);
     }
     if (i.has_log)
         printf("%-16s %s\n", "log", "was not closed cleanly; what the log holds is in effect");
@@ -119,8 +120,8 @@ static void print_json(const struct vhd_image *image, const char *problem)
     json_object_object_add(object, "parents", chain);
     if (problem[0] != '\0')
         add_text(object, "parent_problem", problem);
-    puts(json_object_to_json_string_ext(object,
-                                        JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE));
+    escape_puts_json(json_object_to_json_string_ext(object, JSON_C_TO_STRING_PRETTY |
+                                                                JSON_C_TO_STRING_NOSLASHESCAPE));
     json_object_put(object);
 }
 
@@ -146,7 +147,7 @@ int tool_info(struct tool_options *options)
             print_image(at);
         }
         if (why.length > 0)
-            printf("%-16s %s\n", "problem", why.bytes);
+            escape_printf("%-16s %s\n", "problem", why.bytes);
     }
     vhd_image_close(image);
     return TOOL_EXIT_OK;

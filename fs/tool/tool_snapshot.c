@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/control/control_client.h"
 #include "fs/control/status_volume.h"
@@ -77,7 +78,7 @@ static int create(const struct snapshot *snapshot)
         return fail(folder.bytes, "cannot be made");
     if (!tool_clone_tree(snapshot->directory, snapshot->only, place.bytes, CLONE_READ_ONLY, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    printf("%s\n", name);
+    escape_printf("%s\n", name);
     return TOOL_EXIT_OK;
 }
 
@@ -141,7 +142,7 @@ static void show(const struct snapshot *snapshot, const char *name, time_t made,
     struct tm utc;
     strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&made, &utc));
     if (!snapshot->options->json) {
-        printf("%s  %s\n", text, name);
+        escape_printf("%s  %s\n", text, name);
         return;
     }
     struct json_object *row = json_object_new_object();

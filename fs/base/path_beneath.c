@@ -39,7 +39,8 @@ bool path_is_root_only(const struct stat *status)
     return status->st_uid == 0 && (status->st_mode & (S_IWGRP | S_IWOTH)) == 0;
 }
 
-bool path_may_access(uid_t user, const struct stat *status, int access)
+// Groups and ACLs are not consulted, so this errs on the side of refusal.
+static bool may_access(uid_t user, const struct stat *status, int access)
 {
     if (user == 0 || status->st_uid == user)
         return true;
@@ -61,7 +62,7 @@ static int check_hard_link(int directory, const struct stat *file, int access)
         return 0;
     if (fstat(directory, &parent) != 0)
         return -errno;
-    return path_may_access(parent.st_uid, file, access) ? 0 : -EMLINK;
+    return may_access(parent.st_uid, file, access) ? 0 : -EMLINK;
 }
 
 // --- beneath a directory -------------------------------------------------------------------------
@@ -227,7 +228,7 @@ static int step(struct walk *walk, const char *name)
 {
     enum { FLAGS = O_PATH | O_NOFOLLOW | O_CLOEXEC };
     struct stat found;
-    if (!path_may_access(walk->user, &walk->status, X_OK))
+    if (!may_access(walk->user, &walk->status, X_OK))
         return -ENOLINK;
     int next = openat(walk->at, name, FLAGS | O_DIRECTORY); // only this triggers an automount
     if (next < 0 && errno == ENOTDIR)
@@ -253,7 +254,7 @@ static int walk_components(struct walk *walk)
         const char *first = walk->rest + strspn(walk->rest, "/");
         size_t length = strcspn(first, "/");
         if (length == 0)
-            return path_may_access(walk->user, &walk->status, walk->access) ? 0 : -ENOLINK;
+            return may_access(walk->user, &walk->status, walk->access) ? 0 : -ENOLINK;
         if (length > NAME_MAX)
             return -ENAMETOOLONG;
         memcpy(name, first, length);

@@ -48,9 +48,5 @@ int path_named_mkdir(const char *path, mode_t mode);
 // Whether only root can change this file, or the entries of this directory.
 bool path_is_root_only(const struct stat *status);
 
-// Whether its owner or mode gives `user` this access (R_OK, W_OK, X_OK). Groups and ACLs are not
-// consulted, so this errs on the side of refusal.
-bool path_may_access(uid_t user, const struct stat *status, int access);
-
 // The cause of such an error as a phrase for a message.
 const char *path_beneath_error_text(int error);

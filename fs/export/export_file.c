@@ -9,7 +9,6 @@
 
 #include "fs/base/check.h"
 #include "fs/base/memory.h"
-#include "fs/base/path_beneath.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/lane.h"
 #include "fs/locks/range_locks.h"
@@ -22,7 +21,6 @@ struct image_file {
     struct export_opener *opener;
     struct open_file *open;
     uint64_t inode, folder;
-    uid_t owner;
     bool is_parent; // `open` is ours
 };
 
@@ -212,7 +210,6 @@ int export_file_new(struct export_opener *opener, const struct export_opened *op
         close_file(&image->file);
         return result;
     }
-    image->owner = found.stat.st_uid;
     image->file.size_bytes = (uint64_t)found.stat.st_size;
     image->file.modified_s = found.stat.st_mtim.tv_sec;
     *file = &image->file;
@@ -223,18 +220,11 @@ int export_file_new(struct export_opener *opener, const struct export_opened *op
 
 // Goes down `path` from a directory: *folder is the one that the last name stands in. Symbolic
 // links are not followed: they may lead out of the volume.
-// The child's `owner`, or else the owner of its directory, has chosen the path: -EACCES if it
-// leaves that directory for something that this user may not read.
-static int walk(struct volume *volume, const char *path, uid_t owner, uint64_t *folder,
-                struct attributes *found)
+static int walk(struct volume *volume, const char *path, uint64_t *folder, struct attributes *found)
 {
     char name[FORMAT_NAME_BYTES_MAX + 1];
-    uint64_t start = *folder;
-    int result = operation_get_attributes(volume, start, found);
-    if (result != 0)
-        return result;
-    uid_t user = owner != 0 ? owner : found->stat.st_uid;
-    bool owns_start = found->stat.st_uid == user;
+    int result = -ENOENT;
+    found->inode = *folder;
     for (path += strspn(path, "/"); *path != '\0'; path += strspn(path, "/")) {
         size_t length = strcspn(path, "/");
         if (length > FORMAT_NAME_BYTES_MAX)
@@ -243,16 +233,11 @@ static int walk(struct volume *volume, const char *path, uid_t owner, uint64_t *
         name[length] = '\0';
         path += length;
         *folder = found->inode;
-        if (*folder != start && !path_may_access(user, &found->stat, X_OK))
-            return -EACCES;
         result = operation_lookup(volume, *folder, name, found);
         if (result != 0)
             return result;
     }
-    if (!S_ISREG(found->stat.st_mode))
-        return -EINVAL;
-    bool is_beside = owns_start && *folder == start && found->stat.st_nlink == 1;
-    return is_beside || path_may_access(user, &found->stat, R_OK) ? 0 : -EACCES;
+    return result == 0 && !S_ISREG(found->stat.st_mode) ? -EINVAL : result;
 }
 
 // A path from the root on is one of the host that made the image, not of the volume: the library
@@ -267,8 +252,7 @@ static int open_parent(struct vhd_opener *self, const struct vhd_file *from, con
     CHECK(!is_writable);
     if (path[0] == '/' || opened.folder == 0)
         return -ENOENT;
-    int result = walk(opener->volume, path, ((const struct image_file *)from)->owner,
-                      &opened.folder, &found);
+    int result = walk(opener->volume, path, &opened.folder, &found);
     opened.inode = found.inode;
     if (result == 0)
         result = operation_open(opener->volume, opened.inode, O_RDONLY, &opened.file);

@@ -2,6 +2,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -15,6 +16,7 @@
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/storage/changes.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/snapshot.h"
 
 enum { DATA_BYTES_MAX = 1 << 20 };
@@ -108,6 +110,25 @@ static bool put_file(struct writing *w, const char *name)
     return is_put;
 }
 
+// For a snapshot that is older than the VM's record of serial numbers.
+static bool put_present_serials(struct writing *w)
+{
+    struct json_object *serials = disk_serials_collect(w->vm);
+    size_t length;
+    const char *text = json_object_to_json_string_length(serials, JSON_C_TO_STRING_PRETTY, &length);
+    le64_t *number = (void *)w->to->bytes;
+    bool is_put =
+        length <= DATA_BYTES_MAX || section_stream_fail(w->to, VM_SERIALS " is too large");
+    *number = le64_make(length);
+    memcpy(number + 1, VM_SERIALS, sizeof(VM_SERIALS));
+    is_put = is_put && section_put(w->to, "file", number, sizeof(*number) + strlen(VM_SERIALS));
+    *number = le64_make(0);
+    if (is_put)
+        memcpy(number + 1, text, length);
+    json_object_put(serials);
+    return is_put && section_put(w->to, "data", number, sizeof(*number) + length);
+}
+
 static int is_wanted(const struct dirent *entry)
 {
     return backup_includes(entry->d_name);
@@ -130,5 +151,6 @@ bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
         free(entries[i]);
     }
     free(entries);
-    return is_put && section_say(to, "end");
+    return is_put && (snapshot_has(vm, snapshot, VM_SERIALS) || put_present_serials(&w)) &&
+           section_say(to, "end");
 }

@@ -5,7 +5,6 @@
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
@@ -57,9 +56,7 @@ int tool_make_machine(const char *target,
     if (!machine_directory_make(target, fill, context, &why) || !vm_load(&vm, target, &why))
         return tool_fail("%s", why.bytes);
     bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, &why);
-    if (is_done)
-        disk_serials_record(&vm, &ignored); // else its first start does
-    else
+    if (!is_done)
         machine_directory_remove(vm.directory, &ignored);
     vm_unload(&vm);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);

@@ -127,8 +127,8 @@ bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct te
 
 bool disk_exports_add(struct disk_exports *exports, struct text *why)
 {
-    TEXT(ignored,
-         1); // a VM also starts on a full volume; its disks then have their default serials
+    // A VM also starts on a full volume. Unrecorded disks then have their default numbers.
+    TEXT(ignored, 1);
     disk_serials_record(exports->vm, &ignored);
     exports->used[exports->count] = choose_socket(exports);
     bool is_done = disk_exports_resume(exports, exports->count, why);

@@ -60,8 +60,8 @@ static bool has_disk(const struct vm *described, const char *name, const char *d
         return false;
     if (snapshot_has(described, name, file))
         return true;
-    snapshot_path(described, name, file,
-                  path); // it may be the administrator's link to another file
+    // It may be the administrator's link to another file of the snapshot.
+    snapshot_path(described, name, file, path);
     size_t length = strlen(path) - strlen(file);
     return path_named_resolve(path, R_OK, real) == 0 && strncmp(real, path, length) == 0;
 }

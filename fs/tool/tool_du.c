@@ -10,6 +10,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "fs/base/escape.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "fs/control/clone_request.h"
 #include "fs/control/status_volume.h"
@@ -17,11 +19,12 @@
 
 static int ask(const char *file, struct lunfs_usage *usage)
 {
-    int descriptor = open(file, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int descriptor = path_named_open(file, O_RDONLY | O_NOFOLLOW, 0);
     int result = descriptor >= 0 ? ioctl(descriptor, LUNFS_IOC_USAGE, usage) : -1;
     if (result != 0)
         tool_fail(0, "%s: %s", file,
-                  errno == ENOTTY ? "another file system is mounted here" : strerror(errno));
+                  errno == ENOTTY ? "another file system is mounted here"
+                                  : path_beneath_error_text(-errno));
     if (descriptor >= 0)
         close(descriptor);
     return result;
@@ -30,8 +33,8 @@ static int ask(const char *file, struct lunfs_usage *usage)
 static void show(const char *file, const struct lunfs_usage *usage, struct json_object *rows)
 {
     if (rows == NULL) {
-        printf("%16llu %16llu  %s\n", (unsigned long long)usage->exclusive_bytes,
-               (unsigned long long)usage->shared_bytes, file);
+        escape_printf("%16llu %16llu  %s\n", (unsigned long long)usage->exclusive_bytes,
+                      (unsigned long long)usage->shared_bytes, file);
         return;
     }
     struct json_object *row = json_object_new_object();

@@ -2,17 +2,21 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/progress.h"
 #include "fs/base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
+#include "hypervisor/storage/backup_check.h"
 #include "hypervisor/storage/changes.h"
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/snapshot.h"
 
 enum { DATA_BYTES_MAX = 1 << 20 };
@@ -27,7 +31,7 @@ struct writing {
 
 static bool fail(const struct writing *w)
 {
-    text_add(w->to->why, "%s: %s", w->path, strerror(errno));
+    text_add(w->to->why, "%s: %s", w->path, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -83,11 +87,11 @@ static bool put_file(struct writing *w, const char *name)
     struct changes changes;
     struct stat found;
     snapshot_path(w->vm, w->snapshot, name, w->path);
-    CLEANUP_CLOSE int file = open(w->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    CLEANUP_CLOSE int file = snapshot_open(w->vm, w->snapshot, name, O_RDONLY);
+    if (file == -ENXIO)
+        return section_stream_fail(w->to, "%s is no plain file, and would be missing", w->path);
     if (file < 0 || fstat(file, &found) != 0)
         return fail(w);
-    if (!S_ISREG(found.st_mode))
-        return section_stream_fail(w->to, "%s is no plain file, and would be missing", w->path);
     bool has_before = w->since != NULL && strcmp(name, VM_DESCRIPTION) != 0 &&
                       snapshot_has(w->vm, w->since, name);
     if (has_before)
@@ -106,10 +110,28 @@ static bool put_file(struct writing *w, const char *name)
     return is_put;
 }
 
+// For a snapshot that is older than the VM's record of serial numbers.
+static bool put_present_serials(struct writing *w)
+{
+    struct json_object *serials = disk_serials_collect(w->vm);
+    size_t length;
+    const char *text = json_object_to_json_string_length(serials, JSON_C_TO_STRING_PRETTY, &length);
+    le64_t *number = (void *)w->to->bytes;
+    bool is_put =
+        length <= DATA_BYTES_MAX || section_stream_fail(w->to, VM_SERIALS " is too large");
+    *number = le64_make(length);
+    memcpy(number + 1, VM_SERIALS, sizeof(VM_SERIALS));
+    is_put = is_put && section_put(w->to, "file", number, sizeof(*number) + strlen(VM_SERIALS));
+    *number = le64_make(0);
+    if (is_put)
+        memcpy(number + 1, text, length);
+    json_object_put(serials);
+    return is_put && section_put(w->to, "data", number, sizeof(*number) + length);
+}
+
 static int is_wanted(const struct dirent *entry)
 {
-    return entry->d_name[0] != '.' && strcmp(entry->d_name, VM_LOCK) != 0 &&
-           strcmp(entry->d_name, VM_STATE) != 0;
+    return backup_includes(entry->d_name);
 }
 
 bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
@@ -118,15 +140,17 @@ bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
     struct writing w = {.vm = vm, .snapshot = snapshot, .since = since, .to = to};
     struct dirent **entries = NULL;
     progress_init(&w.progress);
-    if (!put_head(&w))
+    if (!backup_check_snapshot(vm, snapshot, to->why) || !put_head(&w))
         return false;
     snapshot_path(vm, snapshot, "", w.path);
-    int count = scandir(w.path, &entries, is_wanted, alphasort);
+    CLEANUP_CLOSE int folder = snapshot_open(vm, snapshot, "", O_PATH | O_DIRECTORY);
+    int count = folder >= 0 ? scandirat(folder, ".", &entries, is_wanted, alphasort) : -1;
     bool is_put = count >= 0 || fail(&w);
     for (int i = 0; i < count; i++) {
         is_put = is_put && put_file(&w, entries[i]->d_name);
         free(entries[i]);
     }
     free(entries);
-    return is_put && section_say(to, "end");
+    return is_put && (snapshot_has(vm, snapshot, VM_SERIALS) || put_present_serials(&w)) &&
+           section_say(to, "end");
 }

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/storage/disk_import.h"
 #include "hypervisor/tool/tool.h"
@@ -75,7 +76,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     vm->machine = making->options.machine;
     vm->memory = making->options.memory;
     vm->on_disk_loss = (enum vm_loss)making->options.on_disk_loss;
-    if (mkdir(partial, 0755) != 0) {
+    if (path_named_mkdir(partial, 0755) != 0) {
         text_add(why, "%s: %s", partial, strerror(errno));
         return false;
     }
@@ -123,6 +124,6 @@ int tool_import(const struct tool_verb *verb, int argc, char **argv)
 {
     return make(
         verb, argc, argv, true,
-        "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install\n"
+        "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install "
         "virtio-win (viostor, NetKVM) while the disk is still where it came from.");
 }

@@ -7,6 +7,7 @@
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_check.h"
 
 int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
                int (*work)(struct vm *vm, const struct tool_options *options))
@@ -54,7 +55,7 @@ int tool_make_machine(const char *target,
     TEXT(ignored, PATH_MAX + 300);
     if (!machine_directory_make(target, fill, context, &why) || !vm_load(&vm, target, &why))
         return tool_fail("%s", why.bytes);
-    bool is_done = card_pool_claim(&vm, &why);
+    bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, &why);
     if (!is_done)
         machine_directory_remove(vm.directory, &ignored);
     vm_unload(&vm);

@@ -6,6 +6,16 @@ tests/unit/test_base_SOURCES   := tests/unit/test_base.c
 tests/unit/test_base_LIBRARIES := base
 tests/unit/test_base_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_path_beneath
+tests/unit/test_path_beneath_SOURCES   := tests/unit/test_path_beneath.c
+tests/unit/test_path_beneath_LIBRARIES := base
+tests/unit/test_path_beneath_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_escape
+tests/unit/test_escape_SOURCES   := tests/unit/test_escape.c
+tests/unit/test_escape_LIBRARIES := base
+tests/unit/test_escape_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_format
 tests/unit/test_format_SOURCES   := tests/unit/test_format.c
 tests/unit/test_format_LIBRARIES := format base
@@ -509,7 +519,8 @@ tests/unit/test_machine_slots_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_keeper_devices
 tests/unit/test_keeper_devices_SOURCES   := tests/unit/test_keeper_devices.c \
-    $(addprefix hypervisor/,vm/card_pool.c keeper/control_socket.c vm/disk_exports.c vm/foreign_disk.c keeper/keeper_devices.c vm/machine_files.c vm/program.c keeper/qmp.c vm/vm.c vm/vm_lock.c vm/vm_parts.c vm/vm_save.c)
+    $(addprefix hypervisor/,vm/card_pool.c keeper/control_socket.c vm/disk_exports.c vm/foreign_disk.c keeper/keeper_devices.c vm/machine_files.c vm/program.c keeper/qmp.c vm/vm.c vm/vm_lock.c vm/vm_parts.c vm/vm_save.c \
+      vm/vm_access.c vm/vm_check.c vm/disk_serials.c)
 tests/unit/test_keeper_devices_LIBRARIES := machine base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka -levent_core -ljson-c
 
@@ -518,8 +529,13 @@ tests/unit/test_machine_bounce_SOURCES   := tests/unit/test_machine_bounce.c tes
 tests/unit/test_machine_bounce_LIBRARIES := machine base
 tests/unit/test_machine_bounce_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_vcpu_model
+tests/unit/test_vcpu_model_SOURCES   := tests/unit/test_vcpu_model.c
+tests/unit/test_vcpu_model_LIBRARIES := machine base
+tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
+
 UNIT_TESTS += tests/unit/test_moving
-tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_save.c)
+tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_access.c vm/vm_save.c)
 tests/unit/test_moving_LIBRARIES := machine base
 tests/unit/test_moving_LDLIBS    := -lcmocka -ljson-c -lzstd
 

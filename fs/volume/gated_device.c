@@ -121,6 +121,13 @@ static void attempt(struct gated_request *request)
 {
     struct gated_device *device = request->device;
     const struct block_request *outer = request->outer;
+    // A LUN has left while the request was held: the last superblock copy is looked for on any.
+    if (outer->operation != BLOCK_FLUSH &&
+        outer->offset + outer->length > device->inner->size_bytes) {
+        is_retried(request, -EINVAL); // only to end its retries
+        finish(request, -EIO);
+        return;
+    }
     request->inner = (struct block_request){
         .operation = outer->operation,
         .offset = outer->offset,

@@ -148,6 +148,16 @@ static void test_late_read_waits_for_the_lease(void **state)
     assert_int_equal(world.result, -EIO);
 }
 
+static void test_held_request_for_a_lun_that_has_left(void **state)
+{
+    (void)state;
+    submit();
+    world.inner.size_bytes = 512;
+    open_gate();
+    assert_int_equal(world.submitted, 0);
+    assert_int_equal(world.result, -EIO);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +166,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_conflict_is_told_first, setup, teardown),
         cmocka_unit_test_setup_teardown(test_other_errors_are_passed_on, setup, teardown),
         cmocka_unit_test_setup_teardown(test_late_read_waits_for_the_lease, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_held_request_for_a_lun_that_has_left, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -190,6 +190,29 @@ static int acquire_or_refuse(struct open_inode *open, struct claim_wish *wish)
     }
 }
 
+// A claim that nobody serves is left by a host that crashed, and must not keep its VM from being
+// deleted. The owner's lock ranks before the inode's, so it is only tried.
+int operation_check_removable(const struct inode *inode)
+{
+    struct disk_claim claim;
+    if (!inode_is_regular(inode) || !inode_is_claimed(inode))
+        return 0;
+    struct cluster_lock *lock =
+        cluster_lock_get(inode->volume->locks, lock_name_owner(inode->number));
+    int result = cluster_lock_acquire(lock, LOCK_EXCLUSIVE, LOCK_TRY);
+    if (result == 0) {
+        cluster_lock_release(lock, LOCK_EXCLUSIVE);
+        cluster_lock_give_back(lock);
+    }
+    cluster_lock_put(lock);
+    if (result != -EAGAIN)
+        return result;
+    inode_get_claim(inode, &claim);
+    log_notice(inode->volume->log, "inode %llu is the disk of a VM on node %u: not removed",
+               (unsigned long long)inode->number, claim.node_id);
+    return -EBUSY;
+}
+
 // Not the owner's: no callback would get it away from somebody who does not come after all.
 void operation_expect_claim(struct volume *volume, uint64_t number)
 {

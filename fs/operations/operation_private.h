@@ -75,6 +75,6 @@ ssize_t operation_read_locked(struct open_file *file, struct inode *inode, uint6
 // (fs/files/look_ahead.h). Waits.
 void operation_look_ahead(struct volume *volume, uint64_t number);
 
-// Whether a name of this file may be removed or replaced: 0, or -EBUSY, which is logged, while it
-// is the disk of a VM (rule 12).
+// Whether a name of this file may be removed or replaced: 0, or -EBUSY, which is logged, while a
+// node serves it as the disk of a VM (rule 12). LOCK_INODE is held. Waits.
 int operation_check_removable(const struct inode *inode);

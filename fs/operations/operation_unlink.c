@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/log.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/reaper.h"
@@ -53,17 +52,6 @@ static int run_unlink(struct unlinking *u)
 }
 
 // --- checks ----------------------------------------------------------------------------------
-
-int operation_check_removable(const struct inode *inode)
-{
-    struct disk_claim claim;
-    if (!inode_is_regular(inode) || !inode_is_claimed(inode))
-        return 0;
-    inode_get_claim(inode, &claim);
-    log_notice(inode->volume->log, "inode %llu is the disk of a VM on node %u: not removed",
-               (unsigned long long)inode->number, claim.node_id);
-    return -EBUSY;
-}
 
 static int check_child(struct unlinking *u)
 {

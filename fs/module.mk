@@ -3,7 +3,7 @@
 LIBRARIES += format
 format_SHELL := fs/format/format_find.c fs/format/format_store.c fs/format/lun_label.c fs/format/lun_find.c \
                 fs/format/lun_recognise.c fs/format/lun_table_store.c fs/format/signatures.c fs/format/volume_file.c \
-                fs/format/boot_signature.c fs/format/lun_stack.c
+                fs/format/boot_signature.c fs/format/lun_stack.c fs/format/spread_copies.c
 format_PURE  := $(filter-out $(format_SHELL) fs/format/journal_format.c,$(wildcard fs/format/*.c))
 
 # Cache, trees, free space, and what stands in inodes: blocks in, blocks out, all through the journal.

@@ -11,6 +11,7 @@
 #include "fs/base/check.h"
 #include "fs/base/environment_tool.h"
 #include "fs/format/format_change.h"
+#include "fs/format/spread_copies.h"
 #include "fsck/block_reader.h"
 #include "fsck/check.h"
 #include "fsck/flipped_bit.h"
@@ -82,7 +83,8 @@ static void join_luns(uint8_t *block, uint64_t address)
     struct superblock_disk *disk = (struct superblock_disk *)block;
     uint64_t version = format_block_version(block);
     struct geometry geometry;
-    if (format_superblock_verify(disk, address) != 0 ||
+    le64_t owner = disk->header.owner;
+    if ((format_superblock_verify(disk, address) != 0 && !spread_copy_is_valid(disk, address)) ||
         format_superblock_decode(disk, UINT64_MAX, &geometry) != 0 ||
         geometry.further_lun_count == 0)
         return;
@@ -93,6 +95,7 @@ static void join_luns(uint8_t *block, uint64_t address)
     geometry.feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_STRIPES;
     geometry_forget_lun(&geometry);
     format_superblock_encode(disk, &geometry, address);
+    disk->header.owner = owner;
     format_block_seal(disk, version);
 }
 

@@ -100,6 +100,7 @@ static int plan(const struct mkfs_options *options, struct mkfs_luns *luns,
     memcpy(layout->geometry.label, options->label, sizeof(layout->geometry.label));
     memcpy(layout->geometry.uuid, options->uuid, sizeof(layout->geometry.uuid));
     mkfs_layout_identify(layout);
+    layout->geometry.feature_compat |= FEATURE_COMPAT_SPREAD_COPIES;
     why->length = 0;
     return mkfs_luns_name(luns, layout->environment, &layout->geometry, why);
 }

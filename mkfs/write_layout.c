@@ -11,6 +11,7 @@
 #include "fs/base/lamport.h"
 #include "fs/format/format_change.h"
 #include "fs/format/journal_format.h"
+#include "fs/format/spread_copies.h"
 #include "journal/journal.h"
 
 enum { FIRST_VERSION = 1, PROTOCOL_VERSION = 1 };
@@ -189,11 +190,24 @@ static int write_root_directory(struct mkfs_layout *layout)
     return write_blocks(layout, g->root_inode, inode, 1);
 }
 
+// Before the volume is complete, with the version that block 16 will have then.
+static int write_spread_copies(struct mkfs_layout *layout)
+{
+    const struct geometry *g = &layout->geometry;
+    int result = 0;
+    if ((g->feature_compat & FEATURE_COMPAT_SPREAD_COPIES) == 0)
+        return 0;
+    for (uint32_t ag = 0; ag < g->ag_count && result == 0; ag = spread_copy_next_group(ag))
+        result = spread_copy_write(layout->device, layout->environment->scheduler, g,
+                                   FIRST_VERSION + 1, ag);
+    return result;
+}
+
 int mkfs_layout_write(struct mkfs_layout *layout)
 {
     static int (*const steps[])(struct mkfs_layout *) = {
-        write_claim,       write_ag_map,         write_slots, write_journals,
-        write_first_group, write_root_directory, flush,
+        write_claim,       write_ag_map,         write_slots,         write_journals,
+        write_first_group, write_root_directory, write_spread_copies, flush,
     };
     CHECK(geometry_check(&layout->geometry, NULL) == 0);
     int result = write_superblocks(layout, FEATURE_INCOMPAT_IN_PROGRESS, FIRST_VERSION);

@@ -524,6 +524,13 @@ static int handle_label(struct status_source *source, struct json_object *argume
     return status_change_label(source->volume, arguments, result, why);
 }
 
+static int handle_superblocks_add(struct status_source *source, struct json_object *arguments,
+                                  struct json_object *result, const char **why)
+{
+    (void)arguments;
+    return status_add_superblocks(source->volume, result, why);
+}
+
 static int handle_slots(struct status_source *source, struct json_object *arguments,
                         struct json_object *result, const char **why)
 {
@@ -626,6 +633,7 @@ static const struct {
     {"label", handle_label, NEEDS_WRITABLE},
     {"grow", handle_grow, NEEDS_WRITABLE},
     {"slots", handle_slots, NEEDS_WRITABLE},
+    {"superblocks-add", handle_superblocks_add, NEEDS_WRITABLE},
     {"device-list", handle_device_list, NEEDS_VOLUME},
     {"device-add", handle_device_add, NEEDS_WRITABLE},
     {"device-cancel", handle_device_cancel, NEEDS_WRITABLE},

@@ -13,6 +13,7 @@
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_change.h"
 #include "fs/volume/volume_slots.h"
+#include "fs/volume/volume_spread.h"
 
 static int explain(struct json_object *result, int error, const struct text *sentence,
                    const char **why)
@@ -52,6 +53,16 @@ int status_replace(struct volume *volume, struct json_object *arguments, struct 
     }
     return operation_replace_files(volume, json_object_get_uint64(from),
                                    json_object_get_uint64(to));
+}
+
+int status_add_superblocks(struct volume *volume, struct json_object *result, const char **why)
+{
+    TEXT(sentence, 8);
+    int count = volume_spread_add(volume);
+    if (count < 0)
+        return explain(result, count, &sentence, why);
+    status_add_number(result, "copy_count", (uint64_t)count);
+    return 0;
 }
 
 int status_change_slots(struct volume *volume, struct json_object *arguments,

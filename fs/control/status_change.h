@@ -9,6 +9,8 @@ struct volume;
 // {"label"}
 int status_change_label(struct volume *volume, struct json_object *arguments,
                         struct json_object *result, const char **why);
+// Writes the spread copies of the superblock; answers {"copy_count"}.
+int status_add_superblocks(struct volume *volume, struct json_object *result, const char **why);
 // {"from", "to"}: inodes of directories. The files of the one come into the place of those with the
 // same names in the other, all at once (operation_replace_files).
 int status_replace(struct volume *volume, struct json_object *arguments, struct json_object *result,

@@ -135,7 +135,11 @@ enum {
 };
 #define FEATURE_RO_COMPAT_KNOWN                                                                    \
     ((uint64_t)FEATURE_RO_COMPAT_QUOTA_BLOCKS | (uint64_t)FEATURE_RO_COMPAT_QUOTAS)
-#define FEATURE_COMPAT_KNOWN ((uint64_t)0)
+// Compatible: a program that does not know a bit may use the volume, and leaves the bit as it is.
+enum {
+    FEATURE_COMPAT_SPREAD_COPIES = 1u << 0, // superblock copies in groups (spread_copies.h)
+};
+#define FEATURE_COMPAT_KNOWN ((uint64_t)FEATURE_COMPAT_SPREAD_COPIES)
 
 enum {
     SUPERBLOCK_STATE_NEEDS_FSCK = 1u << 0, // a repair was cut off: the volume is not mounted

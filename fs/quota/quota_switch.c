@@ -21,6 +21,7 @@
 #include "fs/volume/freeze.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
+#include "fs/volume/volume_spread.h"
 #include "journal/journal.h"
 
 // --- the blocks ----------------------------------------------------------------------------------
@@ -253,6 +254,8 @@ static void run(void *argument)
         result = turn(quota);
         quota_unlock(lock, LOCK_EXCLUSIVE);
     }
+    if (result == 0)
+        volume_spread_update(volume);
     tell(quota, result);
     quota->ended = result;
     quota->is_switching = false;

@@ -8,6 +8,7 @@
 #include "fs/base/check.h"
 #include "fs/base/memory.h"
 #include "fs/base/sabotage.h"
+#include "fs/format/spread_copies.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/allocator_group.h"
@@ -345,6 +346,8 @@ static int trim_group(struct discarder *discarder, uint32_t number)
     const struct geometry *g = &volume->geometry;
     struct piece piece = {.group = number, .from = geometry_ag_first_block(g, number) + 1};
     piece.end = piece.from - 1 + geometry_ag_block_count(g, number);
+    if (spread_copy_is_place(g, piece.from))
+        piece.from++;
     int result = allocator_map_learn(volume, number, 0);
     while ((result == 0 || result == -EAGAIN) && trim_goes_on(discarder) &&
            !allocator_is_bad(volume->allocator, number)) {

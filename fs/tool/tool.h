@@ -42,6 +42,7 @@ int tool_export(const struct tool_verb *verb, int argc, char **argv);
 int tool_label(const struct tool_verb *verb, int argc, char **argv);
 int tool_grow(const struct tool_verb *verb, int argc, char **argv);
 int tool_device(const struct tool_verb *verb, int argc, char **argv);
+int tool_superblocks(const struct tool_verb *verb, int argc, char **argv);
 int tool_slots(const struct tool_verb *verb, int argc, char **argv);
 int tool_trim(const struct tool_verb *verb, int argc, char **argv);
 int tool_allocate(const struct tool_verb *verb, int argc, char **argv);

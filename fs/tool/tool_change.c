@@ -12,6 +12,7 @@
 #include "fs/base/environment_tool.h"
 #include "fs/base/error.h"
 #include "fs/format/format_store.h"
+#include "fs/format/spread_copies.h"
 #include "fs/format/volume_file.h"
 #include "fs/tool/tool.h"
 
@@ -67,6 +68,18 @@ static int take_claim(const char *path, const struct tool_change *change,
 
 // --- the change ------------------------------------------------------------------------------
 
+static int update_spread_copies(const char *path, struct tool_change *change)
+{
+    int count = spread_copies_update_unmounted(change->device, change->is_clean);
+    if (count < 0)
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: the superblock was changed, but its copies in the allocation groups "
+                         "cannot be written: %s",
+                         path, error_text(count));
+    change->spread_copy_count = (unsigned)count;
+    return TOOL_EXIT_OK;
+}
+
 // Nobody else changes it any more: what was read before may be old.
 static int change_claimed(const char *path, struct tool_change *change, struct geometry *geometry)
 {
@@ -86,7 +99,7 @@ static int change_claimed(const char *path, struct tool_change *change, struct g
     if (result == 0)
         result = format_superblock_replace(change->device, NULL, &clock, &found, geometry);
     if (result == 0)
-        return TOOL_EXIT_OK;
+        return update_spread_copies(path, change);
     return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path,
                      why.length > 0 ? why.bytes : error_text(result));
 }
@@ -101,6 +114,7 @@ static int change_opened(const char *path, struct tool_change *change, struct ge
     int exit_code = take_claim(path, change, &found.places[found.chosen].geometry, &claim);
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;
+    change->is_clean = claim.was_cleanly_left;
     exit_code = change_claimed(path, change, geometry);
     result = claim_release(&claim);
     return exit_code == TOOL_EXIT_OK && result != 0 ? refuse(path, result) : exit_code;

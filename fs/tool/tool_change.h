@@ -18,7 +18,9 @@ struct tool_change {
     int (*run)(struct tool_change *change, struct geometry *geometry, struct text *why);
     struct block_device *device; // set for `run`, as are these
     struct environment *environment;
-    uint64_t version; // of blocks that `run` writes
+    uint64_t version;           // of blocks that `run` writes
+    bool is_clean;              // the volume was unmounted cleanly: no journal needs replay
+    unsigned spread_copy_count; // written after the change (fs/format/spread_copies.h)
 };
 
 // TOOL_EXIT_OK with what the volume is now in `geometry`; else the reason was printed.

@@ -17,6 +17,7 @@
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
+#include "fs/volume/volume_spread.h"
 
 // --- the superblock --------------------------------------------------------------------------
 
@@ -79,6 +80,8 @@ int volume_change_superblock(struct volume *volume, struct volume_change *change
         cluster_lock_release(lock, LOCK_EXCLUSIVE);
     }
     cluster_lock_put(lock);
+    if (result == 0)
+        volume_spread_update(volume);
     return result;
 }
 

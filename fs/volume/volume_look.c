@@ -65,6 +65,7 @@ static bool has_named_luns(const struct volume *volume, const struct geometry *n
 void volume_adopt(struct volume *volume, const struct geometry *now)
 {
     memcpy(volume->geometry.label, now->label, sizeof(now->label));
+    volume->geometry.feature_compat = now->feature_compat;
     if (volume->luns_changed != NULL && !has_named_luns(volume, now))
         volume->luns_changed(volume->luns);
     if (now->slot_count > volume->geometry.slot_count)

@@ -41,6 +41,7 @@ static int run_passes(struct check *check)
 {
     int result = pass2_groups(check);
     if (result == 0) {
+        pass2_spread_copies(check);
         pass6_quota_blocks(check);
         result = pass3_inodes(check);
     }
@@ -70,10 +71,32 @@ static int run_round(struct check *check)
 // Each stage once is enough for most, a circle of directories needs some twice.
 enum { ROUNDS_MAX = 32 };
 
+// A superblock that was found by a scan, or in the LUN's last block, may describe less than the
+// volume has.
+static bool reaches_outside(const struct check *check)
+{
+    const uint64_t *counts = check->problems.counts;
+    bool is_uncertain =
+        check->rescued != NULL || check->finding.chosen == FORMAT_SUPERBLOCK_COUNT - 1;
+    return is_uncertain && !check->options->may_shrink &&
+           counts[PROBLEM_EXTENT] + counts[PROBLEM_DIRENT_TARGET] > 0;
+}
+
+static int refuse_outside(struct check *check)
+{
+    check->is_beyond_repair = true;
+    return check_fail(check, -ERROR_VOLUME_SHRUNK,
+                      "files refer to blocks outside the volume that was found: the LUN has "
+                      "shrunk, or a further LUN is missing. Nothing was repaired; --shrink gives "
+                      "those blocks up");
+}
+
 static int put_right(struct check *check)
 {
     check->found = check->problems;
     while (problem_stage_first(&check->problems) != PROBLEM_STAGE_COMMIT) {
+        if (reaches_outside(check))
+            return refuse_outside(check);
         int result = check->round < ROUNDS_MAX
                          ? repair_stage(check, problem_stage_first(&check->problems))
                          : -ERROR_BLOCK_CONTENT;
@@ -193,7 +216,8 @@ static void init(struct check *check)
 {
     check->problems = (struct problems){
         .out = check->out,
-        .is_verbose = check->options->is_verbose,
+        // After the repair it would be too late to ask for the whole list of losses.
+        .is_verbose = check->options->is_verbose || check->options->may_shrink,
         .before_line = clear_progress,
         .context = check,
     };

@@ -80,6 +80,17 @@ struct check_group {
     uint64_t free_found;       // in its tree
 };
 
+// A superblock to use instead of the one on the disk (fsck/rescue.h).
+struct rescued_superblock {
+    struct geometry geometry;
+    uint64_t version;
+    bool is_lost;             // a scan has found the volume
+    uint64_t copy_block;      // ... with a superblock copy in this block; 0: with none
+    uint64_t cut_block_count; // by which the LUN has shrunk
+};
+
+enum { SPREAD_GROUPS_MAX = 33 }; // 0 and the powers of two
+
 struct check {
     const struct fsck_options *options;
     struct block_device *device;
@@ -92,12 +103,14 @@ struct check {
     bool reads_ahead;            // with threads: the device is a file's, and no simulation
     struct check_online *online; // NULL: nobody else uses the volume
     struct seen_blocks *seen;    // takes note of blocks in groups; NULL: nobody asks
+    const struct rescued_superblock *rescued; // NULL: the disk's own counts
     struct problems problems;
     struct progress progress;
 
     // pass 0
     struct format_superblock_finding finding;
     struct geometry geometry;
+    uint64_t superblock_version; // as last read or written
     struct lun_tables lun_tables;
 
     // pass 1
@@ -117,7 +130,9 @@ struct check {
 
     // passes 2 to 6, anew in each round
     unsigned round;
-    struct check_group *groups; // ag_count of them
+    struct check_group *groups;                // ag_count of them
+    uint32_t spread_groups[SPREAD_GROUPS_MAX]; // that have room for a spread copy
+    uint32_t spread_group_count;
     struct space space;
     struct overlaps overlaps;
     struct inode_table inodes;
@@ -137,7 +152,7 @@ struct check {
 };
 
 // All of it: the passes, the repair, the verdict. `check` is zeroed but for options, device,
-// environment, log, out, io_max_ns and stop. An enum fsck_exit.
+// environment, log, out, io_max_ns, stop and rescued. An enum fsck_exit.
 int check_run(struct check *check);
 
 // Reads all that a check reads and puts it into check->seen; says nothing and writes nothing, so
@@ -152,6 +167,7 @@ int pass0_superblock(struct check *check);
 int pass1_slots(struct check *check);       // once: who uses the volume
 int pass1_slots_again(struct check *check); // each round
 int pass2_groups(struct check *check);
+void pass2_spread_copies(struct check *check);
 int pass3_inodes(struct check *check);
 void pass4_directories(struct check *check);
 void pass5_space(struct check *check);

@@ -2,7 +2,9 @@
 #include "fsck/commit.h"
 
 #include "fs/base/error.h"
+#include "fs/format/boot_signature.h"
 #include "fs/format/format_change.h"
+#include "fs/format/format_ticket.h"
 #include "fs/format/lun_table_store.h"
 #include "fsck/check.h"
 #include "fsck/superblocks.h"
@@ -82,7 +84,7 @@ static int write_changes(struct check *check)
 
 static bool mark_is_needed(const struct check *check)
 {
-    return check->changes.count > 0 || check->bad_journals != 0;
+    return check->changes.count > 0 || check->rescued != NULL || check->bad_journals != 0;
 }
 
 // Files are looked at in every round, and one that could not be read at first may turn out to share
@@ -136,11 +138,23 @@ static int write_all(struct check *check)
         result = write_changes(check);
     if (result == 0 && (mark_is_needed(check) || superblocks_are_bad(check)))
         result = superblocks_write(check, state);
-    return result;
+    return result == 0 ? superblocks_write_spread(check) : result;
+}
+
+// What overwrote the superblock has left its own signature, and udev and mount would act on it.
+static void renew_boot_area(struct check *check)
+{
+    uint8_t bytes[BLOCK_BYTES] __attribute__((aligned(8)));
+    for (uint64_t block = 0; block < FORMAT_TICKET_BLOCK; block++) {
+        boot_signature_encode(bytes, block, &check->geometry);
+        change_log_add(&check->changes, block, bytes);
+    }
 }
 
 int commit(struct check *check)
 {
+    if (check->rescued != NULL && check->rescued->is_lost)
+        renew_boot_area(check);
     int result = undo_save(check);
     if (result < 0)
         return check_fail(check, result, "the undo file %s cannot be written: %s",

@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <sys/file.h>
 
+#include "fs/base/cleanup.h"
 #include "fs/base/device_timeouts.h"
 #include "fs/base/environment_tool.h"
 #include "fs/base/error.h"
+#include "fs/base/memory.h"
+#include "fs/format/signatures.h"
 #include "fsck/check.h"
-#include "fsck/lun_labels.h"
+#include "fsck/rescue.h"
 
 static int refuse(const struct fsck_options *options, int error)
 {
@@ -21,17 +24,15 @@ static int refuse(const struct fsck_options *options, int error)
     return FSCK_EXIT_OPERATIONAL;
 }
 
-static int open_device(const struct fsck_options *options, struct lun_labels *labels,
-                       struct block_device **device)
+static unsigned open_flags(const struct fsck_options *options)
 {
-    unsigned flags = BLOCK_DEVICE_ALLOW_BUFFERED |
-                     (options->no_changes ? BLOCK_DEVICE_READ_ONLY : BLOCK_DEVICE_EXCLUSIVE);
-    TEXT(why, 512);
-    int result = lun_labels_open(labels, options->path, flags, device, &why);
-    if (result < 0 && why.length > 0) {
-        fprintf(stderr, "fsck.lunfs: %s: %s\n", options->path, why.bytes);
-        return FSCK_EXIT_OPERATIONAL;
-    }
+    return BLOCK_DEVICE_ALLOW_BUFFERED |
+           (options->no_changes ? BLOCK_DEVICE_READ_ONLY : BLOCK_DEVICE_EXCLUSIVE);
+}
+
+static int open_device(const struct fsck_options *options, struct block_device **device)
+{
+    int result = block_device_file_open(options->path, open_flags(options), device);
     if (result < 0)
         return refuse(options, result);
     if (options->no_changes || flock(block_device_file_descriptor(*device), LOCK_EX | LOCK_NB) == 0)
@@ -49,6 +50,33 @@ static uint64_t io_max_ns(const struct block_device *device)
     return timeouts.try_ms * 1000000;
 }
 
+// Before a repair it is a reason to think twice; afterwards other programs would still act on it.
+static void warn_of_signature(const struct check *check, const char *advice)
+{
+    TEXT(what, 128);
+    if (signatures_find(check->options->path, &what) > 0)
+        printf("warning: %s also holds %s: %s\n", check->options->path, what.bytes, advice);
+}
+
+static int check_device(struct check *check)
+{
+    CLEANUP_FREE struct rescue *rescue = memory_new(sizeof(*rescue));
+    progress_init(&check->progress);
+    int result = rescue_open(rescue, check, open_flags(check->options));
+    if (result == -ECANCELED) {
+        check_fail(check, result, "the search for the volume was interrupted");
+        return FSCK_EXIT_CANCELLED;
+    }
+    if (result != 0)
+        return FSCK_EXIT_OPERATIONAL;
+    if (check->rescued != NULL && check->rescued->is_lost)
+        warn_of_signature(check, "the repair destroys it");
+    int status = check_run(check);
+    if (status == FSCK_EXIT_CORRECTED && check->options->restore_path == NULL)
+        warn_of_signature(check, "remove that signature with wipefs, then run 'lunfs protect'");
+    return lun_labels_mend(&rescue->labels, check->options, check->environment, status);
+}
+
 int main(int argc, char **argv)
 {
     struct fsck_options options;
@@ -57,7 +85,7 @@ int main(int argc, char **argv)
         return status;
     struct log log;
     struct stop_request stop;
-    struct lun_labels labels;
+    struct block_device *device;
     stop_request_init(&stop);
     log_init_stderr(&log, options.is_verbose ? LOG_LEVEL_NOTICE : LOG_LEVEL_ERROR);
     struct check *check = calloc(1, sizeof(*check));
@@ -67,15 +95,15 @@ int main(int argc, char **argv)
     check->log = &log;
     check->out = stdout;
     check->stop = &stop;
-    status = open_device(&options, &labels, &check->device);
+    status = open_device(&options, &device);
     if (status < 0) {
+        check->device = device;
         check->environment = environment_tool_new();
-        check->io_max_ns = io_max_ns(check->device);
+        check->io_max_ns = io_max_ns(device);
         check->reads_ahead = true;
-        status = check_run(check);
-        status = lun_labels_mend(&labels, &options, check->environment, status);
+        status = check_device(check);
         environment_tool_free(check->environment);
-        block_device_close(check->device);
+        block_device_close(device);
     }
     free(check);
     return status;

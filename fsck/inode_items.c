@@ -8,6 +8,7 @@
 #include "fs/base/check.h"
 #include "fsck/check.h"
 #include "fsck/directory_entries.h"
+#include "fsck/inode_path.h"
 #include "fsck/tree_walk.h"
 
 typedef unsigned long long ull;
@@ -50,21 +51,59 @@ static void add_space(struct inode_items *items, const struct format_extent *ext
     }
 }
 
+int inode_items_decode_extent(const struct check *check, const struct format_item *item,
+                              struct format_extent *extent, uint32_t *cut_count,
+                              const char **reason)
+{
+    const struct geometry *g = &check->geometry;
+    int result = format_extent_decode(item, g, extent, reason);
+    *cut_count = 0;
+    if (result == 0 || !check->options->may_shrink)
+        return result;
+    struct geometry endless = *g;
+    endless.block_count = FORMAT_BLOCK_COUNT_MAX;
+    endless.ag_count = UINT32_MAX;
+    if (format_extent_decode(item, &endless, extent, NULL) != 0)
+        return result;
+    uint32_t last = g->ag_count - 1;
+    uint64_t end = geometry_ag_first_block(g, last) + geometry_ag_block_count(g, last);
+    uint32_t kept = extent->start_block < end ? (uint32_t)(end - extent->start_block) : 0;
+    *cut_count = extent->block_count - kept;
+    extent->block_count = kept;
+    return 0;
+}
+
+static void report_cut(struct inode_items *items, uint64_t block, const struct format_extent *kept,
+                       uint32_t cut_count)
+{
+    bool has_data =
+        (kept->flags & EXTENT_UNWRITTEN) == 0 && kept->file_block < FORMAT_FILE_SPARE_BLOCK;
+    TEXT(path, 1024);
+    inode_path_to_text(items->check, items->number, &path);
+    problem_report(&items->check->problems, PROBLEM_EXTENT_CUT, block,
+                   "inode %llu, %llu bytes of %s at offset %llu of %s", (ull)items->number,
+                   (ull)cut_count * BLOCK_BYTES, has_data ? "data" : "unused space",
+                   (ull)(kept->file_block + kept->block_count) * BLOCK_BYTES, path.bytes);
+}
+
 static void take_extent(struct inode_items *items, uint64_t block, const struct format_item *item)
 {
     struct format_extent extent;
     const char *reason = NULL;
-    if (format_extent_decode(item, &items->check->geometry, &extent, &reason) < 0) {
+    uint32_t cut_count;
+    if (inode_items_decode_extent(items->check, item, &extent, &cut_count, &reason) < 0) {
         problem_report(&items->check->problems, PROBLEM_EXTENT, block, "inode %llu: %s",
                        (ull)items->number, reason);
         return;
     }
+    if (cut_count > 0)
+        report_cut(items, block, &extent, cut_count);
     if (extent.file_block < items->extents_end)
         problem_report(&items->check->problems, PROBLEM_EXTENT_OVERLAP, block,
                        "inode %llu, at its block %llu", (ull)items->number, (ull)extent.file_block);
     items->extents_end = extent.file_block + extent.block_count;
     if (extent.file_block < FORMAT_FILE_SPARE_BLOCK)
-        items->extent_blocks += extent.block_count;
+        items->extent_blocks += (uint64_t)extent.block_count + cut_count;
     add_space(items, &extent);
 }
 
@@ -131,7 +170,8 @@ static void report_xattr(const struct inode_items *items, uint64_t block, const 
                    (ull)items->number, reason);
 }
 
-static const char *take_first_chunk(struct inode_items *items, const struct format_item *item)
+static const char *take_first_chunk(struct inode_items *items, uint64_t block,
+                                    const struct format_item *item)
 {
     struct format_xattr xattr;
     const char *reason = NULL;
@@ -140,7 +180,8 @@ static const char *take_first_chunk(struct inode_items *items, const struct form
     uint64_t hash =
         format_name_hash(items->check->geometry.hash_key, xattr.name, xattr.name_length);
     if (item->key.major != hash)
-        return "it stands in the wrong place";
+        problem_report(&items->check->problems, PROBLEM_XATTR_HASH, block, "inode %llu",
+                       (ull)items->number);
     items->xattr_count++;
     items->xattr_major = item->key.major;
     items->xattr_minor = item->key.minor + 1;
@@ -181,7 +222,7 @@ static bool take_xattr(struct inode_items *items, uint64_t block, const struct f
         report_xattr(items, block, "the end of the one before is missing");
     if (is_first)
         items->xattr_left = 0;
-    reason = is_first ? take_first_chunk(items, item) : take_further_chunk(items, item);
+    reason = is_first ? take_first_chunk(items, block, item) : take_further_chunk(items, item);
     if (reason != NULL)
         report_xattr(items, block, reason);
     else if (items->xattr_left == 0)

@@ -53,5 +53,10 @@ bool inode_items_item(struct tree_walk *walk, uint64_t block, const struct forma
 // Whether the item can stay: its kind, and what inline content and attributes say. Extents and
 // entries are the caller's.
 bool inode_items_judge(struct inode_items *items, uint64_t block, const struct format_item *item);
+// format_extent_decode. With --shrink an extent that reaches beyond the last group is no error: it
+// is cut there, perhaps to nothing, and `cut_count` is the number of blocks that it has lost.
+int inode_items_decode_extent(const struct check *check, const struct format_item *item,
+                              struct format_extent *extent, uint32_t *cut_count,
+                              const char **reason);
 // After the walk: compares the sums. Not called if the tree is damaged.
 void inode_items_end(struct inode_items *items);

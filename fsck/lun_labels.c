@@ -40,12 +40,11 @@ static int find(struct volume_file_finder *finder, struct block_device *device,
     return 0;
 }
 
-int lun_labels_open(struct lun_labels *labels, const char *path, unsigned flags,
-                    struct block_device **device, struct text *why)
+int lun_labels_add(struct lun_labels *labels, struct block_device *device, unsigned flags,
+                   const struct geometry *geometry, bool is_decided, struct text *why)
 {
     labels->finder.find = find;
-    labels->damaged_count = 0;
-    return volume_file_open_by(path, flags, &labels->finder, device, why);
+    return volume_file_add_luns(device, flags, &labels->finder, geometry, is_decided, why);
 }
 
 static int write_label(const char *path, const struct lun_label *label, uint64_t wall_ns)

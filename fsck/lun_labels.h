@@ -18,9 +18,10 @@ struct lun_labels {
     } damaged[FORMAT_FURTHER_LUNS_MAX];
 };
 
-// As volume_file_open, also where labels are damaged: those are noted.
-int lun_labels_open(struct lun_labels *labels, const char *path, unsigned flags,
-                    struct block_device **device, struct text *why);
+// As volume_file_add_luns, also where labels are damaged: those are noted in `labels`, which
+// is zeroed at first.
+int lun_labels_add(struct lun_labels *labels, struct block_device *device, unsigned flags,
+                   const struct geometry *geometry, bool is_decided, struct text *why);
 // Writes them again, if the check, which ended with `status` (enum fsck_exit), left nothing wrong,
 // and says so; with -n it only names them. What fsck.lunfs ends with.
 int lun_labels_mend(const struct lun_labels *labels, const struct fsck_options *options,

@@ -6,7 +6,14 @@
 
 #include "fs/format/format.h"
 
-enum { OPTION_UNDO = 256, OPTION_RESTORE, OPTION_HOSTS_FENCED };
+enum {
+    OPTION_UNDO = 256,
+    OPTION_RESTORE,
+    OPTION_HOSTS_FENCED,
+    OPTION_SHRINK,
+    OPTION_SCAN,
+    OPTION_VOLUME
+};
 
 static const char usage_text[] =
     "usage: fsck.lunfs [-n|-p|-y] [-f] [-v] [--undo FILE] DEVICE|FILE\n"
@@ -25,6 +32,9 @@ static const char usage_text[] =
     "      --restore FILE write that back, if nobody has mounted the volume since\n"
     "      --hosts-fenced do not wait for writes of hosts that did not unmount: you have\n"
     "                     powered them off or cut them off from the LUN\n"
+    "      --shrink       the LUN has shrunk: cut the volume to its size (-n lists what is lost)\n"
+    "      --scan         search the whole LUN for volumes, even if it has a superblock\n"
+    "      --volume ID    check this one of the volumes that a search lists\n"
     "  -h, --help         this text\n"
     "  -V, --version      the format's version\n"
     "\n"
@@ -68,6 +78,15 @@ static int take_option(int option, struct fsck_options *options, unsigned *answe
     case OPTION_HOSTS_FENCED:
         options->hosts_are_fenced = true;
         return -1;
+    case OPTION_SHRINK:
+        options->may_shrink = true;
+        return -1;
+    case OPTION_SCAN:
+        options->scans_all = true;
+        return -1;
+    case OPTION_VOLUME:
+        options->volume_id = optarg;
+        return -1;
     case OPTION_UNDO:
         options->undo_path = optarg;
         return -1;
@@ -99,6 +118,9 @@ int fsck_options_parse(int argc, char **argv, struct fsck_options *options)
         {"undo", required_argument, NULL, OPTION_UNDO},
         {"restore", required_argument, NULL, OPTION_RESTORE},
         {"hosts-fenced", no_argument, NULL, OPTION_HOSTS_FENCED},
+        {"shrink", no_argument, NULL, OPTION_SHRINK},
+        {"scan", no_argument, NULL, OPTION_SCAN},
+        {"volume", required_argument, NULL, OPTION_VOLUME},
         {"version", no_argument, NULL, 'V'},
         {NULL, 0, NULL, 0},
     };
@@ -115,6 +137,9 @@ int fsck_options_parse(int argc, char **argv, struct fsck_options *options)
     if (options->undo_path != NULL && (options->no_changes || options->restore_path != NULL))
         return complain(
             "--undo keeps a way back from a repair: it does not go with -n or --restore");
+    if ((options->may_shrink || options->scans_all || options->volume_id != NULL) &&
+        (options->is_preen || options->restore_path != NULL))
+        return complain("--shrink, --scan and --volume cannot be used with -p or --restore");
     if (optind + 1 != argc)
         return complain(optind == argc ? "no device or file was named"
                                        : "one device or file at a time, please");

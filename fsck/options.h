@@ -12,7 +12,10 @@ struct fsck_options {
     bool is_forced;  // -f: look anyway
     bool is_verbose;
     bool hosts_are_fenced;
-    const char *undo_path;    // --undo; NULL: none
+    bool may_shrink;       // --shrink: what lies beyond the end of the LUN may be given up
+    bool scans_all;        // --scan: search the whole LUN for volumes, also if it has a superblock
+    const char *volume_id; // --volume: the format_id of the volume to check; NULL: decide
+    const char *undo_path; // --undo; NULL: none
     const char *restore_path; // --restore: nothing else is done; or NULL
 };
 

@@ -88,6 +88,11 @@ void pass0_compare_copies(struct check *check)
         compare_copy(check, &check->finding.places[i]);
 }
 
+static const char *search_advice(const struct check *check)
+{
+    return check->options->is_preen ? ". Without -p the device is searched for the volume" : "";
+}
+
 static int refuse(struct check *check, int error)
 {
     const struct format_superblock_finding *finding = &check->finding;
@@ -95,10 +100,10 @@ static int refuse(struct check *check, int error)
     if (finding->chosen < 0)
         return check_fail(check, error,
                           "%s (looked at blocks %llu, %llu and %llu); if this should be a lunfs "
-                          "volume, the device may be the wrong one",
+                          "volume, the device may be the wrong one%s",
                           error_text(error), (unsigned long long)finding->places[0].block,
                           (unsigned long long)finding->places[1].block,
-                          (unsigned long long)finding->places[2].block);
+                          (unsigned long long)finding->places[2].block, search_advice(check));
     const struct format_superblock_place *chosen = &finding->places[finding->chosen];
     if (error == -ERROR_SUPERBLOCK_GEOMETRY)
         geometry_check(&chosen->geometry, &reason);
@@ -122,24 +127,69 @@ static void prefer_sound_copy(struct format_superblock_finding *finding)
     }
 }
 
+static void report_lost(struct check *check, const struct rescued_superblock *rescued)
+{
+    TEXT(source, 256);
+    if (rescued->copy_block != 0) {
+        text_add(&source, "the copy in block %llu is used",
+                 (unsigned long long)rescued->copy_block);
+    } else {
+        text_add(&source, "no copy is left, so it is rebuilt: the volume gets a new UUID and loses "
+                          "its label and any added slots, quotas are off, and all names are "
+                          "hashed again");
+    }
+    problem_report(&check->problems, PROBLEM_SUPERBLOCK_LOST, FORMAT_SUPERBLOCK_BLOCK, "%s",
+                   source.bytes);
+    check_tell(check, "warning: file data has no checksums: whatever overwrote the superblocks may "
+                      "have changed files too");
+}
+
+static void report_rescue(struct check *check, const struct rescued_superblock *rescued)
+{
+    if (rescued->is_lost)
+        report_lost(check, rescued);
+    if (rescued->cut_block_count > 0)
+        problem_report(&check->problems, PROBLEM_VOLUME_SHRUNK, FORMAT_SUPERBLOCK_BLOCK,
+                       "%llu blocks are missing; %llu blocks and %u node slots remain",
+                       (unsigned long long)rescued->cut_block_count,
+                       (unsigned long long)check->geometry.block_count, check->geometry.slot_count);
+}
+
+static int choose_superblock(struct check *check)
+{
+    struct format_superblock_finding *finding = &check->finding;
+    int result = format_superblock_find(check->device, check->environment->scheduler, finding);
+    if (check->rescued != NULL) {
+        check->geometry = check->rescued->geometry;
+        check->superblock_version = check->rescued->version;
+        return 0;
+    }
+    prefer_sound_copy(finding);
+    if (finding->chosen < 0 || !place_is_sound(&finding->places[finding->chosen]))
+        return refuse(check, result);
+    check->geometry = finding->places[finding->chosen].geometry;
+    check->superblock_version = finding->places[finding->chosen].version;
+    return 0;
+}
+
 int pass0_superblock(struct check *check)
 {
-    int result =
-        format_superblock_find(check->device, check->environment->scheduler, &check->finding);
-    prefer_sound_copy(&check->finding);
-    if (check->finding.chosen < 0 || !place_is_sound(&check->finding.places[check->finding.chosen]))
-        return refuse(check, result);
-    check->geometry = check->finding.places[check->finding.chosen].geometry;
+    int result = choose_superblock(check);
+    if (result != 0)
+        return result;
+    check->has_lost_names = check->options->may_shrink; // directories may lie beyond the end
     const struct geometry *g = &check->geometry;
     if ((g->feature_ro_compat & ~FEATURE_RO_COMPAT_KNOWN) != 0)
-        return check_fail(check, -ERROR_SUPERBLOCK_FEATURE, "block %llu: %s",
-                          (unsigned long long)check->finding.places[check->finding.chosen].block,
+        return check_fail(check, -ERROR_SUPERBLOCK_FEATURE, "block %d: %s", FORMAT_SUPERBLOCK_BLOCK,
                           error_text(-ERROR_SUPERBLOCK_FEATURE));
     TEXT(why, 256);
     result = pass0_read_tables(check, &check->lun_tables, &why);
     if (result != 0)
         return check_fail(check, result, "%s", why.bytes);
-    pass0_compare_copies(check);
+    if (check->rescued != NULL)
+        report_rescue(check, check->rescued);
+    else
+        pass0_compare_copies(check);
     if (g->state & SUPERBLOCK_STATE_NEEDS_FSCK)
         problem_report(&check->problems, PROBLEM_NEEDS_FSCK, FORMAT_SUPERBLOCK_BLOCK,
                        "a repair was cut off");

@@ -16,6 +16,7 @@
 #include "fsck/chunk_cache.h"
 #include "fsck/directory_entries.h"
 #include "fsck/inode_items.h"
+#include "fsck/inode_path.h"
 #include "fsck/tree_walk.h"
 
 typedef unsigned long long ull;
@@ -78,6 +79,13 @@ static void take_fields(struct check *check, struct inode_record *record,
         check->file_count++;
 }
 
+static void tell_path(struct check *check, uint64_t number)
+{
+    TEXT(path, 1024);
+    inode_path_to_text(check, number, &path);
+    check_tell(check, "inode %llu, whose tree is damaged, is %s", (ull)number, path.bytes);
+}
+
 static void walk_tree(struct check *check, const struct inode_disk *disk,
                       const struct format_inode *inode)
 {
@@ -98,6 +106,8 @@ static void walk_tree(struct check *check, const struct inode_disk *disk,
     tree_walk_run(&walk);
     if (!walk.is_damaged)
         inode_items_end(items);
+    else if (check->options->may_shrink && !check->problems.is_silent)
+        tell_path(check, inode->number);
     if (problem_count(&check->problems) > before) // names apart, but then nothing is written anew
         inode_table_find(&check->inodes, inode->number)->seen |= INODE_SEEN_BAD_TREE;
 }

@@ -15,6 +15,7 @@
 #include "fsck/inode_items.h"
 #include "fsck/rebuild_access_lists.h"
 #include "fsck/rebuild_entries.h"
+#include "fsck/rebuild_xattrs.h"
 #include "fsck/repair.h"
 #include "fsck/tree_build.h"
 #include "fsck/tree_walk.h"
@@ -98,14 +99,15 @@ static void keep_extent(struct rebuild *rebuild, const struct format_item *item)
 {
     const struct rebuild_request *request = rebuild->request;
     struct format_extent extent;
-    if (format_extent_decode(item, &request->check->geometry, &extent, NULL) < 0) {
+    uint32_t cut_count;
+    if (inode_items_decode_extent(request->check, item, &extent, &cut_count, NULL) < 0) {
         rebuild->is_changed = true;
         return;
     }
     uint32_t skip = blocks_before(&extent, rebuild->extents_end);
     uint32_t end =
         request->has_end ? blocks_before(&extent, request->file_block_end) : extent.block_count;
-    if (skip > 0 || end < extent.block_count)
+    if (skip > 0 || cut_count > 0 || end < extent.block_count)
         rebuild->is_changed = true;
     if (skip >= end)
         return;
@@ -312,6 +314,8 @@ static void collect(struct rebuild *rebuild)
     drop_cut_attribute(rebuild);
     check->problems.is_off = false;
     drop_inline_before_extents(rebuild);
+    if (rebuild_xattrs_rehash(&rebuild->items, check->geometry.hash_key))
+        rebuild->is_changed = true;
     fit_access_lists(rebuild);
     add_names(rebuild);
     rebuild_entries_give(&rebuild->entries, &rebuild->items);

@@ -5,6 +5,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/cleanup.h"
+#include "fs/format/spread_copies.h"
 #include "fsck/block_reader.h"
 #include "fsck/check.h"
 #include "fsck/repair.h"
@@ -98,6 +99,7 @@ struct group_build {
     struct check *check;
     uint32_t ag;
     struct node_blocks nodes;
+    bool keeps_first; // of `nodes`: for the reserve's first entry, where a spread copy is stored
 };
 
 static int write_node(struct tree_build *build, struct tree_block_disk *disk, uint64_t *block)
@@ -122,13 +124,14 @@ static void fill_header(const struct group_build *group, struct ag_header_disk *
                         uint64_t free_count)
 {
     const struct node_blocks *nodes = &group->nodes;
-    size_t reserve_count = nodes->count - nodes->used;
+    size_t kept = group->keeps_first ? 1 : 0;
+    size_t reserve_count = kept + nodes->count - nodes->used;
     CHECK(reserve_count <= AG_RESERVE_MAX);
     disk->free_block_count = le64_make(free_count);
     disk->reserve_count = le32_make((uint32_t)reserve_count);
     memset(disk->reserve, 0, sizeof(disk->reserve));
     for (size_t i = 0; i < reserve_count; i++)
-        disk->reserve[i] = le64_make(nodes->blocks[nodes->used + i]);
+        disk->reserve[i] = le64_make(nodes->blocks[i < kept ? 0 : nodes->used + i - kept]);
 }
 
 static int build_tree(struct group_build *group, void *root, size_t root_bytes,
@@ -180,7 +183,11 @@ static int rebuild_group(struct check *check, uint32_t ag)
     CHECK(disk != NULL);
     struct group_build group = {.check = check, .ag = ag};
     format_ag_header_init(disk, &check->geometry, ag, 0);
-    find_node_blocks(check, ag, blocks_wanted(check, ag), &group.nodes);
+    size_t wanted = blocks_wanted(check, ag);
+    find_node_blocks(check, ag, wanted, &group.nodes);
+    group.keeps_first = group.nodes.count > wanted - RESERVE_WANTED &&
+                        spread_copy_is_place(&check->geometry, group.nodes.blocks[0]);
+    group.nodes.used = group.keeps_first ? 1 : 0;
     int result = build_trees(&group, disk);
     deinit_node_blocks(&group.nodes);
     if (result < 0)

@@ -80,11 +80,14 @@ static int repair_slot(struct check *check, uint32_t slot)
 
 // --- the map of groups -----------------------------------------------------------------------
 
-static bool has_header(struct check *check, uint32_t ag)
+// mkfs.lunfs initialises group 0, so its inodes are searched for even if its header is lost.
+static bool was_initialised(struct check *check, uint32_t ag)
 {
     uint8_t block[BLOCK_BYTES] __attribute__((aligned(8)));
     uint64_t address = geometry_ag_first_block(&check->geometry, ag);
-    return block_reader_read_verified(check->reader, BLOCK_TYPE_AG_HEADER, address, ag, block) == 0;
+    return block_reader_read_verified(check->reader, BLOCK_TYPE_AG_HEADER, address, ag, block) ==
+               0 ||
+           ag == 0;
 }
 
 // A sound map keeps its bits; for a lost one each group's header says whether it was ever written.
@@ -101,8 +104,8 @@ static void repair_map_block(struct check *check, uint32_t index)
     init_block(check, map, BLOCK_TYPE_AG_MAP, block, 0);
     uint64_t first = (uint64_t)index * AG_MAP_BITS_PER_BLOCK;
     for (uint64_t i = 0; i < AG_MAP_BITS_PER_BLOCK && first + i < check->geometry.ag_count; i++) {
-        bool is_set =
-            is_read ? old->bits[i / 8] >> (i % 8) & 1 : has_header(check, (uint32_t)(first + i));
+        bool is_set = is_read ? old->bits[i / 8] >> (i % 8) & 1
+                              : was_initialised(check, (uint32_t)(first + i));
         if (is_set)
             map->bits[i / 8] |= (uint8_t)(1u << (i % 8));
     }
@@ -129,9 +132,10 @@ int repair_volume_blocks(struct check *check)
     int result = 0;
     for (size_t i = 0; i < check->flipped.count && result == 0; i++)
         result = repair_flipped(check, check->flipped.numbers[i]);
-    for (uint32_t slot = 0; slot < check->geometry.slot_count && result == 0; slot++)
-        result = repair_slot(check, slot);
+    // The map first: new heartbeats must carry a clock that has seen the groups' headers (rule 30).
     for (uint32_t i = 0; i < check->geometry.ag_map_block_count && result == 0; i++)
         repair_map_block(check, i);
+    for (uint32_t slot = 0; slot < check->geometry.slot_count && result == 0; slot++)
+        result = repair_slot(check, slot);
     return result;
 }

@@ -6,6 +6,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/memory.h"
+#include "fs/format/spread_copies.h"
 
 _Static_assert(sizeof(struct space_run) == 16, "memory goes with this");
 
@@ -223,10 +224,12 @@ uint64_t space_pool_take(struct space_pool *pool)
     for (;;) {
         for (; pool->gap < pool->gaps.count; pool->gap++) {
             struct space_run *gap = &pool->gaps.gaps[pool->gap];
-            if (gap->count == 0)
-                continue;
-            gap->count--;
-            return pool->gap_first_block + gap->start++;
+            while (gap->count > 0) {
+                uint64_t block = pool->gap_first_block + gap->start++;
+                gap->count--;
+                if (!spread_copy_is_place(pool->space->geometry, block))
+                    return block;
+            }
         }
         if (!open_next_group(pool))
             return 0;

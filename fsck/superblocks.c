@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/format/spread_copies.h"
 #include "fsck/check.h"
 
 static int write_superblock(struct check *check, uint64_t block, uint64_t version)
@@ -22,7 +23,8 @@ int superblocks_write(struct check *check, uint32_t state)
     check->geometry.state = state;
     for (int i = 0; i < FORMAT_SUPERBLOCK_COUNT; i++)
         lamport_observe(&check->clock, check->finding.places[i].version);
-    uint64_t version = lamport_tick(&check->clock);
+    lamport_observe(&check->clock, check->superblock_version);
+    uint64_t version = check->superblock_version = lamport_tick(&check->clock);
     geometry_superblock_blocks(&check->geometry, blocks);
     for (unsigned i = 0; i < FORMAT_SUPERBLOCK_COUNT && result == 0; i++) {
         result = write_superblock(check, blocks[i], version);
@@ -30,4 +32,16 @@ int superblocks_write(struct check *check, uint32_t state)
             result = block_device_flush(check->device, check->environment->scheduler);
     }
     return result;
+}
+
+int superblocks_write_spread(struct check *check)
+{
+    struct scheduler *scheduler = check->environment->scheduler;
+    int result = 0;
+    if (check->spread_group_count == 0)
+        return 0;
+    for (uint32_t i = 0; i < check->spread_group_count && result == 0; i++)
+        result = spread_copy_write(check->device, scheduler, &check->geometry,
+                                   check->superblock_version, check->spread_groups[i]);
+    return result != 0 ? result : block_device_flush(check->device, scheduler);
 }

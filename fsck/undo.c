@@ -8,6 +8,7 @@
 #include "fs/base/cleanup.h"
 #include "fs/base/crc32c.h"
 #include "fs/base/error.h"
+#include "fs/format/spread_copies.h"
 #include "fsck/check.h"
 #include "fsck/superblocks.h"
 #include "fsck/undo_file.h"
@@ -45,7 +46,7 @@ static void list_blocks(const struct check *check, struct blocks *blocks)
     const struct geometry *g = &check->geometry;
     uint64_t superblocks[FORMAT_SUPERBLOCK_COUNT];
     size_t most = FORMAT_SUPERBLOCK_COUNT + (size_t)g->slot_count * JOURNAL_HEADER_COPIES +
-                  check->overlay.image_count + check->changes.count;
+                  check->overlay.image_count + check->changes.count + check->spread_group_count;
     *blocks = (struct blocks){.blocks = calloc(most, sizeof(*blocks->blocks))};
     CHECK(blocks->blocks != NULL);
     geometry_superblock_blocks(g, superblocks);
@@ -55,8 +56,12 @@ static void list_blocks(const struct check *check, struct blocks *blocks)
         for (unsigned i = 0; i < JOURNAL_HEADER_COPIES; i++)
             blocks->blocks[blocks->count++] = geometry_journal_block(g, slot) + i;
     }
-    for (size_t i = 0; i < check->overlay.image_count; i++)
-        blocks->blocks[blocks->count++] = check->overlay.images[i].address;
+    for (uint32_t i = 0; i < check->spread_group_count; i++)
+        blocks->blocks[blocks->count++] = spread_copy_block(g, check->spread_groups[i]);
+    for (size_t i = 0; i < check->overlay.image_count; i++) {
+        if (check->overlay.images[i].address < g->block_count) // else the LUN has shrunk
+            blocks->blocks[blocks->count++] = check->overlay.images[i].address;
+    }
     for (size_t i = 0; i < check->changes.count; i++)
         blocks->blocks[blocks->count++] = check->changes.changes[i].block;
     sort_unique(blocks);

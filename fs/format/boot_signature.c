@@ -41,6 +41,15 @@ static void encode_header(struct header_disk *header, const struct geometry *geo
     header->uuid_length = le16_make(sizeof(header->uuid));
 }
 
+void boot_signature_encode(void *bytes, uint64_t block, const struct geometry *geometry)
+{
+    memset(bytes, 0, BLOCK_BYTES);
+    if (block == PARTED_BLOCK)
+        memcpy(bytes, parted_mark, sizeof(parted_mark));
+    else if (block == HEADER_BLOCK)
+        encode_header(bytes, geometry);
+}
+
 // Not by the magic, which wipefs and an older mkfs.lunfs erase.
 static bool is_our_header(const uint8_t *area)
 {

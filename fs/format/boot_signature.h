@@ -19,6 +19,8 @@
 // and label, and is NULL for a further LUN, which shows neither. Writes are durable on return.
 // -EROFS: a write was needed, but the device is open for reading only.
 
+// Fills in what boot block `block` (0 to 14) of a new volume holds: a signature or zeros. No I/O.
+void boot_signature_encode(void *bytes, uint64_t block, const struct geometry *geometry);
 // Overwrites blocks 0 and 2. 0 or a negative errno.
 int boot_signature_write(struct block_device *device, struct scheduler *scheduler,
                          const struct geometry *geometry);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "fs/base/check.h"
+#include "fs/base/error.h"
 
 // --- label -----------------------------------------------------------------------------------
 
@@ -115,6 +116,58 @@ int geometry_grow(struct geometry *geometry, uint64_t device_block_count, struct
     CHECK(geometry_check(&grown, NULL) == 0);
     *geometry = grown;
     return 0;
+}
+
+static void drop_added_slots_outside(struct geometry *g)
+{
+    uint32_t kept = 0;
+    while (kept < g->added_slot_count &&
+           geometry_is_data_range(g, g->added_slots[kept], geometry_added_slot_blocks(g)))
+        kept++;
+    for (; g->added_slot_count > kept; g->slot_count--)
+        g->added_slots[--g->added_slot_count] = 0;
+}
+
+int geometry_shrink(struct geometry *geometry, uint64_t device_block_count, struct text *why)
+{
+    struct geometry cut = *geometry;
+    const char *reason = "no allocation group is left";
+    if (geometry->indirect_luns != 0 || geometry->moving_lun != 0) {
+        reason = "the other LUNs hold the data of a LUN that was removed or is being removed";
+    } else if (device_block_count > geometry->ag_base_block + FORMAT_AG_BLOCKS_MIN) {
+        geometry_forget_lun(&cut);
+        set_size(&cut, device_block_count);
+        drop_added_slots_outside(&cut);
+        geometry_check(&cut, &reason);
+    }
+    if (reason != NULL) {
+        text_add(why, "the volume cannot be cut to the size of its LUN: %s", reason);
+        return -ERROR_VOLUME_SHRUNK;
+    }
+    *geometry = cut;
+    return 0;
+}
+
+// --- slots -----------------------------------------------------------------------------------
+
+// mkfs.lunfs makes a map of one block for any volume below 31 PiB.
+bool geometry_fit_slots(struct geometry *geometry, uint32_t slot_count)
+{
+    uint64_t table_blocks = (uint64_t)slot_count * FORMAT_SLOT_BLOCKS;
+    uint64_t table = FORMAT_AG_MAP_BLOCK + 1, journals = FORMAT_SUPERBLOCK_COPY_BLOCK + 1;
+    if (table + table_blocks > FORMAT_SUPERBLOCK_COPY_BLOCK) {
+        table = journals;
+        journals += table_blocks;
+    }
+    if (geometry->ag_base_block < journals + (uint64_t)slot_count * FORMAT_JOURNAL_BLOCKS_MIN)
+        return false;
+    uint64_t size = (geometry->ag_base_block - journals) / slot_count;
+    geometry->slot_count = slot_count;
+    geometry->slot_table_block = table;
+    geometry->journal_block = journals;
+    geometry->journal_block_count =
+        size < FORMAT_JOURNAL_BLOCKS_MAX ? (uint32_t)size : FORMAT_JOURNAL_BLOCKS_MAX;
+    return true;
 }
 
 // --- LUNs ------------------------------------------------------------------------------------

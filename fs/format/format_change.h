@@ -23,6 +23,15 @@ void format_uuid_make(uint8_t uuid[16], const uint64_t random[2]);
 // reason in `why`.
 int geometry_grow(struct geometry *geometry, uint64_t device_block_count, struct text *why);
 
+// Cuts the volume off at `device_block_count` blocks, for a LUN that has shrunk. Added slots beyond
+// the new end go, and all that were added after them. 0, or -ERROR_VOLUME_SHRUNK with the reason in
+// `why` if this volume cannot end there.
+int geometry_shrink(struct geometry *geometry, uint64_t device_block_count, struct text *why);
+
+// Places the slot table and the journals of `slot_count` slots as mkfs.lunfs does, with the largest
+// journals that fit before geometry->ag_base_block. False, with nothing changed, if none fit.
+bool geometry_fit_slots(struct geometry *geometry, uint32_t slot_count);
+
 // Names a LUN that is to join the volume behind its end; nothing stands on it before the volume
 // grows. It takes the place of one that was named and never joined. 0, or -ENOSPC with the reason
 // in `why`: there is no room for its name.

@@ -78,14 +78,23 @@ static bool is_the_lun(const struct lun_search *search, struct block_device *dev
            has_group(content, device);
 }
 
-// A map that cannot be read says that nothing is known.
+// A map that cannot be read says that nothing is known. In one that was overwritten any group may
+// have been set.
 static struct ag_map_disk *read_map(struct block_device *volume, const struct geometry *g)
 {
     size_t bytes = (size_t)g->ag_map_block_count * BLOCK_BYTES;
     struct ag_map_disk *map = block_buffer_new(bytes);
     if (block_device_read(volume, NULL, (uint64_t)FORMAT_AG_MAP_BLOCK * BLOCK_BYTES, map, bytes) !=
-        0)
+        0) {
         memset(map, 0, bytes);
+        return map;
+    }
+    for (uint32_t i = 0; i < g->ag_map_block_count; i++) {
+        const struct block_expectation expected = {g->format_id, FORMAT_AG_MAP_BLOCK + i, 0,
+                                                   BLOCK_TYPE_AG_MAP};
+        if (format_block_verify(&map[i], &expected) != 0)
+            memset(map[i].bits, 0xff, sizeof(map[i].bits));
+    }
     return map;
 }
 

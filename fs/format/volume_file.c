@@ -77,6 +77,18 @@ static int add_lun(const struct opening *opening, uint32_t number, struct text *
     return result;
 }
 
+// The device's size shows only how far its last LUN reaches, so each one is checked while it is
+// the last.
+static int check_lun_before(const struct opening *opening, uint32_t number, struct text *why)
+{
+    uint64_t start = opening->geometry->further_luns[number].start_block * BLOCK_BYTES;
+    if (opening->device->size_bytes >= start)
+        return 0;
+    text_add(why, "LUN number %u of the volume has shrunk by %llu bytes: restore its size",
+             number + 1, (unsigned long long)(start - opening->device->size_bytes));
+    return -ERROR_VOLUME_SHRUNK;
+}
+
 // One that was named and holds nothing yet is taken only if a copy of the superblock decides: the
 // volume may have grown on to it since, with a better copy at its end.
 static int add_luns(const struct opening *opening, bool is_decided, struct text *why)
@@ -85,11 +97,22 @@ static int add_luns(const struct opening *opening, bool is_decided, struct text 
     uint32_t used = geometry_used_lun_count(opening->geometry);
     int result = 0;
     block_device_file_stripe(opening->device, geometry_stripes(opening->geometry));
-    for (uint32_t i = 0; i < used && result == 0; i++)
-        result = add_lun(opening, i, why);
+    for (uint32_t i = 0; i < used && result == 0; i++) {
+        result = check_lun_before(opening, i, why);
+        if (result == 0)
+            result = add_lun(opening, i, why);
+    }
     if (result == 0 && used < opening->geometry->further_lun_count && !is_decided)
         add_lun(opening, used, &ignored);
     return result != 0 ? result : read_tables(opening, why);
+}
+
+int volume_file_add_luns(struct block_device *device, unsigned flags,
+                         struct volume_file_finder *finder, const struct geometry *geometry,
+                         bool is_decided, struct text *why)
+{
+    const struct opening opening = {device, flags, finder, geometry};
+    return add_luns(&opening, is_decided, why);
 }
 
 // The first LUN was looked at with its superblock.

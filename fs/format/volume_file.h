@@ -26,5 +26,11 @@ int volume_file_open(const char *path, unsigned flags, struct block_device **dev
 // The same with a finder of the caller's.
 int volume_file_open_by(const char *path, unsigned flags, struct volume_file_finder *finder,
                         struct block_device **device, struct text *why);
+// The second half of that: adds the further LUNs that `geometry` names to `device`, which is the
+// first one, open with `flags`. Unless `is_decided`, a LUN that holds nothing yet is added too if
+// it is there. A last LUN that is too small is no error. After an error `why` has a sentence.
+int volume_file_add_luns(struct block_device *device, unsigned flags,
+                         struct volume_file_finder *finder, const struct geometry *geometry,
+                         bool is_decided, struct text *why);
 // What volume_file_open looks for.
 struct lun_label volume_file_label(const struct geometry *geometry, uint32_t number);

@@ -395,6 +395,11 @@ tests/unit/test_image_SOURCES   := tests/unit/test_image.c
 tests/unit/test_image_LIBRARIES := fsck_image format base
 tests/unit/test_image_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_found_volume
+tests/unit/test_found_volume_SOURCES   := tests/unit/test_found_volume.c
+tests/unit/test_found_volume_LIBRARIES := fsck_check format base
+tests/unit/test_found_volume_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_flipped_bit
 tests/unit/test_flipped_bit_SOURCES   := tests/unit/test_flipped_bit.c
 tests/unit/test_flipped_bit_LIBRARIES := fsck_check format base

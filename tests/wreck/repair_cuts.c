@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "fs/base/environment_tool.h"
+#include "fs/base/error.h"
 #include "fs/base/random.h"
 #include "fsck/check.h"
 #include "tests/wreck/image_device.h"
@@ -91,9 +92,22 @@ struct run {
     FILE *out;
 };
 
+// What fsck/rescue.c would find, which needs a real LUN: the geometry from before the damage.
+static const struct rescued_superblock *
+rescue(const struct image *image, struct block_device *device, struct rescued_superblock *rescued)
+{
+    struct format_superblock_finding finding;
+    int result = format_superblock_find(device, NULL, &finding);
+    *rescued = (struct rescued_superblock){.geometry = image->g,
+                                           .is_lost = result == -ERROR_SUPERBLOCK_NONE,
+                                           .cut_block_count = result == -ERROR_VOLUME_SHRUNK};
+    return rescued->is_lost || rescued->cut_block_count > 0 ? rescued : NULL;
+}
+
 static int check_image(const struct run *run, uint64_t writes_until, uint64_t *write_count)
 {
     struct image_device device;
+    struct rescued_superblock rescued;
     struct log log;
     struct quick_clock quick = {.waited_ns = 0};
     struct claim_clock clock = {
@@ -113,6 +127,7 @@ static int check_image(const struct run *run, uint64_t writes_until, uint64_t *w
     check->log = &log;
     check->out = run->out;
     check->watch_clock = &clock;
+    check->rescued = rescue(run->original->image, &device.device, &rescued);
     int status = check_run(check);
     environment_tool_free(check->environment);
     free(check);

@@ -89,6 +89,14 @@ static uint64_t extent(struct image *image, const struct places *places)
     return places->large;
 }
 
+static uint64_t extent_cut(struct image *image, const struct places *places)
+{
+    struct image_node root = wreck_root_of(image, places->large);
+    uint64_t beyond = geometry_ag_first_block(&image->g, image->g.ag_count + 1) + 100;
+    image_value_set(image, &root, 1, "extent", "start_block", beyond);
+    return places->large;
+}
+
 static uint64_t extent_overlap(struct image *image, const struct places *places)
 {
     struct image_node root = wreck_root_of(image, places->large);
@@ -110,6 +118,14 @@ static uint64_t inline_in_large(struct image *image, const struct places *places
 }
 
 static uint64_t xattr(struct image *image, const struct places *places)
+{
+    struct image_node root = wreck_root_of(image, places->attributes);
+    image_value(&root, first_of(&root, ITEM_XATTR))[offsetof(struct xattr_disk, name_length)] = 0;
+    image_seal(image, places->attributes);
+    return places->attributes;
+}
+
+static uint64_t xattr_hash(struct image *image, const struct places *places)
 {
     struct image_node root = wreck_root_of(image, places->attributes);
     unsigned index = first_of(&root, ITEM_XATTR);
@@ -316,11 +332,13 @@ const struct wreck wrecks_files[] = {
     {"TREE_NODE", directory_root},
     {"ITEM_KIND", item_kind},
     {"EXTENT", extent},
+    {"EXTENT_CUT", extent_cut},
     {"EXTENT_OVERLAP", extent_overlap},
     {"INLINE_CONTENT", inline_content},
     {"INLINE_CONTENT", inline_chunk},
     {"INLINE_CONTENT", inline_in_large},
     {"XATTR", xattr},
+    {"XATTR_HASH", xattr_hash},
     {"XATTR_COUNT", xattr_count},
     {"ACL", acl},
     {"ACL_MODE", acl_mode},

@@ -2,7 +2,9 @@
 // Superblock, claim, slots, journals, groups, space.
 #include <string.h>
 
+#include "fs/format/format_change.h"
 #include "fs/format/format_decode.h"
+#include "fs/format/spread_copies.h"
 #include "tests/wreck/crash.h"
 #include "tests/wreck/wreck_parts.h"
 #include "tests/wreck/wrecks.h"
@@ -28,6 +30,39 @@ static uint64_t superblock_behind(struct image *image, const struct places *plac
     image_set(image, image->g.block_count - 1, "feature_ro_compat",
               image->g.feature_ro_compat ^ FEATURE_RO_COMPAT_QUOTAS);
     return image->g.block_count - 1;
+}
+
+static uint64_t superblock_lost(struct image *image, const struct places *places)
+{
+    uint64_t blocks[FORMAT_SUPERBLOCK_COUNT];
+    (void)places;
+    geometry_superblock_blocks(&image->g, blocks);
+    for (unsigned i = 0; i < FORMAT_SUPERBLOCK_COUNT; i++)
+        memset(image_block(image, blocks[i]), 0, BLOCK_BYTES);
+    return FORMAT_SUPERBLOCK_BLOCK;
+}
+
+static uint64_t superblock_spread(struct image *image, const struct places *places)
+{
+    (void)places;
+    image_set(image, spread_copy_block(&image->g, 0), "created_ns", 12345);
+    return spread_copy_block(&image->g, 0);
+}
+
+// As if the LUN had once been twice as large.
+static uint64_t volume_shrunk(struct image *image, const struct places *places)
+{
+    const uint64_t blocks[] = {FORMAT_SUPERBLOCK_BLOCK, FORMAT_SUPERBLOCK_COPY_BLOCK};
+    struct geometry larger = image->g;
+    TEXT(why, 256);
+    (void)places;
+    if (geometry_grow(&larger, 2 * image->g.block_count, &why) != 0)
+        image_die("%s", why.bytes);
+    for (size_t i = 0; i < sizeof(blocks) / sizeof(blocks[0]); i++) {
+        format_superblock_encode(image_block(image, blocks[i]), &larger, blocks[i]);
+        image_seal(image, blocks[i]);
+    }
+    return FORMAT_SUPERBLOCK_BLOCK;
 }
 
 static uint64_t set_state(struct image *image, uint32_t state)
@@ -275,6 +310,9 @@ const struct wreck wrecks_volume[] = {
     {"SUPERBLOCK_COPY", superblock_copy},
     {"SUPERBLOCK_DIFFERS", superblock_differs},
     {"SUPERBLOCK_BEHIND", superblock_behind},
+    {"SUPERBLOCK_LOST", superblock_lost},
+    {"SUPERBLOCK_SPREAD", superblock_spread},
+    {"VOLUME_SHRUNK", volume_shrunk},
     {"NEEDS_FSCK", needs_fsck},
     {"DAMAGE_MET", damage_met},
     {"CLAIM", claim},

@@ -9,12 +9,22 @@
 
 // ---- visiting ---------------------------------------------------------------------------------
 
-static void visit_own(const struct dlm_core *core, dlm_lock_visit *visit, void *context)
+// At the end of a bucket the cursor refers to no element, so the table may change.
+static struct table_link *next_link(struct table_cursor *cursor, dlm_visit_pause *pause,
+                                    void *context)
+{
+    if (pause && !cursor->next)
+        pause(context);
+    return table_next(cursor);
+}
+
+static void visit_own(const struct dlm_core *core, dlm_lock_visit *visit, dlm_visit_pause *pause,
+                      void *context)
 {
     struct table_cursor cursor = table_begin(&core->locks);
     struct table_link *link;
 
-    while ((link = table_next(&cursor))) {
+    while ((link = next_link(&cursor, pause, context))) {
         const struct core_lock *lock = CONTAINER_OF(link, struct core_lock, link);
         struct dlm_lock_info info = {
             .name = lock->name,
@@ -120,17 +130,23 @@ static void visit_resource(const struct core_resource *resource, dlm_lock_visit 
     }
 }
 
-void dlm_core_visit_locks(const struct dlm_core *core, dlm_lock_visit *visit, void *context)
+void dlm_core_visit_locks_pausing(const struct dlm_core *core, dlm_lock_visit *visit,
+                                  dlm_visit_pause *pause, void *context)
 {
     struct table_cursor cursor = table_begin(&core->files);
     struct table_link *link;
 
-    visit_own(core, visit, context);
-    while ((link = table_next(&cursor)))
+    visit_own(core, visit, pause, context);
+    while ((link = next_link(&cursor, pause, context)))
         visit_file(core, CONTAINER_OF(link, struct core_file, link), visit, context);
     cursor = table_begin(&core->resources);
-    while ((link = table_next(&cursor)))
+    while ((link = next_link(&cursor, pause, context)))
         visit_resource(CONTAINER_OF(link, struct core_resource, link), visit, context);
+}
+
+void dlm_core_visit_locks(const struct dlm_core *core, dlm_lock_visit *visit, void *context)
+{
+    dlm_core_visit_locks_pausing(core, visit, NULL, context);
 }
 
 void dlm_core_visit_notes(const struct dlm_core *core, dlm_lock_visit *visit, void *context)

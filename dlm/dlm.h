@@ -344,6 +344,11 @@ typedef void dlm_lock_visit(void *context, const struct dlm_lock_info *info);
 // This node's locks and ranges, then what it knows as a master, each in no particular order.
 // The visitor must not step the core.
 void dlm_core_visit_locks(const struct dlm_core *core, dlm_lock_visit *visit, void *context);
+// The same for very many locks: the core may be stepped during `pause`, which is called often. A
+// lock that exists throughout is visited, rarely twice.
+typedef void dlm_visit_pause(void *context);
+void dlm_core_visit_locks_pausing(const struct dlm_core *core, dlm_lock_visit *visit,
+                                  dlm_visit_pause *pause, void *context);
 // The notes that this node keeps as a shadow: `granted` is what the lock is at most.
 void dlm_core_visit_notes(const struct dlm_core *core, dlm_lock_visit *visit, void *context);
 

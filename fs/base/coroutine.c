@@ -24,6 +24,7 @@ enum {
     STACK_BYTES = 256 << 10, // touched pages only cost memory
     GUARD_BYTES = 4 << 10,
     POOL_MAX = 64, // unless scheduler_keep says otherwise
+    ITEMS_BEFORE_PAUSE = 64,
 };
 
 struct context {
@@ -51,6 +52,9 @@ TAILQ_HEAD(coroutine_list, coroutine);
 
 struct scheduler {
     struct coroutine_list ready;
+    struct coroutine_list postponed;      // paused after the end of the slice
+    bool (*is_slice_over)(void *context); // NULL outside scheduler_run_slice
+    void *slice_context;
     struct coroutine_list pool;
     size_t pool_count, pool_max;
     size_t alive;
@@ -219,6 +223,7 @@ struct scheduler *scheduler_new(void)
     struct scheduler *scheduler = calloc(1, sizeof(*scheduler));
     CHECK(scheduler != NULL);
     TAILQ_INIT(&scheduler->ready);
+    TAILQ_INIT(&scheduler->postponed);
     TAILQ_INIT(&scheduler->pool);
     scheduler->pool_max = POOL_MAX;
     return scheduler;
@@ -311,6 +316,15 @@ void scheduler_run(struct scheduler *scheduler)
     }
 }
 
+void scheduler_run_slice(struct scheduler *scheduler, bool (*is_over)(void *context), void *context)
+{
+    scheduler->is_slice_over = is_over;
+    scheduler->slice_context = context;
+    scheduler_run(scheduler);
+    scheduler->is_slice_over = NULL;
+    TAILQ_CONCAT(&scheduler->ready, &scheduler->postponed, link);
+}
+
 bool scheduler_has_ready(const struct scheduler *scheduler)
 {
     return !TAILQ_EMPTY(&scheduler->ready);
@@ -356,8 +370,17 @@ void coroutine_pause(struct scheduler *scheduler)
 {
     struct coroutine *self = scheduler->current;
     CHECK(self != NULL);
-    TAILQ_INSERT_TAIL(&scheduler->ready, self, link);
+    bool is_over =
+        scheduler->is_slice_over != NULL && scheduler->is_slice_over(scheduler->slice_context);
+    struct coroutine_list *list = is_over ? &scheduler->postponed : &scheduler->ready;
+    TAILQ_INSERT_TAIL(list, self, link);
     leave_to_main(scheduler, self, false);
+}
+
+void coroutine_pause_in_loop(struct scheduler *scheduler, size_t index)
+{
+    if (index % ITEMS_BEFORE_PAUSE == ITEMS_BEFORE_PAUSE - 1 && scheduler->current != NULL)
+        coroutine_pause(scheduler);
 }
 
 // --- wait queues -----------------------------------------------------------------------------

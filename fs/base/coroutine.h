@@ -24,6 +24,11 @@ void scheduler_free(struct scheduler *scheduler);
 // Runs what is ready until nothing is. Called by the event loop after each batch of events, and
 // never from inside a coroutine.
 void scheduler_run(struct scheduler *scheduler);
+// The same, but once `is_over` answers true, a coroutine that pauses continues only in the next
+// call, so that the event loop gets a turn. Nothing else is postponed: a coroutine that was woken
+// still runs before the next event.
+void scheduler_run_slice(struct scheduler *scheduler, bool (*is_over)(void *context),
+                         void *context);
 bool scheduler_has_ready(const struct scheduler *scheduler);
 // How many coroutines are alive, the ready and the waiting.
 size_t scheduler_alive(const struct scheduler *scheduler);
@@ -46,8 +51,12 @@ const void *coroutine_local(const struct scheduler *scheduler);
 void coroutine_wait(struct scheduler *scheduler);
 // Makes a waiting coroutine ready. It must be waiting and not be woken twice.
 void coroutine_wake(struct scheduler *scheduler, struct coroutine *coroutine);
-// Lets the others that are ready run first, then goes on: for long work (rule P4).
+// Lets the others that are ready run first, then goes on: for long work (rule P4). Event callbacks
+// may run meanwhile, as during any wait.
 void coroutine_pause(struct scheduler *scheduler);
+// For a loop over many cheap items: pauses after every 64th. `index` counts from 0. Does nothing
+// outside a coroutine.
+void coroutine_pause_in_loop(struct scheduler *scheduler, size_t index);
 
 // Coroutines that wait for one condition, in order of arrival. Recheck the condition after a wait.
 struct wait_queue {

@@ -22,8 +22,10 @@
 #include "fs/base/timer_heap.h"
 
 enum {
-    AWAKE_NS = 50000, // about what two wake-ups take
-    LOOK_NS = 10000,  // for as long may descriptors and timers wait beside posts
+    AWAKE_NS = 50000,   // about what two wake-ups take
+    LOOK_NS = 10000,    // for as long may descriptors and timers wait beside posts
+    SLICE_NS = 1000000, // after this, coroutines that pause wait for the next turn (rule P4)
+    CPU_SAMPLE_AGE_NS_MAX = 1000000,
 };
 
 struct event_environment {
@@ -38,9 +40,10 @@ struct event_environment {
     struct post_list posts;
     _Atomic bool is_asleep; // or about to: whoever posts wakes it
     _Atomic bool is_stopping;
-    bool may_stay_awake, stays_awake; // for a moment behind its work
-    uint64_t looked_ns;               // at descriptors and timers
-    uint64_t turn_began_ns;           // first callback of this turn; 0: none yet
+    bool may_stay_awake, stays_awake;          // for a moment behind its work
+    uint64_t looked_ns;                        // at descriptors and timers
+    uint64_t turn_began_ns;                    // first callback of this turn; 0: none yet
+    uint64_t cpu_sample_ns, cpu_sampled_at_ns; // the thread's CPU time, and when it was read
     struct environment_event_counters counters;
     struct random random;
 };
@@ -70,19 +73,46 @@ uint64_t environment_event_now_ns(void)
     return clock_ns(CLOCK_BOOTTIME);
 }
 
+// Reading the CPU clock is a system call, which would cost as much as a short turn.
 static void turn_begin(struct event_environment *self)
 {
-    if (self->turn_began_ns == 0)
-        self->turn_began_ns = environment_event_now_ns();
+    if (self->turn_began_ns != 0)
+        return;
+    self->turn_began_ns = environment_event_now_ns();
+    if (self->turn_began_ns - self->cpu_sampled_at_ns > CPU_SAMPLE_AGE_NS_MAX) {
+        self->cpu_sample_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
+        self->cpu_sampled_at_ns = self->turn_began_ns;
+    }
+}
+
+static void raise_maximum(_Atomic uint64_t *maximum, uint64_t value)
+{
+    if (value > atomic_load_explicit(maximum, memory_order_relaxed))
+        atomic_store_explicit(maximum, value, memory_order_relaxed);
+}
+
+static void measure_slice(struct event_environment *self)
+{
+    struct environment_event_counters *counters = &self->counters;
+    uint64_t us = (environment_event_now_ns() - self->turn_began_ns) / 1000;
+    raise_maximum(&counters->core_slice_us_max, us);
+    if (us <= atomic_load_explicit(&counters->core_slice_cpu_us_max, memory_order_relaxed))
+        return;
+    uint64_t cpu_us = (clock_ns(CLOCK_THREAD_CPUTIME_ID) - self->cpu_sample_ns) / 1000;
+    raise_maximum(&counters->core_slice_cpu_us_max, cpu_us < us ? cpu_us : us);
+}
+
+static bool is_slice_over(void *context)
+{
+    const struct event_environment *self = context;
+    return environment_event_now_ns() - self->turn_began_ns >= SLICE_NS;
 }
 
 static void turn_end(struct event_environment *self)
 {
     turn_begin(self);
-    scheduler_run(self->environment.scheduler);
-    uint64_t us = (environment_event_now_ns() - self->turn_began_ns) / 1000;
-    if (us > atomic_load_explicit(&self->counters.core_slice_us_max, memory_order_relaxed))
-        atomic_store_explicit(&self->counters.core_slice_us_max, us, memory_order_relaxed);
+    scheduler_run_slice(self->environment.scheduler, is_slice_over, self);
+    measure_slice(self);
     atomic_fetch_add_explicit(&self->counters.turns, 1, memory_order_relaxed);
     self->turn_began_ns = 0;
 }
@@ -318,7 +348,8 @@ static void look(struct event_environment *self, int how)
 
 static bool has_work(const struct event_environment *self)
 {
-    return !post_list_is_empty(&self->posts) || self->turn_began_ns != 0;
+    return !post_list_is_empty(&self->posts) || self->turn_began_ns != 0 ||
+           scheduler_has_ready(self->environment.scheduler);
 }
 
 static void stay_awake(struct event_environment *self, uint64_t until_ns)
@@ -359,8 +390,10 @@ static void wait_for_work(struct event_environment *self)
 void environment_event_run(struct environment *environment)
 {
     struct event_environment *self = event_environment(environment);
-    turn_end(self); // what was made ready before the loop began
-    while (!atomic_load_explicit(&self->is_stopping, memory_order_acquire)) {
+    self->cpu_sampled_at_ns = 0; // the last sample may be another thread's
+    turn_end(self);              // what was made ready before the loop began
+    while (!atomic_load_explicit(&self->is_stopping, memory_order_acquire) ||
+           scheduler_has_ready(environment->scheduler)) {
         wait_for_work(self);
         posts_run(self);
         turn_end(self);
@@ -385,4 +418,5 @@ void environment_event_slice_reset(struct environment *environment)
 {
     struct event_environment *self = event_environment(environment);
     atomic_store_explicit(&self->counters.core_slice_us_max, 0, memory_order_relaxed);
+    atomic_store_explicit(&self->counters.core_slice_cpu_us_max, 0, memory_order_relaxed);
 }

@@ -29,7 +29,8 @@ struct environment *environment_event_new(struct scheduler *scheduler);
 // No watch may be left; armed timers are forgotten.
 void environment_event_free(struct environment *environment);
 
-// Turns until environment_event_stop. Returns after the turn in which it was called.
+// Turns until environment_event_stop. Returns after the turn in which it was called, or, if a
+// coroutine has paused, once none is ready.
 void environment_event_run(struct environment *environment);
 // Any thread.
 void environment_event_stop(struct environment *environment);
@@ -64,6 +65,8 @@ void environment_event_unwatch(struct environment_watch *watch);
 struct environment_event_counters {
     _Atomic uint64_t turns;             // of the loop
     _Atomic uint64_t core_slice_us_max; // longest turn, from its first callback on (P4)
+    // The same in CPU time of the thread, which a busy host does not distort. Up to 1 ms too high.
+    _Atomic uint64_t core_slice_cpu_us_max;
     _Atomic uint64_t posts;
 };
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "dlm/dlm.h"
+#include "fs/base/coroutine.h"
 #include "fs/base/environment_event.h"
 #include "fs/base/error.h"
 #include "fs/base/text.h"
@@ -100,6 +101,7 @@ static void add_counters(struct status_source *source, struct json_object *resul
     add_metadata_counters(source->volume, counters);
     status_add_number(counters, "core_turns", atomic_load(&core->turns));
     status_add_number(counters, "core_slice_us_max", atomic_load(&core->core_slice_us_max));
+    status_add_number(counters, "core_slice_cpu_us_max", atomic_load(&core->core_slice_cpu_us_max));
     status_add_number(counters, "log_lines_dropped", log_daemon_dropped(source->log));
     json_object_object_add(result, "counters", counters);
 }
@@ -229,6 +231,8 @@ struct lock_list {
     size_t count;
     bool with_cached;      // also what is merely kept and not waited for by anybody
     uint32_t self_node_id; // known once a lock of this node was seen
+    struct scheduler *scheduler;
+    size_t step_count;
 };
 
 // A row, or NULL when there are enough.
@@ -296,6 +300,12 @@ static void add_lock(void *context, const struct dlm_lock_info *info)
         status_add_text(row, "held_for", info->is_dead ? "dead node" : "unknown dead holder");
 }
 
+static void pause_listing(void *context)
+{
+    struct lock_list *list = context;
+    coroutine_pause_in_loop(list->scheduler, list->step_count++);
+}
+
 static void add_file(void *context, uint64_t inode, int flags)
 {
     static const char *const access[] = {"read", "write", "both", ""};
@@ -313,8 +323,10 @@ static int handle_locks(struct status_source *source, struct json_object *argume
     (void)why;
     list.with_cached =
         json_object_object_get_ex(arguments, "all", &all) && json_object_get_boolean(all);
+    list.scheduler = source->volume->scheduler;
     if (source->locks != NULL)
-        dlm_core_visit_locks(dlm_service_core(source->locks), add_lock, &list);
+        dlm_core_visit_locks_pausing(dlm_service_core(source->locks), add_lock, pause_listing,
+                                     &list);
     if (source->fuse != NULL)
         fuse_server_visit_files(source->fuse, add_file, &list);
     json_object_object_add(result, "locks", list.rows);

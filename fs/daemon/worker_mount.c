@@ -7,6 +7,7 @@
 
 #include "dlm/dlm.h"
 #include "fs/base/cleanup.h"
+#include "fs/base/coroutine.h"
 #include "fs/base/environment_event.h"
 #include "fs/base/memory.h"
 #include "fs/base/text.h"
@@ -79,6 +80,7 @@ static uint64_t find_deleted_file(const struct worker_mount *mount)
         if (operation_get_attributes(mount->volume, list.numbers[i], &now) == 0 &&
             now.stat.st_nlink == 0)
             found = list.numbers[i];
+        coroutine_pause_in_loop(mount->volume->scheduler, i);
     }
     free(list.numbers);
     return found;

@@ -7,6 +7,7 @@
 #include "fs/base/coroutine.h"
 #include "fs/base/environment.h"
 #include "fs/base/error.h"
+#include "fs/base/hash_limit.h"
 #include "fs/base/log.h"
 #include "fs/base/sabotage.h"
 #include "fs/files/copy_on_write.h"
@@ -238,10 +239,20 @@ void inode_table_forget(struct volume *volume, struct cluster_lock *lock)
 
 // --- flushing ----------------------------------------------------------------------------------
 
+// One step of a walk over the table. The walk's reference keeps `open` in the table during a pause.
+static struct open_inode *leave_for_next(struct open_inode *open, size_t seen)
+{
+    coroutine_pause_in_loop(open->volume->scheduler, seen);
+    struct open_inode *next = open->by_number.next;
+    open_inode_put(open);
+    return next;
+}
+
 // In the order of the table: what is added meanwhile is the next round's.
 int inode_table_flush_all(struct inode_table *table)
 {
     struct open_inode *open, *next;
+    size_t seen = 0;
     int first_error = 0;
     if (table->volume->journal == NULL)
         return 0;
@@ -252,8 +263,7 @@ int inode_table_flush_all(struct inode_table *table)
             result = open_inode_flush_unlocked(open);
         if (first_error == 0)
             first_error = result;
-        next = open->by_number.next;
-        open_inode_put(open);
+        next = leave_for_next(open, seen++);
     }
     return first_error;
 }
@@ -297,6 +307,7 @@ static void settle_one(struct open_inode *open)
 bool inode_table_call_mapped_in(struct inode_table *table)
 {
     struct open_inode *open, *next;
+    size_t seen = 0;
     bool was_any = false;
     for (open = table->by_number; open != NULL; open = next) {
         struct volume *volume = open->volume;
@@ -305,8 +316,7 @@ bool inode_table_call_mapped_in(struct inode_table *table)
             was_any = true;
             page_loans_drop(&open->pages, volume->locks, open->number);
         }
-        next = open->by_number.next;
-        open_inode_put(open);
+        next = leave_for_next(open, seen++);
     }
     return was_any && volume_check(table->volume) == 0;
 }
@@ -314,34 +324,34 @@ bool inode_table_call_mapped_in(struct inode_table *table)
 void inode_table_settle(struct inode_table *table)
 {
     struct open_inode *open, *next;
+    size_t seen = 0;
     for (open = table->by_number; open != NULL; open = next) {
         open_inode_get(open);
         settle_one(open);
-        next = open->by_number.next;
-        open_inode_put(open);
+        next = leave_for_next(open, seen++);
     }
 }
 
 void inode_table_drain(struct inode_table *table)
 {
     struct open_inode *open, *next;
+    size_t seen = 0;
     for (open = table->by_number; open != NULL; open = next) {
         open_inode_get(open);
         open_inode_drain(open);
-        next = open->by_number.next;
-        open_inode_put(open);
+        next = leave_for_next(open, seen++);
     }
 }
 
 static void return_past_blocks(struct inode_table *table)
 {
     struct open_inode *open, *next;
+    size_t seen = 0;
     for (open = table->by_number; open != NULL; open = next) {
         open_inode_get(open);
         if (open->has_aside && !table->is_stopping)
             copy_on_write_return_past(open);
-        next = open->by_number.next;
-        open_inode_put(open);
+        next = leave_for_next(open, seen++);
     }
 }
 

@@ -15,6 +15,7 @@
 #include "fs/base/check.h"
 #include "fs/base/coroutine.h"
 #include "fs/base/error.h"
+#include "fs/base/hash_limit.h"
 #include "fs/base/log.h"
 #include "fs/base/sabotage.h"
 #include "fs/files/inode_free.h"
@@ -30,6 +31,8 @@
 enum {
     WORKERS_MAX = 2,
     BATCH_MAX = 8, // inodes made dead on disk together
+    // Each waiter's stack takes two of the 65530 mappings that a process may have by default.
+    WAITERS_MAX = 8192,
 };
 
 // An inode to be freed; in the queue, in a batch, or with a coroutine that waits for LOCK_OPEN.
@@ -39,6 +42,7 @@ struct doomed {
     uint64_t number, generation;
     struct cluster_lock *open_lock; // held EXCLUSIVE while in a batch
     struct coroutine *waiter;
+    UT_hash_handle by_number; // while it waits
 };
 
 TAILQ_HEAD(doomed_list, doomed);
@@ -46,7 +50,8 @@ TAILQ_HEAD(doomed_list, doomed);
 struct reaper {
     struct volume *volume;
     struct doomed_list queue;
-    struct doomed_list waiting;
+    struct doomed *waiting;    // by number
+    struct doomed_list parked; // would wait, but WAITERS_MAX others do
     unsigned worker_count, waiter_count;
     uint64_t added_count, handled_count; // ever in the queue; freed, given up or left to a waiter
     bool is_stopping;
@@ -60,7 +65,7 @@ struct reaper *reaper_new(struct volume *volume)
     CHECK(reaper != NULL);
     reaper->volume = volume;
     TAILQ_INIT(&reaper->queue);
-    TAILQ_INIT(&reaper->waiting);
+    TAILQ_INIT(&reaper->parked);
     wait_queue_init(&reaper->ended);
     wait_queue_init(&reaper->progressed);
     return reaper;
@@ -69,7 +74,7 @@ struct reaper *reaper_new(struct volume *volume)
 void reaper_free(struct reaper *reaper)
 {
     CHECK(reaper->worker_count == 0 && reaper->waiter_count == 0);
-    CHECK(TAILQ_EMPTY(&reaper->queue));
+    CHECK(TAILQ_EMPTY(&reaper->queue) && TAILQ_EMPTY(&reaper->parked));
     free(reaper);
 }
 
@@ -147,39 +152,51 @@ static void ended(struct reaper *reaper, unsigned *count)
     wait_queue_wake_all(reaper->volume->scheduler, &reaper->ended);
 }
 
-static void wait_and_reap(void *argument)
+static bool is_waiting(const struct reaper *reaper, uint64_t number)
 {
-    struct doomed *doomed = argument;
+    const struct doomed *doomed;
+    HASH_FIND(by_number, reaper->waiting, &number, sizeof(number), doomed);
+    return doomed != NULL;
+}
+
+static void wait_and_reap_one(struct doomed *doomed)
+{
     struct reaper *reaper = doomed->reaper;
     int result = -ECANCELED;
     doomed->waiter = coroutine_current(reaper->volume->scheduler);
     if (!reaper->is_stopping)
         result = cluster_lock_acquire(doomed->open_lock, LOCK_EXCLUSIVE, 0);
     doomed->waiter = NULL;
-    TAILQ_REMOVE(&reaper->waiting, doomed, link);
+    HASH_DELETE(by_number, reaper->waiting, doomed);
     if (result == 0) {
         reap(reaper->volume, &doomed, 1);
     } else {
         cluster_lock_put(doomed->open_lock);
         free(doomed);
     }
-    ended(reaper, &reaper->waiter_count);
 }
 
-static bool is_waiting(const struct reaper *reaper, uint64_t number)
+static void wait_and_reap(void *argument)
 {
-    const struct doomed *doomed;
-    TAILQ_FOREACH (doomed, &reaper->waiting, link) {
-        if (doomed->number == number)
-            return true;
+    struct doomed *doomed = argument;
+    struct reaper *reaper = doomed->reaper;
+    wait_and_reap_one(doomed);
+    for (size_t i = 0; (doomed = TAILQ_FIRST(&reaper->parked)) != NULL; i++) {
+        TAILQ_REMOVE(&reaper->parked, doomed, link);
+        wait_and_reap_one(doomed);
+        coroutine_pause_in_loop(reaper->volume->scheduler, i);
     }
-    return false;
+    ended(reaper, &reaper->waiter_count);
 }
 
 static void start_waiting(struct doomed *doomed)
 {
     struct reaper *reaper = doomed->reaper;
-    TAILQ_INSERT_TAIL(&reaper->waiting, doomed, link);
+    HASH_ADD(by_number, reaper->waiting, number, sizeof(doomed->number), doomed);
+    if (reaper->waiter_count >= WAITERS_MAX) {
+        TAILQ_INSERT_TAIL(&reaper->parked, doomed, link);
+        return;
+    }
     reaper->waiter_count++;
     coroutine_start(reaper->volume->scheduler, "wait to free an inode", wait_and_reap, doomed);
 }
@@ -197,8 +214,9 @@ static struct doomed *take_one(struct reaper *reaper)
 {
     struct volume *volume = reaper->volume;
     struct doomed *doomed;
-    while ((doomed = TAILQ_FIRST(&reaper->queue)) != NULL) {
+    for (size_t i = 0; (doomed = TAILQ_FIRST(&reaper->queue)) != NULL; i++) {
         TAILQ_REMOVE(&reaper->queue, doomed, link);
+        coroutine_pause_in_loop(volume->scheduler, i);
         // Whoever closes it here adds it again.
         if (open_inode_find(volume, doomed->number) != NULL || is_waiting(reaper, doomed->number)) {
             free(doomed);
@@ -224,7 +242,7 @@ static void work(void *argument)
 {
     struct reaper *reaper = argument;
     struct doomed *batch[BATCH_MAX];
-    size_t count;
+    size_t count, freed = 0;
     do {
         count = 0;
         while (count < BATCH_MAX && (batch[count] = take_one(reaper)) != NULL)
@@ -232,6 +250,8 @@ static void work(void *argument)
         if (count > 0)
             reap(reaper->volume, batch, count);
         handled(reaper, count);
+        for (size_t i = 0; i < count; i++)
+            coroutine_pause_in_loop(reaper->volume->scheduler, freed++);
     } while (count > 0);
     ended(reaper, &reaper->worker_count);
 }
@@ -268,9 +288,9 @@ bool reaper_catch_up(struct reaper *reaper)
 
 void reaper_stop(struct reaper *reaper)
 {
-    struct doomed *doomed;
+    struct doomed *doomed, *next;
     reaper->is_stopping = true;
-    TAILQ_FOREACH (doomed, &reaper->waiting, link) {
+    HASH_ITER (by_number, reaper->waiting, doomed, next) {
         if (doomed->waiter != NULL)
             cluster_lock_interrupt(doomed->open_lock, doomed->waiter, -ECANCELED);
     }

@@ -2,8 +2,8 @@
 #include "fs/fuse/fuse_remains.h"
 
 #include <stdlib.h>
-#include <uthash.h>
 
+#include "fs/base/hash_limit.h"
 #include "fs/base/memory.h"
 #include "fs/structures/attributes.h"
 

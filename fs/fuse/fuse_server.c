@@ -169,11 +169,12 @@ static void wind_down(void *argument)
         fuse_handles_note_current_pages(server);
     }
     // After an abort, or for the next worker; the kernel releases every handle before it unmounts.
-    while ((handle = LIST_FIRST(&server->handles)) != NULL) {
+    for (size_t i = 0; (handle = LIST_FIRST(&server->handles)) != NULL; i++) {
         if (server->keeps_mount)
             fuse_handle_leave_open(server, handle);
         else
             fuse_handle_release(server, handle);
+        coroutine_pause_in_loop(server->volume->scheduler, i);
     }
     environment_timer_disarm(server->volume->environment, &server->gate_timer);
     environment_timer_disarm(server->volume->environment, &server->patrol_timer);

@@ -169,7 +169,7 @@ static void resume_group(struct resumption *resumption, struct group *group)
 static void resume_groups(void *argument)
 {
     struct resumption *resumption = argument;
-    while (resumption->next < resumption->count) {
+    for (size_t done = 0; resumption->next < resumption->count; done++) {
         struct group group = {resumption->server, &resumption->records[resumption->next], NULL, 1};
         while (resumption->next + group.count < resumption->count &&
                group.records[group.count]->resume.inode == group.records[0]->resume.inode)
@@ -178,6 +178,7 @@ static void resume_groups(void *argument)
         group.files = memory_new(group.count * sizeof(*group.files));
         resume_group(resumption, &group);
         free(group.files);
+        coroutine_pause_in_loop(resumption->server->volume->scheduler, done);
     }
     resumption->running--;
     wait_queue_wake_all(resumption->server->volume->scheduler, &resumption->ended);

@@ -7,6 +7,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/environment.h"
+#include "fs/base/hash_limit.h"
 #include "fs/base/text.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/interruptible.h"

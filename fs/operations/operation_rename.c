@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/base/coroutine.h"
 #include "fs/base/error.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"
@@ -85,6 +86,7 @@ static int is_below(struct volume *volume, uint64_t directory, uint64_t ancestor
             return result;
         directory = inode_parent(&inode);
         live_inode_release(&inode, &set);
+        coroutine_pause_in_loop(volume->scheduler, depth);
     }
     return directory == ancestor;
 }

@@ -15,6 +15,7 @@
 #include "fs/base/block_device.h"
 #include "fs/base/check.h"
 #include "fs/base/error.h"
+#include "fs/base/hash_limit.h"
 #include "fs/base/lamport.h"
 #include "fs/base/memory.h"
 #include "fs/structures/block_pool.h"

@@ -46,9 +46,11 @@ static void print_mount(struct json_object *info)
     printf("%-14s %llu reads, %llu writes without the core; %llu and %llu through it\n", "I/O",
            tool_number(counters, "lane_reads"), tool_number(counters, "lane_writes"),
            tool_number(counters, "core_reads"), tool_number(counters, "core_writes"));
-    printf("%-14s %llu served, %llu under way, %llu open files, longest slice %llu us\n", "core",
-           tool_number(counters, "core_requests"), tool_number(counters, "requests_alive"),
-           tool_number(counters, "handles"), tool_number(counters, "core_slice_us_max"));
+    printf("%-14s %llu served, %llu under way, %llu open files, longest slice %llu us (CPU: %llu "
+           "us)\n",
+           "core", tool_number(counters, "core_requests"), tool_number(counters, "requests_alive"),
+           tool_number(counters, "handles"), tool_number(counters, "core_slice_us_max"),
+           tool_number(counters, "core_slice_cpu_us_max"));
 }
 
 int tool_info(const struct tool_verb *verb, int argc, char **argv)

@@ -12,6 +12,12 @@
 //   ioctl(to, LUNFS_IOC_CLONE_PART, &{token, group});    for each target; nothing happens yet
 //   ioctl(to, LUNFS_IOC_CLONE_GROUP, &group);            on any of them
 //
+// LUNFS_IOC_CLONE_ADD is like LUNFS_IOC_CLONE_PART, and the target also gets the access and
+// modification time that its source has at that moment; the caller must own the target or be root.
+// After either, both files may be closed, except the source that names the group and the target
+// that will start it. E2BIG: the group has LUNFS_CLONE_FILES_MAX targets. ENFILE: all groups of the
+// mount together have twice as many.
+//
 // A token is good until `from` is closed. Errors: EBADF (not open for that), EINVAL (no such token
 // on this mount, or a target is a source), EPERM, ENOSPC, EDQUOT, EIO; ENOTTY where there are no
 // clones.
@@ -26,6 +32,8 @@ struct lunfs_usage {
     uint64_t shared_bytes;    // other files have these blocks, too
 };
 
+enum { LUNFS_CLONE_FILES_MAX = 120000 };
+
 struct lunfs_clone_part {
     uint64_t source, group; // tokens
 };
@@ -35,3 +43,4 @@ struct lunfs_clone_part {
 #define LUNFS_IOC_CLONE_PART   _IOW(0xec, 3, struct lunfs_clone_part)
 #define LUNFS_IOC_CLONE_GROUP  _IOW(0xec, 4, uint64_t)
 #define LUNFS_IOC_USAGE        _IOR(0xec, 5, struct lunfs_usage)
+#define LUNFS_IOC_CLONE_ADD    _IOW(0xec, 6, struct lunfs_clone_part)

@@ -2,7 +2,9 @@
 #include "fs/files/inode_locks.h"
 
 #include <stdlib.h>
+#include <string.h>
 
+#include "fs/base/coroutine.h"
 #include "fs/base/memory.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
@@ -15,21 +17,61 @@ static int compare(const void *a, const void *b)
     return x->number < y->number ? -1 : x->number > y->number;
 }
 
+static size_t at_most(size_t value, size_t limit)
+{
+    return value < limit ? value : limit;
+}
+
+// Merges each two neighbouring sorted runs of `width` numbers.
+static void merge_runs(struct scheduler *scheduler, const uint64_t *from, uint64_t *to,
+                       size_t count, size_t width)
+{
+    for (size_t first = 0; first < count; first += 2 * width) {
+        size_t middle = at_most(first + width, count), end = at_most(middle + width, count);
+        for (size_t i = first, left = first, right = middle; i < end; i++) {
+            bool takes_left = left < middle && (right == end || from[left] <= from[right]);
+            to[i] = takes_left ? from[left++] : from[right++];
+            coroutine_pause_in_loop(scheduler, i);
+        }
+    }
+}
+
+// A sorted copy. qsort(3) cannot pause, and there may be half a million numbers.
+static uint64_t *sorted_copy(struct scheduler *scheduler, const uint64_t *numbers, size_t count)
+{
+    uint64_t *sorted = memory_resize(NULL, count + 1, sizeof(*sorted));
+    uint64_t *spare = memory_resize(NULL, count + 1, sizeof(*spare));
+    memcpy(sorted, numbers, count * sizeof(*sorted));
+    for (size_t width = 1; width < count; width *= 2) {
+        uint64_t *merged = spare;
+        merge_runs(scheduler, sorted, merged, count, width);
+        spare = sorted;
+        sorted = merged;
+    }
+    free(spare);
+    return sorted;
+}
+
 // Sorted, each number once.
 static void list(struct inode_locks *locks, const uint64_t *numbers, size_t count)
 {
-    locks->locks = memory_new((count + 1) * sizeof(*locks->locks));
-    for (size_t i = 0; i < count; i++)
-        locks->locks[i] = (struct inode_lock){.number = numbers[i], .uses = 1};
-    qsort(locks->locks, count, sizeof(*locks->locks), compare);
-    locks->count = count > 0;
-    for (size_t i = 1; i < count; i++) {
-        struct inode_lock *last = &locks->locks[locks->count - 1];
-        if (locks->locks[i].number == last->number)
-            last->uses++;
+    struct scheduler *scheduler = locks->volume->scheduler;
+    uint64_t *sorted = sorted_copy(scheduler, numbers, count);
+    locks->locks = memory_resize(NULL, count + 1, sizeof(*locks->locks));
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0 && sorted[i] == sorted[i - 1])
+            locks->locks[locks->count - 1].uses++;
         else
-            locks->locks[locks->count++] = locks->locks[i];
+            locks->locks[locks->count++] = (struct inode_lock){.number = sorted[i], .uses = 1};
+        coroutine_pause_in_loop(scheduler, i);
     }
+    free(sorted);
+}
+
+static struct inode_lock *find(const struct inode_locks *locks, uint64_t number)
+{
+    struct inode_lock key = {.number = number};
+    return bsearch(&key, locks->locks, locks->count, sizeof(*locks->locks), compare);
 }
 
 static int take(struct inode_locks *locks, struct inode_lock *lock)
@@ -60,26 +102,34 @@ int inode_locks_acquire(struct inode_locks *locks, struct volume *volume, const 
     if (result != 0)
         return result;
     list(locks, numbers, count);
-    for (size_t i = 0; i < locks->count && result == 0; i++)
+    for (size_t i = 0; i < locks->count && result == 0; i++) {
         result = take(locks, &locks->locks[i]);
+        coroutine_pause_in_loop(volume->scheduler, i);
+    }
     if (result != 0)
         inode_locks_release(locks);
     return result;
 }
 
+unsigned inode_locks_uses(const struct inode_locks *locks, uint64_t number)
+{
+    const struct inode_lock *lock = find(locks, number);
+    return lock != NULL ? lock->uses : 0;
+}
+
 void inode_locks_drop(struct inode_locks *locks, uint64_t number)
 {
-    struct inode_lock key = {.number = number};
-    struct inode_lock *lock =
-        bsearch(&key, locks->locks, locks->count, sizeof(*locks->locks), compare);
+    struct inode_lock *lock = find(locks, number);
     if (lock != NULL && --lock->uses == 0)
         let_go(lock);
 }
 
 void inode_locks_release(struct inode_locks *locks)
 {
-    for (size_t i = locks->count; i > 0; i--)
+    for (size_t i = locks->count; i > 0; i--) {
         let_go(&locks->locks[i - 1]);
+        coroutine_pause_in_loop(locks->volume->scheduler, i - 1);
+    }
     free(locks->locks);
     locks->locks = NULL;
     freeze_leave(locks->volume->freeze);

@@ -23,7 +23,9 @@ struct inode_locks {
 // named several times. 0, or an error with nothing held.
 int inode_locks_acquire(struct inode_locks *locks, struct volume *volume, const uint64_t *numbers,
                         size_t count);
+// How often the number was named and not dropped since.
+unsigned inode_locks_uses(const struct inode_locks *locks, uint64_t number);
 // One use of the number less; with the last one its lock goes.
 void inode_locks_drop(struct inode_locks *locks, uint64_t number);
-// All that are left.
+// All that are left. Pauses if there are many.
 void inode_locks_release(struct inode_locks *locks);

@@ -4,110 +4,117 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
 #include "fs/base/block_device.h"
-#include "fs/base/memory.h"
 #include "fs/control/clone_request.h"
-#include "fs/operations/clone_group.h"
+#include "fs/fuse/fuse_clone_group.h"
 #include "fs/volume/volume.h"
 
 // --- run: in a coroutine of the core -------------------------------------------------------------
 
-// Nobody guesses it: who has it had the file open.
+// Nobody guesses it: who has it had the file open. Its low bits say where the handle is found.
 static int run_name_source(struct fuse_request *request)
 {
     struct fuse_handle *handle = request->handle;
     if ((handle->flags & O_ACCMODE) == O_WRONLY)
         return -EBADF;
     while (handle->clone_token == 0) {
-        if (getrandom(&handle->clone_token, sizeof(handle->clone_token), 0) < 0)
+        uint64_t secret;
+        if (getrandom(&secret, sizeof(secret), 0) < 0)
             return -errno;
+        handle->clone_token = secret << FUSE_HANDLE_BUCKET_BITS | fuse_handle_bucket(handle->inode);
     }
     request->in.clone.source = handle->clone_token;
     return 0;
 }
 
-static const struct fuse_handle *find_source(struct fuse_server *server, uint64_t token)
+static struct fuse_handle *find_source(struct fuse_server *server, uint64_t token)
 {
-    const struct fuse_handle *handle;
-    LIST_FOREACH (handle, &server->handles, link) {
-        if (token != 0 && handle->clone_token == token)
+    struct fuse_handle *handle;
+    LIST_FOREACH (handle, &server->handle_buckets[token % FUSE_HANDLE_BUCKETS], bucket_link) {
+        if (token != 0 && handle->clone_token == token && !handle->is_lost)
             return handle;
     }
     return NULL;
 }
 
-static int check_target(struct fuse_request *request)
+// A clone is a write to its target, so it takes set-id bits and capabilities away. Waits.
+static int prepare_target(struct fuse_request *request)
 {
     if ((request->handle->flags & O_ACCMODE) == O_RDONLY)
         return -EBADF;
-    return find_source(request->server, request->in.clone.source) != NULL ? 0 : -EINVAL;
+    if (find_source(request->server, request->in.clone.source) == NULL)
+        return -EINVAL;
+    return fuse_request_drop_privileges(request);
 }
 
 // An ioctl changes nothing that the kernel knows of.
 static int run_clone(struct fuse_request *request)
 {
     struct volume *volume = request->server->volume;
-    int result = check_target(request);
+    int result = prepare_target(request);
     if (result != 0)
         return result;
-    uint64_t from = find_source(request->server, request->in.clone.source)->inode;
+    const struct fuse_handle *source = find_source(request->server, request->in.clone.source);
+    if (source == NULL)
+        return -EINVAL;
     request->changes_file = true;
-    result = operation_clone(volume, from, request->handle->file);
+    result = operation_clone(volume, source->inode, request->handle->file);
     if (result == 0)
         operation_recall(volume, request->handle->inode);
     return result;
 }
 
-static int run_join_group(struct fuse_request *request)
+static int join_group(struct fuse_request *request, bool keeps_times)
 {
-    int result = check_target(request);
+    struct fuse_server *server = request->server;
+    int result = prepare_target(request);
     if (result != 0)
         return result;
-    request->handle->clone_source = request->in.clone.source;
-    request->handle->clone_group = request->in.clone.group;
-    return 0;
+    const struct fuse_handle *source = find_source(server, request->in.clone.source);
+    struct fuse_handle *leader = find_source(server, request->in.clone.group);
+    if (source == NULL || leader == NULL)
+        return -EINVAL;
+    struct clone_pair pair = {source->inode, request->handle->inode, keeps_times};
+    result = fuse_clone_group_add(server, &leader->led_group, &pair);
+    if (result == 0)
+        request->handle->clone_group = request->in.clone.group;
+    return result;
 }
 
-// The group's pairs; how many there are. `pairs` may be NULL. -EINVAL if a source was closed.
-static int list_group(struct fuse_server *server, uint64_t group, struct clone_pair *pairs)
+static int run_join_group(struct fuse_request *request)
 {
-    const struct fuse_handle *to;
-    int count = 0;
-    LIST_FOREACH (to, &server->handles, link) {
-        if (group == 0 || to->clone_group != group)
-            continue;
-        const struct fuse_handle *from = find_source(server, to->clone_source);
-        if (from == NULL)
-            return -EINVAL;
-        if (pairs != NULL)
-            pairs[count] = (struct clone_pair){from->inode, to->inode};
-        count++;
-    }
-    return count;
+    return join_group(request, false);
 }
 
-// A target that is closed meanwhile is found again by its number, or not.
+// As for utimensat(2), only the owner and root may choose a file's times.
+static int run_join_group_with_times(struct fuse_request *request)
+{
+    struct attributes target;
+    int result = operation_get_attributes(request->server->volume, request->handle->inode, &target);
+    if (result != 0)
+        return result;
+    if (request->who.uid != 0 && request->who.uid != target.stat.st_uid)
+        return -EPERM;
+    return join_group(request, true);
+}
+
+// The group is taken from its leader first, which may be closed while the clones are made.
 static int run_clone_group(struct fuse_request *request)
 {
     struct fuse_server *server = request->server;
-    int count = list_group(server, request->in.clone.group, NULL);
-    if (count <= 0 || request->handle->clone_group != request->in.clone.group)
+    struct fuse_handle *leader = find_source(server, request->in.clone.group);
+    if (leader == NULL || leader->led_group == NULL ||
+        request->handle->clone_group != request->in.clone.group)
         return -EINVAL;
-    struct clone_pair *pairs = memory_new((size_t)count * sizeof(*pairs));
-    list_group(server, request->in.clone.group, pairs);
-    int result = operation_clone_group(server->volume, pairs, (size_t)count);
-    free(pairs);
+    struct fuse_clone_group *group = leader->led_group;
+    leader->led_group = NULL;
+    int result = fuse_clone_group_run(server, group);
     if (result == 0 && server->config.outlives_worker) // rule 55, for all targets at once
         result = operation_sync_volume(server->volume);
-    struct fuse_handle *to;
-    LIST_FOREACH (to, &server->handles, link) {
-        if (to->clone_group == request->in.clone.group)
-            to->clone_group = 0;
-    }
+    fuse_clone_group_free(server, group);
     return result;
 }
 
@@ -149,6 +156,9 @@ static const struct {
     {LUNFS_IOC_CLONE_PART,
      sizeof(struct lunfs_clone_part),
      {"clone part", run_join_group, reply_done, false, NULL}},
+    {LUNFS_IOC_CLONE_ADD,
+     sizeof(struct lunfs_clone_part),
+     {"clone add", run_join_group_with_times, reply_done, false, NULL}},
     {LUNFS_IOC_CLONE_GROUP,
      sizeof(uint64_t),
      {"clone group", run_clone_group, reply_done, false, NULL}},

@@ -16,6 +16,7 @@
 #include "fs/base/check.h"
 #include "fs/base/memory.h"
 #include "fs/files/open_file.h"
+#include "fs/fuse/fuse_clone_group.h"
 #include "fs/fuse/fuse_held_locks.h"
 #include "fs/volume/volume.h"
 
@@ -23,6 +24,8 @@ static const uint64_t sweep_period_ns = 500000000;
 
 // Requests that are under way may each open a file after the check.
 enum { FILES_RESERVE = 65536 };
+
+enum { SWEEP_HANDLES_PER_TURN = 4096 };
 
 static bool is_writable(const struct fuse_handle *handle)
 {
@@ -46,7 +49,7 @@ void fuse_handles_note_loss(void *context, uint64_t inode)
 {
     struct fuse_server *server = context;
     struct fuse_handle *handle;
-    LIST_FOREACH (handle, &server->handles, link) {
+    LIST_FOREACH (handle, &server->handle_buckets[fuse_handle_bucket(inode)], bucket_link) {
         if (handle->inode == inode && is_writable(handle))
             atomic_store(&handle->record->resume.has_volatile_changes, 1);
     }
@@ -55,6 +58,7 @@ void fuse_handles_note_loss(void *context, uint64_t inode)
 static void arm_sweep(struct fuse_server *server)
 {
     struct environment *environment = server->volume->environment;
+    server->sweep_saw_writer = true; // a sweep under way may have passed its bucket
     if (server->sweep_is_armed || !server->config.outlives_worker)
         return;
     server->sweep_is_armed = true;
@@ -62,17 +66,38 @@ static void arm_sweep(struct fuse_server *server)
                           environment_boot_ns(environment) + sweep_period_ns);
 }
 
+// How many handles the bucket has.
+static size_t sweep_bucket(struct fuse_server *server, uint32_t bucket)
+{
+    struct fuse_handle *handle;
+    size_t count = 0;
+    LIST_FOREACH (handle, &server->handle_buckets[bucket], bucket_link) {
+        fuse_handle_note_commit(server, handle);
+        server->sweep_saw_writer |= is_writable(handle);
+        count++;
+    }
+    return count;
+}
+
+// There may be a million handles, so a sweep takes several turns of the event loop (rule P4).
 void fuse_handles_sweep_timer(struct environment_timer *timer)
 {
     struct fuse_server *server =
         (struct fuse_server *)((char *)timer - offsetof(struct fuse_server, sweep_timer));
-    struct fuse_handle *handle;
-    server->sweep_is_armed = false;
-    LIST_FOREACH (handle, &server->handles, link) {
-        fuse_handle_note_commit(server, handle);
-        if (is_writable(handle))
-            arm_sweep(server);
+    struct environment *environment = server->volume->environment;
+    size_t seen = 0;
+    if (server->sweep_bucket == 0)
+        server->sweep_saw_writer = false;
+    while (server->sweep_bucket < FUSE_HANDLE_BUCKETS && seen < SWEEP_HANDLES_PER_TURN)
+        seen += sweep_bucket(server, server->sweep_bucket++);
+    if (server->sweep_bucket < FUSE_HANDLE_BUCKETS) {
+        environment_timer_arm(environment, timer, environment_boot_ns(environment) + 1);
+        return;
     }
+    server->sweep_bucket = 0;
+    server->sweep_is_armed = false;
+    if (server->sweep_saw_writer)
+        arm_sweep(server);
 }
 
 // Without a table each first write waits for a commit, which is slower and just as safe.
@@ -122,7 +147,7 @@ static int adopt_pages(struct fuse_server *server, const struct fuse_handle *han
                                        handle->old_pages_ctime_ns);
     if (result != 0)
         return result == -ESTALE ? 0 : result;
-    LIST_FOREACH (each, &server->handles, link) {
+    LIST_FOREACH (each, &server->handle_buckets[fuse_handle_bucket(handle->inode)], bucket_link) {
         if (each->node == handle->node)
             atomic_store(&each->may_have_old_pages, false);
     }
@@ -191,6 +216,8 @@ struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
     if (file != NULL)
         operation_note_opened(server->volume, file, handle->is_cached);
     LIST_INSERT_HEAD(&server->handles, handle, link);
+    LIST_INSERT_HEAD(&server->handle_buckets[fuse_handle_bucket(handle->inode)], handle,
+                     bucket_link);
     atomic_fetch_add_explicit(&server->handle_count, 1, memory_order_relaxed);
     if (is_writable(handle))
         arm_sweep(server);
@@ -245,6 +272,7 @@ struct fuse_handle *fuse_handle_new(struct fuse_request *request, struct open_fi
 
 static int close_file(struct fuse_server *server, struct fuse_handle *handle)
 {
+    fuse_clone_group_free(server, handle->led_group);
     if (handle->file == NULL)
         return 0;
     operation_note_closed(server->volume, handle->file, handle->is_cached);
@@ -254,6 +282,7 @@ static int close_file(struct fuse_server *server, struct fuse_handle *handle)
 static void unlist(struct fuse_server *server, struct fuse_handle *handle)
 {
     LIST_REMOVE(handle, link);
+    LIST_REMOVE(handle, bucket_link);
     atomic_fetch_sub_explicit(&server->handle_count, 1, memory_order_relaxed);
 }
 
@@ -291,7 +320,9 @@ void fuse_handles_note_current_pages(struct fuse_server *server)
 {
     struct fuse_handle *handle;
     struct attributes now;
+    size_t seen = 0;
     LIST_FOREACH (handle, &server->handles, link) {
+        coroutine_pause_in_loop(server->volume->scheduler, seen++);
         if (!handle->is_lost && (handle->flags & O_ACCMODE) == O_RDWR &&
             (!handle->may_have_old_pages || server->old_pages_are_gone) &&
             operation_get_attributes(server->volume, handle->inode, &now) == 0 &&

@@ -30,7 +30,7 @@ unsigned fuse_request_set_id_to_drop(const struct fuse_request *request, const s
 void fuse_handles_note_mode(struct fuse_server *server, uint64_t inode, mode_t mode)
 {
     struct fuse_handle *handle;
-    LIST_FOREACH (handle, &server->handles, link) {
+    LIST_FOREACH (handle, &server->handle_buckets[fuse_handle_bucket(inode)], bucket_link) {
         if (handle->inode == inode)
             atomic_store(&handle->has_set_id, has_set_id(mode));
     }
@@ -39,7 +39,7 @@ void fuse_handles_note_mode(struct fuse_server *server, uint64_t inode, mode_t m
 void fuse_handles_note_capability(struct fuse_server *server, uint64_t inode, bool has_capability)
 {
     struct fuse_handle *handle;
-    LIST_FOREACH (handle, &server->handles, link) {
+    LIST_FOREACH (handle, &server->handle_buckets[fuse_handle_bucket(inode)], bucket_link) {
         if (handle->inode == inode)
             atomic_store(&handle->has_capability, has_capability);
     }

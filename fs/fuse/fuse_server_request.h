@@ -34,10 +34,19 @@ struct fuse_recall;
 struct fuse_request;
 struct io_buffers;
 
+enum { FUSE_HANDLE_BUCKET_BITS = 14, FUSE_HANDLE_BUCKETS = 1 << FUSE_HANDLE_BUCKET_BITS };
+
+// Inode numbers are block numbers and often regularly spaced, so they are hashed.
+static inline uint32_t fuse_handle_bucket(uint64_t inode)
+{
+    return (uint32_t)(inode * 0x9e3779b97f4a7c15u >> (64 - FUSE_HANDLE_BUCKET_BITS));
+}
+
 // An open file of the mount. Made and freed on the core, used by lanes in between: the kernel sends
 // a handle's RELEASE after all its other requests were answered.
 struct fuse_handle {
     LIST_ENTRY(fuse_handle) link;
+    LIST_ENTRY(fuse_handle) bucket_link;
     uint64_t id; // names the handle to the kernel and the range locks; never reused
     struct fuse_file_record *record;
     uint64_t inode;
@@ -45,9 +54,10 @@ struct fuse_handle {
     struct open_file *file; // NULL: it was lost with an earlier incarnation, and answers EIO
     struct pass *pass;      // NULL: all data goes through the core
     int flags;              // open(2)'s
-    // The core's: names it to who makes a clone of it, or 0; and whose clone it is to become, with
-    // which others.
-    uint64_t clone_token, clone_source, clone_group;
+    // The core's: names it to who makes a clone of it, or 0; the group in which it is a target; and
+    // the group that is named by its token, or NULL.
+    uint64_t clone_token, clone_group;
+    struct fuse_clone_group *led_group;
     bool is_cached;       // the kernel keeps what it reads through it
     bool reads_anew;      // ... but not what it has from before
     bool took_locks;      // core: locks may have to be dropped at its release
@@ -221,6 +231,10 @@ struct fuse_server {
     // The core's alone:
     LIST_HEAD(, fuse_request) alive;
     LIST_HEAD(, fuse_handle) handles;
+    LIST_HEAD(, fuse_handle) handle_buckets[FUSE_HANDLE_BUCKETS]; // by fuse_handle_bucket
+    uint32_t sweep_bucket;                                        // where the sweep continues
+    bool sweep_saw_writer;
+    size_t clone_pair_count;  // in all groups
     uint32_t first_free_file; // no record before this one is free
     bool uses_receipt_table[FUSE_STATE_RECEIPT_TABLES];
     struct fuse_held_locks *held_locks;

@@ -2,6 +2,7 @@
 // Clones of several files as of one moment (docs/clones.md).
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -10,6 +11,7 @@ struct volume;
 // Inodes of regular files. That `to` is open is not needed, but keeps one without a name alive.
 struct clone_pair {
     uint64_t from, to;
+    bool keeps_times; // `to` gets the access and modification time of `from`
 };
 
 // As operation_clone for each pair, and at the same moment for all: a write that was complete

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "fs/base/block_device.h"
+#include "fs/base/coroutine.h"
 #include "fs/base/memory.h"
 #include "fs/base/sabotage.h"
 #include "fs/files/file_blocks.h"
@@ -163,7 +164,6 @@ static int clone_loaded(struct cloning *c)
 struct group {
     struct volume *volume;
     const struct clone_pair *pairs;
-    struct cloning *files; // one a pair
     size_t count;
     struct inode_locks locks;
 };
@@ -177,6 +177,7 @@ static int lock_all(struct group *group)
         numbers[2 * i] = group->pairs[i].from;
         numbers[2 * i + 1] = group->pairs[i].to;
         result = operation_call_pages_in(group->volume, group->pairs[i].from);
+        coroutine_pause_in_loop(group->volume->scheduler, i);
     }
     if (result == 0)
         result = inode_locks_acquire(&group->locks, group->volume, numbers, 2 * group->count);
@@ -184,16 +185,28 @@ static int lock_all(struct group *group)
     return result;
 }
 
+// A target that is named twice is also a source, or the target of another pair.
 static int check_pairs(const struct group *group)
 {
     for (size_t i = 0; i < group->count; i++) {
-        for (size_t k = 0; k < group->count; k++) {
-            if (group->pairs[i].to == group->pairs[k].from ||
-                (i != k && group->pairs[i].to == group->pairs[k].to))
-                return -EINVAL;
-        }
+        if (inode_locks_uses(&group->locks, group->pairs[i].to) != 1)
+            return -EINVAL;
+        coroutine_pause_in_loop(group->volume->scheduler, i);
     }
     return 0;
+}
+
+// The locks keep writers out, so the inodes need not stay loaded: each would pin a cache block.
+static int stop_pair(struct volume *volume, const struct clone_pair *pair)
+{
+    struct cloning c = {.is_loaded = false};
+    int result = load(&c, volume, pair->from, pair->to);
+    if (result == 0)
+        result = check_target(&c);
+    if (result == 0)
+        result = stop_writes(&c);
+    unload(&c);
+    return result;
 }
 
 // When it returns nobody writes to any of them: the moment.
@@ -201,13 +214,41 @@ static int stop_all(struct group *group)
 {
     int result = 0;
     for (size_t i = 0; i < group->count && result == 0; i++) {
-        struct cloning *c = &group->files[i];
-        result = load(c, group->volume, group->pairs[i].from, group->pairs[i].to);
-        if (result == 0)
-            result = check_target(c);
-        if (result == 0)
-            result = stop_writes(c);
+        result = stop_pair(group->volume, &group->pairs[i]);
+        coroutine_pause_in_loop(group->volume->scheduler, i);
     }
+    return result;
+}
+
+static int take_times(struct transaction *t, void *context)
+{
+    struct cloning *c = context;
+    struct attributes source;
+    operation_fill_attributes(&c->from, &source);
+    transaction_change_inode(t, &c->to);
+    inode_set_time(&c->to, INODE_ACCESSED, source.stat.st_atim);
+    inode_set_time(&c->to, INODE_MODIFIED, source.stat.st_mtim);
+    inode_set_time(&c->to, INODE_CHANGED, t->now);
+    return 0;
+}
+
+static int copy_times(struct cloning *c)
+{
+    struct transaction t;
+    transaction_init(&t, c->to.volume, c->to.number);
+    transaction_add_credits(&t, 1);
+    return transaction_run(&t, take_times, c);
+}
+
+static int clone_pair(struct volume *volume, const struct clone_pair *pair)
+{
+    struct cloning c = {.is_loaded = false};
+    int result = load(&c, volume, pair->from, pair->to);
+    if (result == 0)
+        result = clone_loaded(&c);
+    if (result == 0 && pair->keeps_times)
+        result = copy_times(&c);
+    unload(&c);
     return result;
 }
 
@@ -216,10 +257,10 @@ static int clone_all(struct group *group)
 {
     int result = 0;
     for (size_t i = 0; i < group->count && result == 0; i++) {
-        result = clone_loaded(&group->files[i]);
-        unload(&group->files[i]);
+        result = clone_pair(group->volume, &group->pairs[i]);
         inode_locks_drop(&group->locks, group->pairs[i].from);
         inode_locks_drop(&group->locks, group->pairs[i].to);
+        coroutine_pause_in_loop(group->volume->scheduler, i);
     }
     return result;
 }
@@ -234,27 +275,23 @@ int operation_clone_group(struct volume *volume, const struct clone_pair *pairs,
     }
     int result = transaction_check_writable(volume);
     if (result == 0)
-        result = check_pairs(&group);
-    if (result == 0)
         result = enable_clones(volume);
     if (result == 0)
         result = lock_all(&group);
     if (result != 0)
         return result;
-    group.files = memory_new((count + 1) * sizeof(*group.files));
-    result = stop_all(&group);
+    result = check_pairs(&group);
+    if (result == 0)
+        result = stop_all(&group);
     if (result == 0)
         result = clone_all(&group);
-    for (size_t i = 0; i < count; i++)
-        unload(&group.files[i]);
     inode_locks_release(&group.locks);
-    free(group.files);
     return result;
 }
 
 int operation_clone(struct volume *volume, uint64_t from, struct open_file *to)
 {
-    struct clone_pair pair = {from, to->inode->number};
+    struct clone_pair pair = {.from = from, .to = to->inode->number};
     return operation_clone_group(volume, &pair, 1);
 }
 

@@ -221,7 +221,7 @@ static void clone_pairs(struct ring2_client *client, struct pair pairs[2])
     struct clone_pair wanted[2];
     struct ring2_moment moment = {0, UINT64_MAX};
     for (int i = 0; i < 2; i++)
-        wanted[i] = (struct clone_pair){pairs[i].source->inode, pairs[i].made.inode};
+        wanted[i] = (struct clone_pair){.from = pairs[i].source->inode, .to = pairs[i].made.inode};
     int result = clone_beside_writer(client, pairs, wanted);
     if (!is_done(client, "two clones", result, 0))
         return;

@@ -285,6 +285,11 @@ tests/unit/test_operation_unnamed_SOURCES   := tests/unit/test_operation_unnamed
 tests/unit/test_operation_unnamed_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_unnamed_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_operation_clone
+tests/unit/test_operation_clone_SOURCES   := tests/unit/test_operation_clone.c $(OPERATION_WORLD)
+tests/unit/test_operation_clone_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_operation_clone_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_freeze
 tests/unit/test_freeze_SOURCES   := tests/unit/test_freeze.c $(OPERATION_WORLD)
 tests/unit/test_freeze_LIBRARIES := $(OPERATION_LIBRARIES)

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/fuse/fuse_clone_group.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+
+#include "fs/base/coroutine.h"
+#include "fs/base/memory.h"
+#include "fs/control/clone_request.h"
+#include "fs/fuse/fuse_server_request.h"
+#include "fs/volume/volume.h"
+
+enum { MOUNT_PAIRS_MAX = 2 * LUNFS_CLONE_FILES_MAX };
+
+struct open_pair {
+    struct open_file *from, *to;
+};
+
+struct fuse_clone_group {
+    struct clone_pair *pairs;
+    struct open_pair *files; // one for each pair
+    size_t count, capacity;
+};
+
+static void grow(struct fuse_clone_group *group)
+{
+    group->capacity = group->capacity == 0 ? 16 : 2 * group->capacity;
+    group->pairs = memory_resize(group->pairs, group->capacity, sizeof(*group->pairs));
+    group->files = memory_resize(group->files, group->capacity, sizeof(*group->files));
+}
+
+static int open_pair(struct volume *volume, const struct clone_pair *pair, struct open_pair *files)
+{
+    int result = operation_open(volume, pair->from, O_RDONLY, &files->from);
+    if (result != 0)
+        return result;
+    result = operation_open(volume, pair->to, O_RDONLY, &files->to);
+    if (result != 0)
+        operation_release(volume, files->from);
+    return result;
+}
+
+int fuse_clone_group_add(struct fuse_server *server, struct fuse_clone_group **group,
+                         const struct clone_pair *pair)
+{
+    struct open_pair files;
+    if (*group != NULL && (*group)->count == LUNFS_CLONE_FILES_MAX)
+        return -E2BIG;
+    if (server->clone_pair_count == MOUNT_PAIRS_MAX)
+        return -ENFILE;
+    int result = open_pair(server->volume, pair, &files);
+    if (result != 0)
+        return result;
+    if (*group == NULL)
+        *group = memory_new(sizeof(**group));
+    struct fuse_clone_group *self = *group;
+    if (self->count == self->capacity)
+        grow(self);
+    self->pairs[self->count] = *pair;
+    self->files[self->count++] = files;
+    server->clone_pair_count++;
+    return 0;
+}
+
+// The kernel does not know that an ioctl has changed the targets.
+int fuse_clone_group_run(struct fuse_server *server, const struct fuse_clone_group *group)
+{
+    struct volume *volume = server->volume;
+    int result = operation_clone_group(volume, group->pairs, group->count);
+    for (size_t i = 0; i < group->count && volume_check(volume) == 0; i++) {
+        operation_recall(volume, group->pairs[i].to);
+        coroutine_pause_in_loop(volume->scheduler, i);
+    }
+    return result;
+}
+
+void fuse_clone_group_free(struct fuse_server *server, struct fuse_clone_group *group)
+{
+    if (group == NULL)
+        return;
+    for (size_t i = 0; i < group->count; i++) {
+        operation_release(server->volume, group->files[i].from);
+        operation_release(server->volume, group->files[i].to);
+        server->clone_pair_count--;
+        coroutine_pause_in_loop(server->volume->scheduler, i);
+    }
+    free(group->pairs);
+    free(group->files);
+    free(group);
+}

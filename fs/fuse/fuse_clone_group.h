@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// The files that a program has named for clones of one moment (fs/control/clone_request.h). A group
+// keeps its files open, so the program needs no descriptor for each, and a file that is removed
+// meanwhile is still cloned. For the metadata thread only.
+#pragma once
+
+#include "fs/operations/clone_group.h"
+
+struct fuse_clone_group;
+struct fuse_server;
+
+// Creates `*group` if it is NULL. Both files of the pair are open on this node. 0; -E2BIG, -ENFILE
+// at the limits; the volume's failure. Does not wait.
+int fuse_clone_group_add(struct fuse_server *server, struct fuse_clone_group **group,
+                         const struct clone_pair *pair);
+// Makes the clones; as operation_clone_group. Waits.
+int fuse_clone_group_run(struct fuse_server *server, const struct fuse_clone_group *group);
+// Closes the files. NULL is allowed. Waits.
+void fuse_clone_group_free(struct fuse_server *server, struct fuse_clone_group *group);

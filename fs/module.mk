@@ -54,7 +54,7 @@ lunfsd_LDLIBS    := -lfuse3 -lseccomp -levent_core -ljson-c -laio -lcpg -lquorum
 
 PROGRAMS += lunfs
 lunfs_SOURCES   := $(wildcard fs/tool/*.c) mkfs/occupied.c
-lunfs_LIBRARIES := frontend fsck_image fsck_check fs_structures journal dlm format base
+lunfs_LIBRARIES := frontend vhd fsck_image fsck_check fs_structures journal dlm format base
 lunfs_LDLIBS    := -ljson-c -lblkid
 
 # Installation: DESTDIR for packages. mount(8), mkfs(8) and fsck(8) find the programs by these

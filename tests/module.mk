@@ -88,6 +88,7 @@ bench: packages
 	@BUILD=$(BUILD) tests/bench/bench
 	@BUILD=$(BUILD) tests/bench/exports
 	@BUILD=$(BUILD) tests/bench/growth
+	@BUILD=$(BUILD) tests/bench/slices
 	@BUILD=$(BUILD) tests/bench/machines
 	@BUILD=$(BUILD) tests/bench/moves
 	@BUILD=$(BUILD) tests/bench/restart

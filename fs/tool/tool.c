@@ -31,12 +31,12 @@ static const struct tool_verb verbs[] = {
      "  lunfs allocate /vm/disk.img 40G\n"
      "  lunfs allocate /vm/database.img 40G --zeroed    first writes as fast as any\n",
      tool_allocate},
-    {"clone", "FILE|DIRECTORY NEW",
+    {"clone", "FILE|DIRECTORY NEW [--timeout SECONDS]",
      "makes a new file that shares the blocks of another one, or a directory of such files",
      "  lunfs clone /vm/template.img /vm/guest1.img\n"
      "  lunfs clone /vm/templates /vm/guests     all files as of one moment\n",
      tool_clone},
-    {"snapshot", "create|list|revert|delete DIRECTORY|FILE [NAME]",
+    {"snapshot", "create|list|revert|delete DIRECTORY|FILE [NAME] [--force] [--timeout SECONDS]",
      "keeps the files of a directory, or one file, as they are at one moment",
      "  lunfs snapshot create /vm/guest1 before-update    without a name: the time\n"
      "  lunfs snapshot list /vm/guest1\n"

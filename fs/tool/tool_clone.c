@@ -10,82 +10,159 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/base/cleanup.h"
+#include "fs/base/descriptors.h"
 #include "fs/base/text.h"
 #include "fs/control/clone_request.h"
 #include "fs/tool/tool.h"
+#include "fs/tool/tool_attributes.h"
 #include "fs/tool/tool_clone_tree.h"
+#include "fs/tool/tool_path.h"
 
-static int fail(const char *file, const char *what)
+struct request {
+    const char *source;
+    struct tool_directory parent; // of the target
+    const char *name;
+    struct tool_locks locks;
+    struct text *why;
+};
+
+static bool fail(const struct request *request, const char *what, const char *cause)
 {
-    TEXT(why, 4600);
-    tool_clone_fail(&why, file, what);
-    return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    text_add(request->why, "%s: %s: %s", request->source, what, cause);
+    return false;
 }
 
 // --- a file --------------------------------------------------------------------------------------
 
-// A file without a name in the directory in which it will get one.
-static int make_unnamed(const char *target)
-{
-    TEXT(parent, 4096);
-    tool_clone_parent_of(target, &parent);
-    return open(parent.bytes, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-}
-
-static int give_name(int file, const char *target)
-{
-    TEXT(path, 64);
-    text_add(&path, "/proc/self/fd/%d", file);
-    return linkat(AT_FDCWD, path.bytes, AT_FDCWD, target, AT_SYMLINK_FOLLOW);
-}
-
-static int clone_open(const char *source, int from, const char *target, int to)
+static bool clone_open(const struct request *request, int from, int to)
 {
     uint64_t token;
-    struct stat found;
-    if (fstat(from, &found) != 0)
-        return fail(source, "cannot be looked at");
-    if (ioctl(from, LUNFS_IOC_CLONE_SOURCE, &token) != 0)
-        return fail(source, "cannot be cloned");
-    if (ioctl(to, LUNFS_IOC_CLONE, &token) != 0)
-        return fail(target, "cannot be made a clone");
-    if (tool_clone_take_attributes(to, &found) != 0)
-        return fail(target, "cannot be given owner and mode");
-    return give_name(to, target) != 0 ? fail(target, "cannot be given its name") : TOOL_EXIT_OK;
+    struct stat status;
+    if (ioctl(from, LUNFS_IOC_CLONE_SOURCE, &token) != 0 || ioctl(to, LUNFS_IOC_CLONE, &token) != 0)
+        return fail(request, "cannot clone it", tool_clone_error_text());
+    if (fstat(from, &status) != 0 || tool_attributes_drop_acls(to, false) != 0 ||
+        tool_attributes_copy(from, &status, to) != 0 || tool_attributes_set_times(to, &status) != 0)
+        return fail(request, "cannot copy its attributes", strerror(errno));
+    const struct tool_directory *parent = &request->parent;
+    struct tool_path_of_fd unnamed = tool_path_of_fd(to);
+    if (linkat(AT_FDCWD, unnamed.bytes, parent->fd, request->name, AT_SYMLINK_FOLLOW) != 0)
+        return tool_tree_fail(request->why, parent, request->name, "cannot create it");
+    return fsync(to) == 0 ||
+           tool_tree_fail(request->why, parent, request->name, "cannot write it to the LUN");
 }
 
-static int clone_file(const char *source, const char *target)
+static bool clone_file(const struct request *request, int found)
 {
-    int from = open(source, O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int from = open(tool_path_of_fd(found).bytes, O_RDONLY | O_CLOEXEC);
     if (from < 0)
-        return fail(source, "cannot be opened");
-    int to = make_unnamed(target);
-    int exit_code = to < 0 ? fail(target, "cannot be made") : clone_open(source, from, target, to);
-    if (to >= 0)
-        close(to);
-    close(from);
-    return exit_code;
+        return fail(request, "cannot open it", strerror(errno));
+    CLEANUP_CLOSE int to = openat(request->parent.fd, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+    if (to < 0)
+        return tool_tree_fail(request->why, &request->parent, request->name, "cannot create it");
+    return clone_open(request, from, to);
 }
 
 // --- a directory --------------------------------------------------------------------------------
 
-static int clone_directory(const char *source, const char *target)
+// A lock file that nobody holds was left by a clone that was killed.
+static bool clean_up_entry(void *context, const struct tool_directory *parent, const char *name,
+                           unsigned char type)
 {
-    TEXT(why, 4600);
-    if (tool_clone_tree(source, NULL, target, 0, &why))
-        return TOOL_EXIT_OK;
-    return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    const struct tool_locks without_waiting = {.timeout_s = 0};
+    struct stat status;
+    char partial[NAME_MAX + 1];
+    TEXT(ignored, 1);
+    (void)context;
+    if (type != DT_REG || !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK) ||
+        fstatat(parent->fd, name, &status, AT_SYMLINK_NOFOLLOW) != 0 || status.st_size != 0)
+        return true;
+    CLEANUP_CLOSE int lock = tool_lock_take(&without_waiting, parent, name, &ignored);
+    snprintf(partial, sizeof(partial), "%.*s" TOOL_CLONE_PARTIAL,
+             (int)(strlen(name) - strlen(TOOL_CLONE_LOCK)), name);
+    if (lock >= 0 && tool_tree_remove(parent, partial, false, &ignored))
+        unlinkat(parent->fd, name, 0);
+    return true;
+}
+
+static bool lock_source(struct request *request, const struct tool_clone *clone)
+{
+    return tool_locks_share_ancestors(&request->locks, clone->source, request->why) &&
+           tool_locks_share(&request->locks, clone->source, request->why) &&
+           tool_clone_survey(clone, &request->locks);
+}
+
+static bool clone_locked(struct request *request, const char *partial, int lock,
+                         const char *lock_name)
+{
+    const struct tool_directory *parent = &request->parent;
+    struct text *why = request->why;
+    TOOL_DIRECTORY(source);
+    TOOL_DIRECTORY(staged);
+    struct tool_clone clone = {.source = &source, .why = why};
+    return tool_clone_check_free(parent, request->name, why) &&
+           tool_tree_remove(parent, partial, false, why) &&
+           tool_tree_open(request->source, true, &source, why) && lock_source(request, &clone) &&
+           tool_tree_refresh(&source, why) && tool_clone_stage(parent, partial, &staged, why) &&
+           tool_clone_fill(&clone, &staged) && tool_lock_check(lock, parent, lock_name, why) &&
+           tool_clone_publish(&clone, &staged, request->name);
+}
+
+static bool clone_directory(struct request *request)
+{
+    const struct tool_directory *parent = &request->parent;
+    struct tool_clone_name partial = tool_clone_hidden_name(request->name, TOOL_CLONE_PARTIAL);
+    struct tool_clone_name lock_name = tool_clone_hidden_name(request->name, TOOL_CLONE_LOCK);
+    TEXT(ignored, 1);
+    descriptors_reserve(1); // raises the limit: each level of the tree takes descriptors
+    tool_tree_visit(parent, clean_up_entry, NULL, &ignored);
+    CLEANUP_CLOSE int lock = tool_lock_take(&request->locks, parent, lock_name.bytes, request->why);
+    if (lock < 0)
+        return false;
+    bool is_made = clone_locked(request, partial.bytes, lock, lock_name.bytes);
+    if (tool_lock_check(lock, parent, lock_name.bytes, &ignored) &&
+        tool_tree_remove(parent, partial.bytes, false, &ignored))
+        unlinkat(parent->fd, lock_name.bytes, 0);
+    return is_made;
+}
+
+// --- the verb ------------------------------------------------------------------------------------
+
+static bool clone_any(struct request *request)
+{
+    struct stat status;
+    CLEANUP_CLOSE int found = tool_path_open(request->source, request->why);
+    if (found < 0)
+        return false;
+    if (fstat(found, &status) != 0)
+        return fail(request, "cannot open it", strerror(errno));
+    if (!S_ISDIR(status.st_mode) && !S_ISREG(status.st_mode))
+        return fail(request, "cannot clone it", "not a regular file or a directory");
+    errno = EXDEV;
+    if (status.st_dev != request->parent.status.st_dev)
+        return fail(request, "cannot clone it", tool_clone_error_text());
+    if (!tool_clone_check_mount(&request->parent, request->why) ||
+        !tool_clone_check_free(&request->parent, request->name, request->why))
+        return false;
+    return S_ISDIR(status.st_mode) ? clone_directory(request) : clone_file(request, found);
 }
 
 int tool_clone(const struct tool_verb *verb, int argc, char **argv)
 {
     struct tool_options options;
-    struct stat found;
+    struct tool_path_parts target;
+    TEXT(why, TOOL_TREE_WHY_BYTES);
     int exit_code = tool_parse(verb, argc, argv, 2, 2, &options);
     if (exit_code >= 0)
         return exit_code;
-    const char *source = options.arguments[0], *target = options.arguments[1];
-    if (stat(source, &found) != 0)
-        return fail(source, "cannot be looked at");
-    return S_ISDIR(found.st_mode) ? clone_directory(source, target) : clone_file(source, target);
+    struct request request = {options.arguments[0], {.fd = -1}, target.name, .why = &why};
+    if (!tool_locks_init(&request.locks, options.timeout))
+        return TOOL_EXIT_USAGE;
+    if (tool_path_split(options.arguments[1], &target) != 0)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", options.arguments[1], strerror(errno));
+    bool is_made =
+        tool_tree_open(target.parent, false, &request.parent, &why) && clone_any(&request);
+    tool_tree_close(&request.parent);
+    tool_locks_deinit(&request.locks);
+    return is_made ? TOOL_EXIT_OK : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
 }

@@ -13,38 +13,104 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/descriptors.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
-#include "fs/control/control_client.h"
-#include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
+#include "fs/tool/tool_attributes.h"
 #include "fs/tool/tool_clone_tree.h"
-#include "vhd/file_locks.h"
+#include "fs/tool/tool_path.h"
+#include "fs/tool/tool_revert.h"
+#include "fs/tool/tool_snapshot_vm.h"
 
-enum { PATH_BYTES = 4096, CHOSEN_NAME_BYTES = 40 };
+enum { CHOSEN_NAME_BYTES = 40 };
 
 struct snapshot {
     const struct tool_options *options;
-    char directory[PATH_BYTES]; // that the snapshots are of
-    const char *only;           // the file, if it is one
+    struct tool_directory directory; // that the snapshots are of
+    struct tool_directory snapshots; // in it; not open if there is none
+    const char *only;                // the file, if it is one
     const char *name;
+    struct tool_locks locks;
+    int lock; // of `snapshots`, or -1
+    struct text *why;
 };
 
-static int fail(const char *path, const char *what)
+static bool has_entry(const struct tool_directory *directory, const char *name)
 {
-    return tool_fail(TOOL_EXIT_FAILURE, "%s: %s: %s", path, what, strerror(errno));
+    struct stat status;
+    return fstatat(directory->fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-static void place_of(const struct snapshot *snapshot, const char *name, struct text *path)
+// True also if there is none.
+static bool open_snapshots(struct snapshot *snapshot)
 {
-    text_add(path, "%s/" CLONE_SNAPSHOTS "/%s", snapshot->directory, name);
+    struct stat status;
+    if (fstatat(snapshot->directory.fd, TOOL_SNAPSHOTS, &status, AT_SYMLINK_NOFOLLOW) != 0 &&
+        errno == ENOENT)
+        return true;
+    return tool_tree_enter(&snapshot->directory, TOOL_SNAPSHOTS, &snapshot->snapshots,
+                           snapshot->why);
 }
 
-// --- create, delete ------------------------------------------------------------------------------
+// --- the lock ------------------------------------------------------------------------------------
 
-static int is_no_dots(const struct dirent *entry)
+// Under the lock, what is partial was left by a command that has died.
+static bool remove_leftover(void *context, const struct tool_directory *snapshots, const char *name,
+                            unsigned char type)
 {
-    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    (void)context, (void)type;
+    if (tool_clone_is_hidden_name(name, TOOL_CLONE_PARTIAL) &&
+        !tool_tree_remove(snapshots, name, true, &why))
+        tool_fail(TOOL_EXIT_OK, "warning: %s", why.bytes);
+    return true;
 }
+
+static bool lock_and_clean_up(struct snapshot *snapshot)
+{
+    struct text *why = snapshot->why;
+    if (!tool_locks_share_ancestors(&snapshot->locks, &snapshot->directory, why))
+        return false;
+    snapshot->lock =
+        tool_lock_take(&snapshot->locks, &snapshot->snapshots, TOOL_SNAPSHOT_LOCK, why);
+    if (snapshot->lock < 0 || !tool_tree_visit(&snapshot->snapshots, remove_leftover, NULL, why))
+        return false;
+    tool_revert_recover(&snapshot->directory, &snapshot->snapshots);
+    return tool_tree_refresh(&snapshot->directory, why);
+}
+
+static bool holds_lock(const struct snapshot *snapshot, struct text *why)
+{
+    return tool_lock_check(snapshot->lock, &snapshot->snapshots, TOOL_SNAPSHOT_LOCK, why);
+}
+
+static bool is_named(void *wanted, const struct tool_directory *directory, const char *name,
+                     unsigned char type)
+{
+    (void)directory, (void)type;
+    return strcmp(name, *(const char **)wanted) == 0;
+}
+
+static bool holds_nothing_but(const struct tool_directory *directory, const char *name)
+{
+    TEXT(ignored, 1);
+    return tool_tree_visit(directory, is_named, &name, &ignored);
+}
+
+// The lock file goes with the last snapshot.
+static void unlock(struct snapshot *snapshot)
+{
+    TEXT(ignored, 1);
+    if (snapshot->lock < 0)
+        return;
+    if (holds_nothing_but(&snapshot->snapshots, TOOL_SNAPSHOT_LOCK) &&
+        holds_lock(snapshot, &ignored))
+        unlinkat(snapshot->snapshots.fd, TOOL_SNAPSHOT_LOCK, 0);
+    close(snapshot->lock);
+}
+
+// --- create --------------------------------------------------------------------------------------
 
 // The time; further ones of the same second have a number behind it.
 static void choose_name(const struct snapshot *snapshot, char name[CHOSEN_NAME_BYTES])
@@ -53,65 +119,144 @@ static void choose_name(const struct snapshot *snapshot, char name[CHOSEN_NAME_B
     struct tm utc;
     size_t length =
         strftime(name, CHOSEN_NAME_BYTES, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &utc));
-    for (unsigned number = 2;; number++) {
-        TEXT(place, 2 * PATH_BYTES);
-        place_of(snapshot, name, &place);
-        if (access(place.bytes, F_OK) != 0)
-            return;
+    for (unsigned number = 2; has_entry(&snapshot->snapshots, name); number++)
         snprintf(name + length, CHOSEN_NAME_BYTES - length, "-%u", number);
-    }
 }
 
-static int create(const struct snapshot *snapshot)
+static bool check_source(const struct snapshot *snapshot)
 {
-    TEXT(folder, 2 * PATH_BYTES);
-    TEXT(place, 2 * PATH_BYTES);
-    TEXT(why, 2 * PATH_BYTES);
+    const struct tool_directory *directory = &snapshot->directory;
+    struct stat status;
+    if (snapshot->only == NULL)
+        return true;
+    if (fstatat(directory->fd, snapshot->only, &status, AT_SYMLINK_NOFOLLOW) != 0)
+        return tool_tree_fail(snapshot->why, directory, snapshot->only, "cannot open it");
+    return S_ISREG(status.st_mode) || tool_tree_refuse(snapshot->why, directory, snapshot->only,
+                                                       "not a regular file or a directory");
+}
+
+static bool protect_entry(void *why, const struct tool_directory *parent, const char *name,
+                          unsigned char type)
+{
+    TOOL_DIRECTORY(directory);
+    if (type == DT_DIR)
+        return tool_tree_enter(parent, name, &directory, why) &&
+               tool_tree_visit(&directory, protect_entry, why, why) &&
+               (tool_attributes_set_times(directory.fd, &directory.status) == 0 ||
+                tool_tree_fail(why, parent, name, "cannot set its times"));
+    if (type != DT_REG)
+        return true;
+    CLEANUP_CLOSE int file = path_beneath_open(parent->fd, name, O_RDONLY, 0);
+    if (file < 0)
+        errno = -file;
+    return (file >= 0 && tool_attributes_protect(file) == 0) ||
+           tool_tree_fail(why, parent, name, "cannot make it read-only");
+}
+
+static bool create_locked(struct snapshot *snapshot, const char *name)
+{
+    struct text *why = snapshot->why;
+    struct tool_clone clone = {.source = &snapshot->directory, .only = snapshot->only, .why = why};
+    struct tool_clone_name partial = tool_clone_hidden_name(name, TOOL_CLONE_PARTIAL);
+    TOOL_DIRECTORY(staged);
+    TEXT(ignored, 1);
+    bool is_made =
+        tool_clone_check_free(&snapshot->snapshots, name, why) &&
+        tool_clone_survey(&clone, &snapshot->locks) &&
+        tool_clone_stage(&snapshot->snapshots, partial.bytes, &staged, why) &&
+        tool_clone_fill(&clone, &staged) &&
+        (snapshot->only != NULL || tool_snapshot_vm_check(&snapshot->directory, &staged, why)) &&
+        tool_tree_visit(&staged, protect_entry, why, why) && holds_lock(snapshot, why) &&
+        tool_clone_publish(&clone, &staged, name);
+    if (!is_made && holds_lock(snapshot, &ignored))
+        tool_tree_remove(&snapshot->snapshots, partial.bytes, true, &ignored);
+    return is_made;
+}
+
+static bool create(struct snapshot *snapshot)
+{
+    struct tool_directory *directory = &snapshot->directory;
+    struct timespec modified = directory->status.st_mtim;
     char chosen[CHOSEN_NAME_BYTES];
+    if (!tool_clone_check_mount(directory, snapshot->why) || !check_source(snapshot))
+        return false;
+    bool is_first = mkdirat(directory->fd, TOOL_SNAPSHOTS, 0755) == 0;
+    if (!is_first && errno != EEXIST)
+        return tool_tree_fail(snapshot->why, directory, TOOL_SNAPSHOTS, "cannot create it");
+    if (!tool_tree_enter(directory, TOOL_SNAPSHOTS, &snapshot->snapshots, snapshot->why) ||
+        !lock_and_clean_up(snapshot))
+        return false;
+    if (is_first) // creating .snapshots has changed it
+        directory->status.st_mtim = modified;
     if (snapshot->name == NULL)
         choose_name(snapshot, chosen);
     const char *name = snapshot->name != NULL ? snapshot->name : chosen;
-    text_add(&folder, "%s/" CLONE_SNAPSHOTS, snapshot->directory);
-    place_of(snapshot, name, &place);
-    if (mkdir(folder.bytes, 0755) != 0 && errno != EEXIST)
-        return fail(folder.bytes, "cannot be made");
-    if (!tool_clone_tree(snapshot->directory, snapshot->only, place.bytes, CLONE_READ_ONLY, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    if (!create_locked(snapshot, name))
+        return false;
     printf("%s\n", name);
-    return TOOL_EXIT_OK;
+    return true;
 }
 
-static bool holds_others(const char *place, const char *only)
+// --- delete, revert ------------------------------------------------------------------------------
+
+static bool refuse_missing(const struct snapshot *snapshot)
 {
-    DIR *folder = opendir(place);
-    const struct dirent *entry;
-    bool has_other = false;
-    while (folder != NULL && !has_other && (entry = readdir(folder)) != NULL)
-        has_other = is_no_dots(entry) && strcmp(entry->d_name, only) != 0;
-    if (folder != NULL)
-        closedir(folder);
-    return has_other;
+    return tool_tree_refuse(snapshot->why, &snapshot->directory, snapshot->only,
+                            "there is no such snapshot: %s", snapshot->name);
+}
+
+// Locks the snapshots and opens the one that was named.
+static bool open_named(struct snapshot *snapshot, struct tool_directory *named)
+{
+    if (!open_snapshots(snapshot))
+        return false;
+    if (snapshot->snapshots.fd < 0)
+        return refuse_missing(snapshot);
+    if (!lock_and_clean_up(snapshot))
+        return false;
+    if (!has_entry(&snapshot->snapshots, snapshot->name))
+        return refuse_missing(snapshot);
+    return tool_tree_enter(&snapshot->snapshots, snapshot->name, named, snapshot->why) &&
+           (snapshot->only == NULL || has_entry(named, snapshot->only) || refuse_missing(snapshot));
 }
 
 // It has lost its name before anything of it goes.
-static int delete (const struct snapshot *snapshot)
+static bool delete_one(struct snapshot *snapshot)
 {
-    TEXT(place, 2 * PATH_BYTES);
-    TEXT(doomed, 2 * PATH_BYTES);
-    TEXT(why, 2 * PATH_BYTES);
-    place_of(snapshot, snapshot->name, &place);
-    if (snapshot->only != NULL && holds_others(place.bytes, snapshot->only))
-        return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s holds other files than %s: to delete all of it, name the directory %s",
-                         place.bytes, snapshot->only, snapshot->directory);
-    text_add(&doomed, "%s/" CLONE_SNAPSHOTS "/.%s.partial", snapshot->directory, snapshot->name);
-    if (!tool_clone_remove(doomed.bytes, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    if (rename(place.bytes, doomed.bytes) != 0)
-        return fail(place.bytes, "there is no such snapshot");
-    if (!tool_clone_remove(doomed.bytes, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    return TOOL_EXIT_OK;
+    const struct tool_directory *snapshots = &snapshot->snapshots;
+    struct tool_clone_name doomed = tool_clone_hidden_name(snapshot->name, TOOL_CLONE_PARTIAL);
+    struct text *why = snapshot->why;
+    TOOL_DIRECTORY(named);
+    if (!open_named(snapshot, &named))
+        return false;
+    if (snapshot->only != NULL && !holds_nothing_but(&named, snapshot->only))
+        return tool_tree_refuse(why, &named, NULL,
+                                "it holds other files than %s; to delete it, name the directory %s",
+                                snapshot->only, snapshot->directory.name);
+    if (!tool_tree_check_removable(&named, why))
+        return false;
+    if (renameat2(snapshots->fd, snapshot->name, snapshots->fd, doomed.bytes, RENAME_NOREPLACE) !=
+        0)
+        return tool_tree_fail(why, &named, NULL, "cannot delete it");
+    return tool_tree_remove(snapshots, doomed.bytes, true, why) && tool_tree_sync(snapshots, why);
+}
+
+static bool revert(struct snapshot *snapshot)
+{
+    TOOL_DIRECTORY(named);
+    if (!open_named(snapshot, &named))
+        return false;
+    struct tool_clone clone = {.source = &named, .only = snapshot->only, .why = snapshot->why};
+    struct tool_revert revert = {
+        .directory = &snapshot->directory,
+        .snapshots = &snapshot->snapshots,
+        .snapshot = &named,
+        .only = snapshot->only,
+        .lock = snapshot->lock,
+        .is_forced = snapshot->options->force,
+        .why = snapshot->why,
+    };
+    return tool_clone_survey(&clone, &snapshot->locks) && tool_revert_run(&revert);
 }
 
 // --- list ----------------------------------------------------------------------------------------
@@ -120,15 +265,12 @@ static int delete (const struct snapshot *snapshot)
 static bool look_at(const struct snapshot *snapshot, const char *name, time_t *made)
 {
     struct statx found;
-    struct stat file;
-    TEXT(place, 2 * PATH_BYTES);
-    TEXT(inside, 2 * PATH_BYTES);
-    if (name[0] == '.')
-        return false;
-    place_of(snapshot, name, &place);
-    text_add(&inside, "%s/%s", place.bytes, snapshot->only != NULL ? snapshot->only : "");
-    if (lstat(inside.bytes, &file) != 0 ||
-        statx(AT_FDCWD, place.bytes, 0, STATX_BTIME, &found) != 0)
+    struct stat status;
+    CLEANUP_CLOSE int place =
+        name[0] != '.' ? tool_tree_peek(snapshot->snapshots.fd, name, &status) : -1;
+    if (place < 0 || !S_ISDIR(status.st_mode) ||
+        (snapshot->only != NULL && fstatat(place, snapshot->only, &status, AT_SYMLINK_NOFOLLOW)) ||
+        statx(place, "", AT_EMPTY_PATH, STATX_BTIME, &found) != 0)
         return false;
     *made = (time_t)found.stx_btime.tv_sec;
     return true;
@@ -150,220 +292,84 @@ static void show(const struct snapshot *snapshot, const char *name, time_t made,
     json_object_array_add(rows, row);
 }
 
-static int list(const struct snapshot *snapshot)
+// How many there are, or -1.
+static int show_all(const struct snapshot *snapshot, struct json_object *rows)
 {
     struct dirent **entries;
-    TEXT(folder, 2 * PATH_BYTES);
-    place_of(snapshot, "", &folder);
-    int count = scandir(folder.bytes, &entries, NULL, alphasort);
-    if (count < 0 && errno != ENOENT)
-        return fail(folder.bytes, "cannot be listed");
-    struct json_object *rows = json_object_new_array();
+    int shown = 0;
+    if (snapshot->snapshots.fd < 0)
+        return 0;
+    int count = scandirat(snapshot->snapshots.fd, ".", &entries, NULL, alphasort);
+    if (count < 0) {
+        tool_tree_fail(snapshot->why, &snapshot->snapshots, NULL, "cannot list the directory");
+        return -1;
+    }
     for (int i = 0; i < count; i++) {
         time_t made;
-        if (look_at(snapshot, entries[i]->d_name, &made))
+        if (look_at(snapshot, entries[i]->d_name, &made)) {
             show(snapshot, entries[i]->d_name, made, rows);
-        free(entries[i]);
-    }
-    if (count >= 0)
-        free(entries);
-    if (snapshot->options->json)
-        return tool_print_json(rows);
-    json_object_put(rows);
-    return TOOL_EXIT_OK;
-}
-
-// --- revert --------------------------------------------------------------------------------------
-
-static bool is_back(const struct tool_target *mount, int from, int to);
-
-static bool bring_directory_back(const struct tool_target *mount, int from, int to,
-                                 const char *name, const struct stat *found)
-{
-    if (mkdirat(to, name, found->st_mode & 07777) != 0 && errno != EEXIST)
-        return false;
-    int from_below = openat(from, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    int to_below = openat(to, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    bool is_good = from_below >= 0 && to_below >= 0 && is_back(mount, from_below, to_below);
-    if (from_below >= 0)
-        close(from_below);
-    if (to_below >= 0)
-        close(to_below);
-    return is_good;
-}
-
-// A file gets the mode of the one that is there; a snapshot's own says that nobody writes.
-static bool prepare(int from, int to, const char *name)
-{
-    struct stat found, there;
-    if (fstatat(from, name, &found, AT_SYMLINK_NOFOLLOW) != 0)
-        return false;
-    if (S_ISDIR(found.st_mode) || S_ISLNK(found.st_mode))
-        return true;
-    bool is_there = fstatat(to, name, &there, AT_SYMLINK_NOFOLLOW) == 0;
-    mode_t mode = is_there ? there.st_mode : found.st_mode | 0200;
-    return fchmodat(from, name, mode & 07777, 0) == 0;
-}
-
-// All files of the directory in one step, which only the daemon can do, and for root. What it does
-// not take (more than it does at once, or two names of one file) is left to renames.
-static void replace_at_once(const struct tool_target *mount, int from, int to)
-{
-    struct stat from_found, to_found;
-    struct json_object *answer = NULL;
-    TEXT(why, 512);
-    if (fstat(from, &from_found) != 0 || fstat(to, &to_found) != 0)
-        return;
-    struct json_object *arguments = json_object_new_object();
-    status_add_number(arguments, "from", from_found.st_ino);
-    status_add_number(arguments, "to", to_found.st_ino);
-    control_client_call(mount->socket, "replace", arguments, &answer, &why);
-    json_object_put(arguments);
-    json_object_put(answer);
-}
-
-// Comes into the place of what is there. Who has that one open keeps it.
-static bool bring_back(const struct tool_target *mount, int from, int to, const char *name)
-{
-    struct stat found;
-    if (fstatat(from, name, &found, AT_SYMLINK_NOFOLLOW) != 0)
-        return errno == ENOENT; // it is back
-    if (S_ISDIR(found.st_mode))
-        return bring_directory_back(mount, from, to, name, &found);
-    return renameat(from, name, to, name) == 0;
-}
-
-// Whether all that stands in the one directory is in the other now.
-static bool is_back(const struct tool_target *mount, int from, int to)
-{
-    struct dirent **entries;
-    int count = scandirat(from, ".", &entries, is_no_dots, NULL);
-    bool is_good = count >= 0;
-    for (int i = 0; i < count && is_good; i++)
-        is_good = prepare(from, to, entries[i]->d_name);
-    if (is_good)
-        replace_at_once(mount, from, to);
-    for (int i = 0; i < count; i++) {
-        is_good = is_good && bring_back(mount, from, to, entries[i]->d_name);
-        free(entries[i]);
-    }
-    if (count >= 0)
-        free(entries);
-    return is_good;
-}
-
-static bool bring_all_back(const char *from, const char *to)
-{
-    struct tool_target mount;
-    TEXT(why, 512);
-    if (!tool_target_of_file(to, &mount, &why))
-        return false;
-    int from_directory = open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int to_directory = open(to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool is_good =
-        from_directory >= 0 && to_directory >= 0 && is_back(&mount, from_directory, to_directory);
-    if (to_directory >= 0)
-        is_good = fsync(to_directory) == 0 && is_good;
-    close(from_directory);
-    close(to_directory);
-    return is_good;
-}
-
-// As a machine's disk, on any node: by an export, or by whoever takes QEMU's lock for writing.
-static bool is_in_use(const char *path)
-{
-    struct flock lock = {.l_type = F_WRLCK, .l_start = VHD_LOCK_DOES + VHD_LOCK_WRITE, .l_len = 1};
-    CLEANUP_CLOSE int file = open(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    if (file < 0)
-        return errno == EBUSY;
-    return fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-}
-
-// Whether a file in use would be replaced by one of `copy`; `path` is that one's then, and else as
-// it was: the directory that `copy` is of.
-static bool meets_one_in_use(int copy, struct text *path)
-{
-    struct dirent **entries;
-    size_t length = path->length;
-    int count = scandirat(copy, ".", &entries, is_no_dots, NULL);
-    bool is_met = false;
-    for (int i = 0; i < count; i++) {
-        if (!is_met) {
-            CLEANUP_CLOSE int below =
-                openat(copy, entries[i]->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-            text_add(path, "/%s", entries[i]->d_name);
-            is_met = below >= 0 ? meets_one_in_use(below, path)
-                                : entries[i]->d_type == DT_REG && is_in_use(path->bytes);
+            shown++;
         }
-        if (!is_met)
-            path->bytes[path->length = length] = '\0';
         free(entries[i]);
     }
-    if (count >= 0)
-        free(entries);
-    return is_met;
+    free(entries);
+    return shown;
 }
 
-// Its machine would go on with a file that has no name any more, and lose all that it writes.
-static int refuse_if_in_use(const struct snapshot *snapshot, const char *copy)
+// A file that has been removed may still have snapshots.
+static bool list(struct snapshot *snapshot)
 {
-    TEXT(path, 2 * PATH_BYTES);
-    TEXT(ignored, 2 * PATH_BYTES);
-    CLEANUP_CLOSE int directory = open(copy, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    text_add(&path, "%s", snapshot->directory);
-    if (!meets_one_in_use(directory, &path))
-        return TOOL_EXIT_OK;
-    tool_clone_remove(copy, &ignored);
-    return tool_fail(TOOL_EXIT_FAILURE,
-                     "%s is a machine's disk (`lunfs stat` says where): stop that first",
-                     path.bytes);
-}
-
-static int revert(const struct snapshot *snapshot)
-{
-    TEXT(place, 2 * PATH_BYTES);
-    TEXT(copy, 2 * PATH_BYTES);
-    TEXT(why, 2 * PATH_BYTES);
-    place_of(snapshot, snapshot->name, &place);
-    place_of(snapshot, ".revert.partial", &copy);
-    if (!tool_clone_remove(copy.bytes, &why) ||
-        !tool_clone_tree(place.bytes, snapshot->only, copy.bytes, 0, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    if (refuse_if_in_use(snapshot, copy.bytes) != TOOL_EXIT_OK)
-        return TOOL_EXIT_FAILURE;
-    if (!bring_all_back(copy.bytes, snapshot->directory))
-        return fail(snapshot->directory, "not all files could be brought back; try again");
-    if (!tool_clone_remove(copy.bytes, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    return TOOL_EXIT_OK;
+    const struct tool_directory *directory = &snapshot->directory;
+    if (!open_snapshots(snapshot))
+        return false;
+    struct json_object *rows = json_object_new_array();
+    int count = show_all(snapshot, rows);
+    bool is_good = count > 0 || (count == 0 && tool_clone_check_mount(directory, snapshot->why) &&
+                                 check_source(snapshot));
+    if (is_good && snapshot->options->json)
+        return tool_print_json(rows) == TOOL_EXIT_OK;
+    json_object_put(rows);
+    return is_good;
 }
 
 // --- the verb ------------------------------------------------------------------------------------
 
 static const struct {
     const char *name;
-    int (*run)(const struct snapshot *snapshot);
+    bool (*run)(struct snapshot *snapshot);
     bool needs_name, takes_name;
 } verbs[] = {
     {"create", create, false, true},
     {"list", list, false, false},
     {"revert", revert, true, true},
-    {"delete", delete, true, true},
+    {"delete", delete_one, true, true},
 };
 
 // A file is looked for in the directory that it stands in.
-static bool find_target(const char *target, struct snapshot *snapshot)
+static bool find_target(const char *target, struct tool_path_parts *parts,
+                        struct snapshot *snapshot)
 {
     struct stat found;
-    bool is_there = lstat(target, &found) == 0;
-    if (is_there && S_ISDIR(found.st_mode))
-        return snprintf(snapshot->directory, PATH_BYTES, "%s", target) < PATH_BYTES;
-    TEXT(parent, PATH_BYTES);
-    tool_clone_parent_of(target, &parent);
-    const char *slash = strrchr(target, '/');
-    snapshot->only = slash != NULL ? slash + 1 : target;
-    text_copy(snapshot->directory, sizeof(snapshot->directory), parent.bytes);
-    return *snapshot->only != '\0' && stat(parent.bytes, &found) == 0;
+    size_t length = strlen(target);
+    if (length == 0 || target[length - 1] == '/' || tool_path_split(target, parts) != 0 ||
+        (stat(target, &found) == 0 && S_ISDIR(found.st_mode)))
+        return tool_tree_open(target, true, &snapshot->directory, snapshot->why);
+    snapshot->only = parts->name;
+    return tool_tree_open(parts->parent, true, &snapshot->directory, snapshot->why);
+}
+
+static int run_verb(struct snapshot *snapshot, bool (*run)(struct snapshot *snapshot))
+{
+    struct tool_path_parts parts;
+    if (!tool_locks_init(&snapshot->locks, snapshot->options->timeout))
+        return TOOL_EXIT_USAGE;
+    descriptors_reserve(1); // raises the limit: each level of the tree takes descriptors
+    bool is_done = find_target(snapshot->options->arguments[1], &parts, snapshot) && run(snapshot);
+    unlock(snapshot);
+    tool_locks_deinit(&snapshot->locks);
+    tool_tree_close(&snapshot->snapshots);
+    tool_tree_close(&snapshot->directory);
+    return is_done ? TOOL_EXIT_OK : tool_fail(TOOL_EXIT_FAILURE, "%s", snapshot->why->bytes);
 }
 
 static bool is_name(const char *name)
@@ -374,7 +380,9 @@ static bool is_name(const char *name)
 int tool_snapshot(const struct tool_verb *verb, int argc, char **argv)
 {
     struct tool_options options;
-    struct snapshot snapshot = {.options = &options};
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    struct snapshot snapshot = {
+        .options = &options, .directory.fd = -1, .snapshots.fd = -1, .lock = -1, .why = &why};
     int exit_code = tool_parse(verb, argc, argv, 2, 3, &options);
     if (exit_code >= 0)
         return exit_code;
@@ -389,9 +397,7 @@ int tool_snapshot(const struct tool_verb *verb, int argc, char **argv)
         if (strcmp(verbs[i].name, options.arguments[0]) != 0 || has_name > verbs[i].takes_name ||
             has_name < verbs[i].needs_name)
             continue;
-        if (!find_target(options.arguments[1], &snapshot))
-            return fail(options.arguments[1], "cannot be found");
-        return verbs[i].run(&snapshot);
+        return run_verb(&snapshot, verbs[i].run);
     }
     return tool_usage(verb, false);
 }

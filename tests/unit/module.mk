@@ -16,6 +16,11 @@ tests/unit/test_time_slices_SOURCES   := tests/unit/test_time_slices.c
 tests/unit/test_time_slices_LIBRARIES := base
 tests/unit/test_time_slices_LDLIBS    := -lcmocka -levent_core
 
+UNIT_TESTS += tests/unit/test_tool_access
+tests/unit/test_tool_access_SOURCES   := tests/unit/test_tool_access.c fs/tool/tool_access.c
+tests/unit/test_tool_access_LIBRARIES := format base
+tests/unit/test_tool_access_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_block_device
 tests/unit/test_block_device_SOURCES   := tests/unit/test_block_device.c
 tests/unit/test_block_device_LIBRARIES := base

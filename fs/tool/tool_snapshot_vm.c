@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+// The copy is checked, not the original: it shows the moment of the snapshot, and nobody else can
+// change it.
+#include "fs/tool/tool_snapshot_vm.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <string.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/path_beneath.h"
+#include "fs/base/text.h"
+#include "fs/tool/tool_path.h"
+
+#define DESCRIPTION "vm.json"
+
+enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
+
+// Symbolic links on the way to the disk are resolved, but only the copy is opened.
+static bool holds_disk(const struct tool_directory *directory, const struct tool_directory *staged,
+                       const char *disk)
+{
+    TEXT(path, 2 * PATH_MAX);
+    struct tool_path_of_fd start = tool_path_of_fd(directory->fd);
+    if (disk[0] != '/')
+        text_add(&path, "%s/", start.bytes);
+    text_add(&path, "%s", disk);
+    CLEANUP_FREE char *inside = realpath(start.bytes, NULL);
+    CLEANUP_FREE char *real = realpath(path.bytes, NULL);
+    if (inside == NULL || real == NULL)
+        return false;
+    size_t length = strlen(inside);
+    if (strncmp(real, inside, length) != 0 || real[length] != '/')
+        return false;
+    CLEANUP_CLOSE int copy = path_beneath_open(staged->fd, real + length + 1, O_RDONLY, 0);
+    return copy >= 0;
+}
+
+static bool check_disks(const struct tool_directory *directory, const struct tool_directory *staged,
+                        struct json_object *description, struct text *why)
+{
+    struct json_object *disks;
+    if (!json_object_is_type(description, json_type_object))
+        return tool_tree_refuse(why, directory, DESCRIPTION,
+                                "not a valid VM description, so the VM's disks are unknown");
+    if (!json_object_object_get_ex(description, "disks", &disks))
+        return true;
+    if (!json_object_is_type(disks, json_type_array))
+        return tool_tree_refuse(why, directory, DESCRIPTION, "\"disks\" is not a list");
+    for (size_t i = 0; i < json_object_array_length(disks); i++) {
+        struct json_object *disk = json_object_array_get_idx(disks, i);
+        if (!json_object_is_type(disk, json_type_string))
+            return tool_tree_refuse(why, directory, DESCRIPTION, "disk %zu is not a file name", i);
+        if (!holds_disk(directory, staged, json_object_get_string(disk)))
+            return tool_tree_refuse(why, directory, NULL,
+                                    "the snapshot would lack the disk %s, which is not a file in "
+                                    "the VM's directory; `lunvm move-storage` moves a disk there",
+                                    json_object_get_string(disk));
+    }
+    return true;
+}
+
+bool tool_snapshot_vm_check(const struct tool_directory *directory,
+                            const struct tool_directory *staged, struct text *why)
+{
+    struct stat status;
+    CLEANUP_CLOSE int file = path_beneath_open(staged->fd, DESCRIPTION, O_RDONLY, 0);
+    if (file == -ENOENT)
+        return true;
+    if (file < 0)
+        errno = -file;
+    if (file < 0 || fstat(file, &status) != 0)
+        return tool_tree_fail(why, directory, DESCRIPTION, "cannot read the VM's description");
+    struct json_object *description =
+        status.st_size <= DESCRIPTION_BYTES_MAX ? json_object_from_fd(file) : NULL;
+    bool is_complete = check_disks(directory, staged, description, why);
+    json_object_put(description);
+    return is_complete;
+}

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+// A snapshot of a VM's directory must hold all of the VM's disks.
+#pragma once
+
+#include "fs/tool/tool_tree.h"
+
+// `staged` is the filled copy of `directory`. True if it has no vm.json, or every disk that its
+// vm.json names; else `why` names the first that is missing.
+bool tool_snapshot_vm_check(const struct tool_directory *directory,
+                            const struct tool_directory *staged, struct text *why);

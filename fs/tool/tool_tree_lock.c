@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/tool/tool_tree_lock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "fs/base/cleanup.h"
+#include "fs/base/memory.h"
+#include "fs/base/path_beneath.h"
+#include "fs/base/text.h"
+#include "fs/tool/tool.h"
+#include "fs/tool/tool_path.h"
+
+#define SHARED_PATH TOOL_SNAPSHOTS "/" TOOL_SNAPSHOT_LOCK
+
+enum { TIMEOUT_S_DEFAULT = 600, TIMEOUT_S_MAX = 1000000 };
+
+bool tool_locks_init(struct tool_locks *locks, const char *timeout)
+{
+    char *end = NULL;
+    unsigned long seconds = timeout != NULL ? strtoul(timeout, &end, 10) : TIMEOUT_S_DEFAULT;
+    *locks = (struct tool_locks){.timeout_s = (unsigned)seconds};
+    if (timeout == NULL || (end != timeout && *end == '\0' && seconds <= TIMEOUT_S_MAX))
+        return true;
+    tool_fail(TOOL_EXIT_USAGE, "invalid --timeout '%s': give 0 to %d seconds", timeout,
+              TIMEOUT_S_MAX);
+    return false;
+}
+
+void tool_locks_deinit(struct tool_locks *locks)
+{
+    for (size_t i = 0; i < locks->shared_count; i++)
+        close(locks->shared[i]);
+    free(locks->shared);
+}
+
+// --- one lock ------------------------------------------------------------------------------------
+
+static void interrupt_wait(int signal_number)
+{
+    (void)signal_number;
+}
+
+// 0 or -errno; -ETIMEDOUT if it stays taken.
+static int wait_for(int file, short type, unsigned timeout_s)
+{
+    struct flock lock = {.l_type = type, .l_whence = SEEK_SET};
+    struct sigaction action = {.sa_handler = interrupt_wait};
+    sigaction(SIGALRM, &action, NULL);
+    alarm(timeout_s);
+    int error = fcntl(file, timeout_s > 0 ? F_OFD_SETLKW : F_OFD_SETLK, &lock) == 0 ? 0 : errno;
+    alarm(0);
+    return error == EINTR || error == EAGAIN ? -ETIMEDOUT : -error;
+}
+
+static bool has_name(int file, int directory, const char *path)
+{
+    struct stat held, named;
+    return fstat(file, &held) == 0 && fstatat(directory, path, &named, AT_SYMLINK_NOFOLLOW) == 0 &&
+           held.st_ino == named.st_ino;
+}
+
+// A descriptor, or -errno.
+static int lock_named(int directory, const char *path, short type, unsigned timeout_s)
+{
+    for (;;) {
+        int file = path_beneath_open(directory, path, type == F_WRLCK ? O_RDWR : O_RDONLY, 0);
+        if (file == -ESTALE) // removed by another node between the lookup and the open
+            continue;
+        if (file < 0)
+            return file;
+        int result = wait_for(file, type, timeout_s);
+        if (result == 0 && has_name(file, directory, path))
+            return file;
+        close(file);
+        if (result != 0)
+            return result;
+    }
+}
+
+static bool fail(const struct tool_locks *locks, const struct tool_directory *directory,
+                 const char *name, int error, struct text *why)
+{
+    errno = -error;
+    if (error != -ETIMEDOUT)
+        return tool_tree_fail(why, directory, name, "cannot take the lock");
+    return tool_tree_refuse(why, directory, name,
+                            "another clone or snapshot command still holds the lock after %u s "
+                            "(see `lunfs locks`); try again, or wait longer with --timeout",
+                            locks->timeout_s);
+}
+
+// --- exclusive -----------------------------------------------------------------------------------
+
+// Whoever may write the directory may take the lock exclusively, also if root has created the file.
+// It gets its name last, so that nobody finds it with other permissions.
+static int create_lock_file(const struct tool_directory *directory, const char *name)
+{
+    const struct stat *status = &directory->status;
+    CLEANUP_CLOSE int file = openat(directory->fd, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (file < 0)
+        return -errno;
+    if (fchown(file, status->st_uid, status->st_gid) != 0 && errno != EPERM)
+        return -errno;
+    if (fchmod(file, 0644 | (status->st_mode & 0022)) != 0)
+        return -errno;
+    int result =
+        linkat(AT_FDCWD, tool_path_of_fd(file).bytes, directory->fd, name, AT_SYMLINK_FOLLOW);
+    return result == 0 || errno == EEXIST ? 0 : -errno;
+}
+
+int tool_lock_take(const struct tool_locks *locks, const struct tool_directory *directory,
+                   const char *name, struct text *why)
+{
+    int lock;
+    while ((lock = lock_named(directory->fd, name, F_WRLCK, locks->timeout_s)) == -ENOENT) {
+        lock = create_lock_file(directory, name);
+        if (lock != 0)
+            break;
+    }
+    if (lock >= 0)
+        return lock;
+    fail(locks, directory, name, lock, why);
+    return -1;
+}
+
+bool tool_lock_check(int lock, const struct tool_directory *directory, const char *name,
+                     struct text *why)
+{
+    return (wait_for(lock, F_WRLCK, 0) == 0 && has_name(lock, directory->fd, name)) ||
+           tool_tree_refuse(why, directory, name, "the lock was lost; try again");
+}
+
+// --- shared --------------------------------------------------------------------------------------
+
+// 0 or -errno.
+static int share(struct tool_locks *locks, int directory)
+{
+    int lock = lock_named(directory, SHARED_PATH, F_RDLCK, locks->timeout_s);
+    if (lock == -ENOENT || lock == -ENOTDIR || lock == -EACCES || lock == -ELOOP || lock == -ENXIO)
+        return 0;
+    if (lock < 0)
+        return lock;
+    locks->shared = memory_resize(locks->shared, locks->shared_count + 1, sizeof(*locks->shared));
+    locks->shared[locks->shared_count++] = lock;
+    return 0;
+}
+
+bool tool_locks_share(struct tool_locks *locks, const struct tool_directory *directory,
+                      struct text *why)
+{
+    int result = share(locks, directory->fd);
+    return result == 0 || fail(locks, directory, SHARED_PATH, result, why);
+}
+
+static int share_above(struct tool_locks *locks, int directory, const struct stat *status)
+{
+    struct stat above;
+    CLEANUP_CLOSE int parent = tool_tree_peek(directory, "..", &above);
+    if (parent < 0)
+        return errno == EACCES ? 0 : -errno;
+    if (above.st_dev != status->st_dev || above.st_ino == status->st_ino)
+        return 0;
+    int result = share_above(locks, parent, &above);
+    return result != 0 ? result : share(locks, parent);
+}
+
+bool tool_locks_share_ancestors(struct tool_locks *locks, const struct tool_directory *directory,
+                                struct text *why)
+{
+    int result = share_above(locks, directory->fd, &directory->status);
+    return result == 0 || fail(locks, directory, "..", result, why);
+}

@@ -39,7 +39,7 @@ static int open_device(const struct fsck_options *options, struct block_device *
     if (options->no_changes || flock(block_device_file_descriptor(*device), LOCK_EX | LOCK_NB) == 0)
         return -1;
     block_device_close(*device);
-    fprintf(stderr, "fsck.lunfs: %s: another program holds a lock on it\n", options->path);
+    escape_fprintf(stderr, "fsck.lunfs: %s: another program holds a lock on it\n", options->path);
     return FSCK_EXIT_OPERATIONAL;
 }
 
@@ -56,7 +56,7 @@ static void warn_of_signature(const struct check *check, const char *advice)
 {
     TEXT(what, 128);
     if (signatures_find(check->options->path, &what) > 0)
-        printf("warning: %s also holds %s: %s\n", check->options->path, what.bytes, advice);
+        escape_printf("warning: %s also holds %s: %s\n", check->options->path, what.bytes, advice);
 }
 
 static int check_device(struct check *check)

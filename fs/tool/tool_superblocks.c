@@ -6,13 +6,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fs/base/escape.h"
 #include "fs/base/text.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_change.h"
 
 static int print_count(const struct tool_target *target, unsigned long long count)
 {
-    printf("%s: %llu superblock copies written in allocation groups\n", target->name, count);
+    escape_printf("%s: %llu superblock copies written in allocation groups\n", target->name, count);
     return TOOL_EXIT_OK;
 }
 

@@ -21,6 +21,16 @@ tests/unit/test_format_SOURCES   := tests/unit/test_format.c
 tests/unit/test_format_LIBRARIES := format base
 tests/unit/test_format_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_time_slices
+tests/unit/test_time_slices_SOURCES   := tests/unit/test_time_slices.c
+tests/unit/test_time_slices_LIBRARIES := base
+tests/unit/test_time_slices_LDLIBS    := -lcmocka -levent_core
+
+UNIT_TESTS += tests/unit/test_tool_access
+tests/unit/test_tool_access_SOURCES   := tests/unit/test_tool_access.c fs/tool/tool_access.c
+tests/unit/test_tool_access_LIBRARIES := format base
+tests/unit/test_tool_access_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_block_device
 tests/unit/test_block_device_SOURCES   := tests/unit/test_block_device.c
 tests/unit/test_block_device_LIBRARIES := base
@@ -289,6 +299,11 @@ UNIT_TESTS += tests/unit/test_operation_unnamed
 tests/unit/test_operation_unnamed_SOURCES   := tests/unit/test_operation_unnamed.c $(OPERATION_WORLD)
 tests/unit/test_operation_unnamed_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_unnamed_LDLIBS    := -lcmocka -lz
+
+UNIT_TESTS += tests/unit/test_operation_clone
+tests/unit/test_operation_clone_SOURCES   := tests/unit/test_operation_clone.c $(OPERATION_WORLD)
+tests/unit/test_operation_clone_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_operation_clone_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_freeze
 tests/unit/test_freeze_SOURCES   := tests/unit/test_freeze.c $(OPERATION_WORLD)

@@ -111,7 +111,10 @@ static int run_clone_group(struct fuse_request *request)
         return -EINVAL;
     struct fuse_clone_group *group = leader->led_group;
     leader->led_group = NULL;
+    request->runs_once = true;
     int result = fuse_clone_group_run(server, group);
+    if ((result == -ENOSPC || result == -EDQUOT) && operation_reclaim(server->volume))
+        result = fuse_clone_group_run(server, group);
     if (result == 0 && server->config.outlives_worker) // rule 55, for all targets at once
         result = operation_sync_volume(server->volume);
     fuse_clone_group_free(server, group);

@@ -207,7 +207,7 @@ static int run_request(struct fuse_request *request)
         return -ERROR_DESCRIPTOR_LOST;
     int result = request->type->run(request);
     bool is_full = result == -ENOSPC || result == -EDQUOT;
-    if (is_full && operation_reclaim(request->server->volume))
+    if (is_full && !request->runs_once && operation_reclaim(request->server->volume))
         result = request->type->run(request);
     if (result == 0 && request->changes_file)
         result = fuse_handle_acknowledge_change(request->server, request->handle);

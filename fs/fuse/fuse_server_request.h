@@ -101,6 +101,7 @@ struct fuse_request {
     bool was_patrolled; // it has been here for a while
     bool is_killed;     // nobody waits for the answer any more
     bool may_take_long; // and is not reported for it
+    bool runs_once;     // it has used up its input, and is not run again when space has come free
     uint32_t pid;
     struct wait_mark mark;
     const struct fuse_request_type *type;

@@ -39,7 +39,8 @@ static bool resize_resting(const char *file, const char *size, uint64_t bytes, s
 {
     const char *const arguments[] = {"lunvhd", "resize", file, size, NULL};
     CLEANUP_CLOSE int raw = disk_is_image(file) ? -1 : path_named_open(file, O_WRONLY, 0);
-    if (disk_is_image(file) ? program_run(arguments) : raw >= 0 && ftruncate(raw, (off_t)bytes) == 0)
+    if (disk_is_image(file) ? program_run(arguments)
+                            : raw >= 0 && ftruncate(raw, (off_t)bytes) == 0)
         return true;
     text_add(why, "%s: %s", file,
              disk_is_image(file) ? "it has not grown" : path_beneath_error_text(-errno));
@@ -61,7 +62,8 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     text_copy(file, sizeof(file), vm->disks[index]);
     if (vm_access_check(vm, file, why) == VM_ACCESS_DENIED)
         return false;
-    if (!text_parse_size(size, &bytes) || (!disk_is_image(file) && bytes < (uint64_t)found.st_size)) {
+    if (!text_parse_size(size, &bytes) ||
+        (!disk_is_image(file) && bytes < (uint64_t)found.st_size)) {
         text_add(why, "%s: is no size, or less than the disk has", size);
         return false;
     }

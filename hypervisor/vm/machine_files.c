@@ -18,6 +18,7 @@
 #include "fs/base/cleanup.h"
 #include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
+#include "hypervisor/vm/name_lock.h"
 
 static bool fail(struct text *why, const char *path)
 {
@@ -79,31 +80,40 @@ bool machine_directory_make(const char *target,
 {
     TEXT(partial, PATH_MAX + 16);
     TEXT(ignored, 2 * PATH_MAX);
+    struct name_lock lock;
     struct stat found;
     if (lstat(target, &found) == 0) {
         errno = EEXIST;
         return fail(why, target);
     }
     name_partial(target, &partial);
-    if (!has_parent(partial.bytes, why))
+    if (!has_parent(partial.bytes, why) || !name_lock_acquire(&lock, target, why))
         return false;
     bool is_made = throw_away(partial.bytes, why) && fill(context, partial.bytes, why);
     if (is_made && !rename_beside(partial.bytes, target, RENAME_NOREPLACE))
         is_made = fail(why, target);
     if (!is_made)
         throw_away(partial.bytes, &ignored);
+    name_lock_release(&lock);
     return is_made;
 }
 
 bool machine_directory_remove(const char *directory, struct text *why)
 {
     TEXT(partial, PATH_MAX + 16);
+    struct name_lock lock;
     name_partial(directory, &partial);
-    if (!throw_away(partial.bytes, why))
+    // A full volume has no room for the lock file, and deleting a VM must work there.
+    bool is_locked = name_lock_acquire(&lock, directory, why);
+    if (!is_locked && lock.file != -ENOSPC && lock.file != -EDQUOT)
         return false;
-    if (!rename_beside(directory, partial.bytes, 0))
-        return fail(why, directory);
-    return throw_away(partial.bytes, why);
+    text_init(why, why->bytes, why->capacity);
+    bool is_removed = throw_away(partial.bytes, why) &&
+                      (rename_beside(directory, partial.bytes, 0) || fail(why, directory)) &&
+                      throw_away(partial.bytes, why);
+    if (is_locked)
+        name_lock_release(&lock);
+    return is_removed;
 }
 
 // --- files ---------------------------------------------------------------------------------------

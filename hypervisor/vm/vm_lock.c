@@ -18,6 +18,10 @@
 
 enum { SETTLE_TRIES = 300, SETTLE_REST_US = 10000 };
 
+// A new holder unlocks this part once it has written its name. Until then the file still names the
+// previous one. Earlier releases never unlock it, so the wait for that is bounded.
+static const struct flock unnamed_part = {.l_whence = SEEK_SET, .l_start = (off_t)1 << 62};
+
 static int open_lock(const struct vm *vm, int flags)
 {
     int file;
@@ -91,11 +95,23 @@ void vm_find_runner(const struct vm *vm, struct vm_runner *runner)
         close(file);
 }
 
+static void wait_for_name(int file)
+{
+    for (int i = 0; i < SETTLE_TRIES; i++) {
+        struct flock part = unnamed_part;
+        part.l_type = F_RDLCK;
+        if (fcntl(file, F_OFD_GETLK, &part) != 0 || part.l_type == F_UNLCK)
+            return;
+        usleep(SETTLE_REST_US);
+    }
+}
+
 static bool refuse(const struct vm *vm, int error, struct text *why)
 {
     struct vm_runner runner;
     int file = open_lock(vm, O_RDONLY);
     if (file >= 0 && (error == EAGAIN || error == EACCES)) {
+        wait_for_name(file);
         read_runner(file, &runner);
         text_add(why, "%s: the machine runs on %s", vm->directory, runner.node);
     } else {
@@ -114,6 +130,9 @@ static bool keep_locked(struct vm *vm, int file, struct text *why)
     if (file < 0)
         return refuse(vm, errno, why);
     if (vm_choose_runner(&runner) && write_runner(file, &runner)) {
+        struct flock part = unnamed_part;
+        part.l_type = F_UNLCK;
+        fcntl(file, F_OFD_SETLK, &part);
         vm->lock = file;
         return true;
     }

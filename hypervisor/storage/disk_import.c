@@ -11,6 +11,7 @@
 
 #include "fs/base/cleanup.h"
 #include "fs/base/error.h"
+#include "fs/base/path_beneath.h"
 #include "fs/base/text.h"
 #include "hypervisor/storage/disk_store.h"
 #include "hypervisor/storage/qemu_convert.h"
@@ -239,12 +240,26 @@ static int import_foreign(struct job *job, struct vhd_file *file)
 
 // --- all of them ---------------------------------------------------------------------------------
 
+// A file is only read, but a device may become the VM's disk.
+static int resolve(struct job *job)
+{
+    struct stat status;
+    if (machine_disk_resolve(job->path, job->resolved))
+        return 0;
+    if (errno != ENOLINK)
+        return -errno;
+    bool is_readable_file = path_named_resolve(job->path, R_OK, job->resolved) == 0 &&
+                            stat(job->resolved, &status) == 0 && S_ISREG(status.st_mode);
+    return is_readable_file ? 0 : -EACCES;
+}
+
 static int run(struct job *job)
 {
     struct vhd_file *file;
-    if (!machine_disk_resolve(job->path, job->resolved))
-        return -errno;
-    int result = open_source(job, &file);
+    int result = resolve(job);
+    if (result < 0)
+        return result;
+    result = open_source(job, &file);
     if (result < 0)
         return result == -EINVAL ? -ENXIO : result;
     result = choose_content(job, file);

@@ -85,7 +85,8 @@ static void put_memory(struct writer *writer, const struct vhost_session *sessio
         .queues = session->inflight_queues,
         .queue_size = session->inflight_size,
     };
-    put(writer, VHOST_USER_SET_INFLIGHT_FD, &payload, sizeof(payload), inflight->descriptor);
+    if (inflight->base != NULL)
+        put(writer, VHOST_USER_SET_INFLIGHT_FD, &payload, sizeof(payload), inflight->descriptor);
 }
 
 // The last two messages can start the ring.
@@ -126,13 +127,16 @@ static int put_session(int socket, const struct vhost_session *session)
     return writer.result;
 }
 
+// QEMU sends the inflight region only when the guest starts the disk. Until then no ring has a
+// kick.
 static bool tracks_all_requests(const struct vhost_session *session)
 {
-    for (unsigned i = session->inflight_queues; i < session->queue_count; i++) {
+    unsigned tracked = session->inflight.base != NULL ? session->inflight_queues : 0;
+    for (unsigned i = tracked; i < session->queue_count; i++) {
         if (session->rings[i].kick >= 0)
             return false;
     }
-    return session->inflight.base != NULL;
+    return true;
 }
 
 // --- the depot -----------------------------------------------------------------------------------

@@ -19,8 +19,9 @@ struct vhost_handover {
     int messages;   // to be handled first and not answered; then it is at its end
 };
 
-// The session's rings are stopped. It and `socket` stay the caller's. 0; -EOPNOTSUPP: without an
-// inflight region the next worker could not find the unanswered requests; -errno. Never blocks.
+// The session's rings are stopped. It and `socket` stay the caller's. 0; -EOPNOTSUPP: a started
+// ring has no inflight region, in which the next worker would find its unanswered requests; -errno.
+// Never blocks.
 int vhost_handover_put(int depot, uint64_t inode, int socket, const struct vhost_session *session);
 
 // False if the depot is empty. Otherwise the caller owns both descriptors. Never blocks.

@@ -75,6 +75,7 @@ static bool confine_files(const struct run *run)
     for (unsigned i = 0; i < source->layer_count; i++)
         pass(rules, source->layers[i].descriptor, READS);
     allow_program(rules);
+    allow(rules, open("/dev/null", O_PATH | O_CLOEXEC), WRITES); // qemu-img probes OFD locks on it
     pass(rules, run->target, WRITES);
     return rules < 0 || syscall(SYS_landlock_restrict_self, rules, 0) == 0;
 }

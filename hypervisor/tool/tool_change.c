@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verbs that change what a machine is, while it is off: nobody can start it meanwhile.
 #include "fs/base/text.h"
+#include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_exports.h"
@@ -72,6 +73,10 @@ static int delete (struct vm *vm, const struct tool_options *options)
     (void)options;
     if (!vm_take(vm, &why) || !disk_exports_prove_idle(vm, &why))
         return tool_fail("%s", why.bytes);
+    const char *written = disk_find_written(vm);
+    if (written != NULL)
+        return tool_fail("%s: another program, such as QEMU, has this disk open for writing",
+                         written);
     card_pool_release(vm);
     return machine_directory_remove(vm->directory, &why) ? TOOL_EXIT_OK
                                                          : tool_fail("%s", why.bytes);

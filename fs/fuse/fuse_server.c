@@ -161,13 +161,16 @@ static void wind_down(void *argument)
     fuse_request_wake_gate(server);
     fuse_server_cancel_locks(server);
     while (atomic_load(&server->alive_count) > 0 || !fuse_server_locks_are_idle(server) ||
-           server->recalls_waiting > 0 || server->is_committing)
+           server->recalls_waiting > 0)
         wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
     if (server->keeps_mount) {
         server->config.released(server->config.context);
         operation_sync_volume(server->volume);
         fuse_handles_note_current_pages(server);
     }
+    // Only after the release: this commit may wait for a stalled LUN.
+    while (server->is_committing)
+        wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
     // After an abort, or for the next worker; the kernel releases every handle before it unmounts.
     for (size_t i = 0; (handle = LIST_FIRST(&server->handles)) != NULL; i++) {
         if (server->keeps_mount)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // How a node obtains and keeps its reservation key (cluster_reservation.c, cluster_keys.c), against
-// a simulated LUN. The node has two paths and its peer has one. The rest of the cluster is stubbed.
+// a simulated LUN. The node has two paths and its peer has one. Mocks replace the other modules.
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

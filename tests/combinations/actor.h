@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The threads of the exerciser and what they share. An actor takes one random step after another,
-// beside all others. Only the controller ever runs alone: to revert, and to change the phase.
+// beside all others. Only the controller ever runs alone: before and after a revert, and to change
+// the phase.
 #pragma once
 
 #include <libaio.h>
@@ -31,6 +32,7 @@ struct run {
     const char *mount, *socket, *node_pids[NODES];
     pthread_rwlock_t turn;        // shared for a step, exclusive to run alone
     _Atomic unsigned fill_phase;  // odd while the volume may be full; changes only alone
+    _Atomic bool is_reverting;    // writers use the old files, copiers revert too; changes alone
     atomic_flag is_defragmenting; // a file has one such job at a time
     struct actor *actors;
     size_t actor_count;
@@ -77,6 +79,7 @@ void writer_step(struct actor *actor);
 void guest_step(struct actor *actor);
 // The actor is not running. The first also collects the errors of earlier writeback.
 void actor_sync_files(struct actor *actor);
+void actor_open_files(struct actor *actor);
 void actor_close_files(struct actor *actor);
 
 // --- tool_steps.c --------------------------------------------------------------------------------

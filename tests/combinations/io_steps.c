@@ -194,6 +194,14 @@ void actor_sync_files(struct actor *actor)
     }
 }
 
+void actor_open_files(struct actor *actor)
+{
+    for (unsigned file = 0; file < EXPORTED_FILE; file++) {
+        for (enum way way = 0; way < WAY_COUNT; way++)
+            descriptor_of(actor, file, way);
+    }
+}
+
 void actor_close_files(struct actor *actor)
 {
     for (unsigned file = 0; file < FILES; file++) {
@@ -236,7 +244,7 @@ void writer_step(struct actor *actor)
         read_through(actor, WAY_DIRECT, true, "asynchronous read");
     else if (dice < 98)
         load(actor);
-    else if (dice < 99)
+    else if (dice < 99 || actor->run->is_reverting)
         actor_sync_files(actor);
     else
         actor_close_files(actor);

@@ -85,11 +85,18 @@ static void defragment(struct actor *actor)
     atomic_flag_clear(&actor->run->is_defragmenting);
 }
 
+static void revert_files(struct actor *actor)
+{
+    actor_command(actor, "snapshot revert", "lunfs snapshot revert files kept");
+}
+
 void copier_step(struct actor *actor)
 {
     static const char *const copies[] = {"cp", "cp --reflink=never", "lunfs clone"};
     unsigned dice = actor_below(actor, 5);
-    if (dice < 3)
+    if (actor->run->is_reverting)
+        revert_files(actor);
+    else if (dice < 3)
         copy(actor, copies[dice]);
     else if (dice == 3)
         snapshot_and_delete(actor);
@@ -113,7 +120,8 @@ static void let_others_work(struct actor *actor)
     usleep(1000 * (200 + actor_below(actor, 1500)));
 }
 
-// Descriptors would keep the replaced files.
+// A revert replaces the files. Writers continue on the old ones through their descriptors, and
+// nothing that they write then may reach the new ones.
 static void revert(struct actor *actor)
 {
     struct run *run = actor->run;
@@ -122,9 +130,15 @@ static void revert(struct actor *actor)
         return;
     let_others_work(actor);
     pthread_rwlock_wrlock(&run->turn);
+    for (size_t i = 0; i < WRITERS; i++)
+        actor_open_files(&run->actors[i]);
+    run->is_reverting = true;
+    pthread_rwlock_unlock(&run->turn);
+    revert_files(actor);
+    pthread_rwlock_wrlock(&run->turn);
+    run->is_reverting = false;
     for (size_t i = 0; i < run->actor_count; i++)
         actor_close_files(&run->actors[i]);
-    actor_command(actor, "snapshot revert", "lunfs snapshot revert files kept");
     for (unsigned file = 0; file < EXPORTED_FILE; file++) {
         snprintf(name, sizeof(name), "files/.snapshots/kept/%u", file);
         verify_copy(actor, actor->node, name, file);

@@ -14,6 +14,7 @@
 
 #include "fs/base/check.h"
 #include "fs/base/coroutine.h"
+#include "fs/base/environment.h"
 #include "fs/base/error.h"
 #include "fs/base/hash_limit.h"
 #include "fs/base/log.h"
@@ -35,6 +36,8 @@ enum {
     WAITERS_MAX = 8192,
 };
 
+static const uint64_t open_lock_patience_ns = 1000000000, poll_period_ns = 1000000;
+
 // An inode to be freed; in the queue, in a batch, or with a coroutine that waits for LOCK_OPEN.
 struct doomed {
     TAILQ_ENTRY(doomed) link;
@@ -54,6 +57,9 @@ struct reaper {
     struct doomed_list parked; // would wait, but WAITERS_MAX others do
     unsigned worker_count, waiter_count;
     uint64_t added_count, handled_count; // ever in the queue; freed, given up or left to a waiter
+    uint64_t freed_count;
+    uint64_t patience_end_ns; // of the newest waiter
+    unsigned freeing_waiter_count;
     bool is_stopping;
     struct wait_queue ended;
     struct wait_queue progressed;
@@ -169,7 +175,11 @@ static void wait_and_reap_one(struct doomed *doomed)
     doomed->waiter = NULL;
     HASH_DELETE(by_number, reaper->waiting, doomed);
     if (result == 0) {
+        reaper->freeing_waiter_count++;
         reap(reaper->volume, &doomed, 1);
+        reaper->freeing_waiter_count--;
+        reaper->freed_count++;
+        wait_queue_wake_all(reaper->volume->scheduler, &reaper->progressed);
     } else {
         cluster_lock_put(doomed->open_lock);
         free(doomed);
@@ -193,6 +203,8 @@ static void start_waiting(struct doomed *doomed)
 {
     struct reaper *reaper = doomed->reaper;
     HASH_ADD(by_number, reaper->waiting, number, sizeof(doomed->number), doomed);
+    reaper->patience_end_ns =
+        environment_boot_ns(reaper->volume->environment) + open_lock_patience_ns;
     if (reaper->waiter_count >= WAITERS_MAX) {
         TAILQ_INSERT_TAIL(&reaper->parked, doomed, link);
         return;
@@ -249,6 +261,7 @@ static void work(void *argument)
             count++;
         if (count > 0)
             reap(reaper->volume, batch, count);
+        reaper->freed_count += count;
         handled(reaper, count);
         for (size_t i = 0; i < count; i++)
             coroutine_pause_in_loop(reaper->volume->scheduler, freed++);
@@ -284,6 +297,24 @@ bool reaper_catch_up(struct reaper *reaper)
             return false;
     }
     return true;
+}
+
+void reaper_wait_for_other_nodes(struct reaper *reaper)
+{
+    struct environment *environment = reaper->volume->environment;
+    uint64_t end_ns = reaper->patience_end_ns;
+    while (reaper->waiting != NULL && environment_boot_ns(environment) < end_ns)
+        environment_sleep(environment, poll_period_ns);
+    uint64_t enough = reaper->freed_count + reaper->freeing_waiter_count;
+    while (reaper->freeing_waiter_count > 0 && reaper->freed_count < enough) {
+        if (interruptible_wait(reaper->volume, &reaper->progressed) != 0)
+            return;
+    }
+}
+
+uint64_t reaper_freed_count(const struct reaper *reaper)
+{
+    return reaper->freed_count;
 }
 
 void reaper_stop(struct reaper *reaper)

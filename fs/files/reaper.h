@@ -28,3 +28,8 @@ void reaper_add(struct reaper *reaper, uint64_t number, uint64_t generation);
 // Returns when what was added before and nobody has open is freed; false if there was nothing, or
 // interruptible_end has ended the wait. The caller holds no lock. Waits.
 bool reaper_catch_up(struct reaper *reaper);
+// Returns when the inodes that had to ask other nodes for LOCK_OPEN are freed, or have had a second
+// to get it: a node that only caches the lock gives it up at once. No lock is held. Waits.
+void reaper_wait_for_other_nodes(struct reaper *reaper);
+// Grows whenever the reaper has freed inodes.
+uint64_t reaper_freed_count(const struct reaper *reaper);

@@ -205,9 +205,10 @@ static int run_request(struct fuse_request *request)
 {
     if (!request->type->is_cleanup && request->handle != NULL && request->handle->is_lost)
         return -ERROR_DESCRIPTOR_LOST;
+    uint64_t mark = operation_reclaim_mark(request->server->volume);
     int result = request->type->run(request);
     bool is_full = result == -ENOSPC || result == -EDQUOT;
-    if (is_full && !request->runs_once && operation_reclaim(request->server->volume))
+    if (is_full && !request->runs_once && fuse_request_reclaim(request, mark))
         result = request->type->run(request);
     if (result == 0 && request->changes_file)
         result = fuse_handle_acknowledge_change(request->server, request->handle);

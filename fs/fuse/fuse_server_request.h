@@ -323,6 +323,9 @@ void fuse_request_wake_gate(struct fuse_server *server);
 // Core, in the coroutine of a page read that found no data and holds no lock: waits until the page
 // reads of lower offsets in that file are answered.
 void fuse_request_wait_for_earlier_reads(struct fuse_request *request);
+// Core, in the coroutine of a request that holds no lock: operation_reclaim_since, after the files
+// that were closed before the request are released.
+bool fuse_request_reclaim(struct fuse_request *request, uint64_t mark);
 
 static inline struct fuse_server *fuse_server_of(fuse_req_t fuse)
 {

@@ -239,6 +239,10 @@ int operation_statfs_of(struct volume *volume, uint64_t inode, struct statvfs *o
 // unlink's back, and their space may be what was missing. True when there were some and it is free
 // now: try again.
 bool operation_reclaim(struct volume *volume);
+// The same for an operation that began after `mark` was taken: also true if a file was freed while
+// the operation ran. Waits briefly for files whose open lock another node still caches.
+uint64_t operation_reclaim_mark(struct volume *volume);
+bool operation_reclaim_since(struct volume *volume, uint64_t mark);
 // Ends an operation that `coroutine` is in with -EINTR, if it waits for other nodes (its locks, a
 // number, free space) and has changed nothing yet, or like write whole pieces: true if so. May be
 // tried again.

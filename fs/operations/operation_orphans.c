@@ -66,3 +66,16 @@ bool operation_reclaim(struct volume *volume)
 {
     return reaper_catch_up(inode_table_reaper(volume));
 }
+
+uint64_t operation_reclaim_mark(struct volume *volume)
+{
+    return reaper_freed_count(inode_table_reaper(volume));
+}
+
+bool operation_reclaim_since(struct volume *volume, uint64_t mark)
+{
+    struct reaper *reaper = inode_table_reaper(volume);
+    reaper_catch_up(reaper);
+    reaper_wait_for_other_nodes(reaper);
+    return reaper_freed_count(reaper) != mark;
+}

@@ -629,9 +629,16 @@ void cluster_lock_recall_is_stuck(struct cluster_lock *lock)
     (void)lock;
 }
 
-bool operation_reclaim(struct volume *volume)
+uint64_t operation_reclaim_mark(struct volume *volume)
+{
+    (void)volume;
+    return 0;
+}
+
+bool operation_reclaim_since(struct volume *volume, uint64_t mark)
 {
     struct fake_volume *fake = fake_of(volume);
+    (void)mark;
     fake->reclaims++;
     if (!fake->has_unlinked)
         return false;

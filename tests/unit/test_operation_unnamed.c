@@ -60,6 +60,26 @@ static void test_ends_with_its_handle(void **state)
     operation_world_run(*state, ending_with_its_handle);
 }
 
+// An operation got ENOSPC, and the file was freed before its caller asked for a reclaim.
+static void freed_during_an_operation(void *argument)
+{
+    struct operation_world *w = argument;
+    struct attributes made;
+    struct open_file *file = make_unnamed(w, O_RDWR, &made);
+    uint64_t mark = operation_reclaim_mark(w->volume);
+    assert_false(operation_reclaim_since(w->volume, mark));
+    assert_int_equal(operation_release(w->volume, file), 0);
+    while (operation_reclaim(w->volume))
+        continue;
+    assert_true(operation_reclaim_since(w->volume, mark));
+    assert_false(operation_reclaim_since(w->volume, operation_reclaim_mark(w->volume)));
+}
+
+static void test_freed_during_an_operation(void **state)
+{
+    operation_world_run(*state, freed_during_an_operation);
+}
+
 static void getting_a_name(void *argument)
 {
     struct operation_world *w = argument;
@@ -148,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         OPERATION_TEST(test_ends_with_its_handle),
+        OPERATION_TEST(test_freed_during_an_operation),
         OPERATION_TEST(test_gets_a_name),
         OPERATION_TEST(test_loses_its_name),
         OPERATION_TEST(test_exclusive_stays_without),

@@ -20,7 +20,12 @@ static int run_trim(struct fuse_request *request)
     struct trim_request trim = {request->in.range.offset, request->in.range.length, must_give_up,
                                 request};
     uint64_t bytes = 0;
-    int result = operation_trim(request->server->volume, &trim, &bytes);
+    struct volume *volume = request->server->volume;
+    // Only blocks that are free on disk can be discarded: also those of files removed just now.
+    fuse_request_reclaim(request, operation_reclaim_mark(volume));
+    int result = operation_sync_volume(volume);
+    if (result == 0)
+        result = operation_trim(volume, &trim, &bytes);
     request->out.bytes = bytes;
     return result;
 }

@@ -34,7 +34,7 @@ $(BUILD)/umount.fuse.lunfs: $(BUILD)/mount.lunfs
 
 # Locks between coroutines and nodes, the volume, a node's part in the cluster, the worker's life.
 LIBRARIES += fs_core
-LOCK_TABLE    := $(filter-out fs/locks/lock_types.c fs/locks/dlm_service.c fs/locks/range_locks_dlm.c, \
+LOCK_TABLE    := $(filter-out fs/locks/dlm_service.c fs/locks/range_locks_dlm.c, \
                    $(wildcard fs/locks/*.c))
 fs_core_SHELL := $(filter-out fs/volume/volume_look.c fs/volume/transaction.c, \
                    $(wildcard fs/locks/*.c fs/cluster/*.c fs/volume/*.c)) fs/daemon/worker.c \

@@ -19,6 +19,7 @@
 #include "fs/base/text.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/gated_device.h"
+#include "fs/volume/volume_start.h"
 
 #define CHECK_NS ((uint64_t)5000 * 1000 * 1000)
 #define SOON_NS  ((uint64_t)1000 * 1000 * 1000)

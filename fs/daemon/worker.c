@@ -46,6 +46,7 @@
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 #include "fs/volume/volume_luns.h"
+#include "fs/volume/volume_start.h"
 
 enum { LANES_MAX = 16, DRAIN_POLL_NS = 20 * 1000 * 1000 };
 

@@ -11,6 +11,7 @@
 
 #include "fs/base/coroutine.h"
 #include "fs/locks/lock_service.h"
+#include "fs/locks/lock_types.h"
 #include "fs/locks/lock_waits.h"
 #include "fs/volume/volume.h"
 
@@ -101,6 +102,11 @@ struct lock_table {
 static inline struct scheduler *scheduler_of(const struct cluster_lock *lock)
 {
     return lock->table->volume->scheduler;
+}
+
+static inline const struct lock_hooks *cluster_lock_hooks(const struct cluster_lock *lock)
+{
+    return &lock->table->volume->upcalls->lock_hooks[lock->key.type];
 }
 
 static inline bool has_holders(const struct cluster_lock *lock)

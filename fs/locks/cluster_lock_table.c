@@ -70,9 +70,9 @@ void lock_table_free(struct lock_table *table)
     HASH_ITER (by_key, table->by_key, lock, next) {
         CHECK(TAILQ_EMPTY(&lock->waiters) && !lock->is_demoting);
         if (lock->object != NULL) {
-            const struct lock_type *type = lock_type_of((uint32_t)lock->key.type);
-            if (type->forget != NULL)
-                type->forget(table->volume, lock);
+            const struct lock_hooks *hooks = cluster_lock_hooks(lock);
+            if (hooks->forget != NULL)
+                hooks->forget(table->volume, lock);
         }
         lock_free(lock);
     }

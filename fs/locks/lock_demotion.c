@@ -49,10 +49,10 @@ void cluster_lock_let_go(struct cluster_lock *lock, enum lock_right keep)
 static void forget_blocks(struct cluster_lock *lock)
 {
     struct volume *volume = lock->table->volume;
-    const struct lock_type *type = lock_type_of((uint32_t)lock->key.type);
+    const struct lock_hooks *hooks = cluster_lock_hooks(lock);
     cache_drop_lock(volume->cache, cluster_lock_name(lock));
-    if (type->forget != NULL)
-        type->forget(volume, lock);
+    if (hooks->forget != NULL)
+        hooks->forget(volume, lock);
 }
 
 static void finish(struct going *going, int result)
@@ -124,9 +124,9 @@ static void run_round(struct lock_table *table, struct demotion_round *round)
 
 static void quiesce(struct cluster_lock *lock, enum lock_right keep)
 {
-    const struct lock_type *type = lock_type_of((uint32_t)lock->key.type);
-    if (type->quiesce != NULL)
-        type->quiesce(lock->table->volume, lock, keep);
+    const struct lock_hooks *hooks = cluster_lock_hooks(lock);
+    if (hooks->quiesce != NULL)
+        hooks->quiesce(lock->table->volume, lock, keep);
 }
 
 // Going down to SHARED takes back only what this node's processes may have changed in the kernel;

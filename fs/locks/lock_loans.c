@@ -76,9 +76,9 @@ static void tell(struct cluster_lock *lock, struct loan_recall *what)
 
 static void stop_filling(struct cluster_lock *lock)
 {
-    const struct lock_type *type = lock_type_of((uint32_t)lock->key.type);
-    if (type->stop_filling != NULL)
-        type->stop_filling(lock->table->volume, lock);
+    const struct lock_hooks *hooks = cluster_lock_hooks(lock);
+    if (hooks->stop_filling != NULL)
+        hooks->stop_filling(lock->table->volume, lock);
 }
 
 void cluster_lock_recall_is_stuck(struct cluster_lock *lock)

@@ -33,6 +33,10 @@ struct lock_type {
     bool yields;       // a blocking callback makes it go
     bool is_held_long; // by open files: goes down to SHARED under its shared holders, who may
                        // stay for ever; protects no blocks
+};
+
+// What the owners of the protected objects do for a type: volume->upcalls->lock_hooks.
+struct lock_hooks {
     // Before the lock goes down to `keep`, with no local holder left: drain passes, write lazy
     // times into the inode. Runs in a coroutine, may wait for I/O and commits, never for a cluster
     // lock. NULL: nothing to do.

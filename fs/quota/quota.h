@@ -104,11 +104,6 @@ int quota_set(struct quota *quota, struct quota_owner owner, unsigned fields,
 // Waits.
 int quota_charge_begin(struct quota *quota, struct quota_charge *charge);
 void quota_charge_end(struct quota *quota, struct quota_charge *charge);
-// Blocks of the ledger that a charge may change: journal credits.
-static inline uint32_t quota_charge_credits(const struct quota_charge *charge)
-{
-    return charge->is_counting ? QUOTA_LEDGER_BLOCKS : 0;
-}
 // Whether shares cover the charge. If they do not: abort, let go of all from LOCK_LEDGER up,
 // quota_take, again.
 bool quota_charge_is_covered(struct quota *quota, const struct quota_charge *charge);

@@ -43,6 +43,12 @@ static inline bool quota_delta_is_more(const struct quota_delta *delta)
     return delta->blocks > 0 || delta->inodes > 0;
 }
 
+// Blocks of the ledger that a charge may change: journal credits.
+static inline uint32_t quota_charge_credits(const struct quota_charge *charge)
+{
+    return charge->is_counting ? QUOTA_LEDGER_BLOCKS : 0;
+}
+
 // Adds what user, group and project of one inode use more or less. `charge` may be NULL.
 void quota_charge_add(struct quota_charge *charge, uint32_t uid, uint32_t gid, uint32_t project,
                       int64_t blocks, int64_t inodes);

@@ -21,7 +21,6 @@
 #include "fs/volume/freeze.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_spread.h"
 #include "journal/journal.h"
 
 // --- the blocks ----------------------------------------------------------------------------------
@@ -255,7 +254,7 @@ static void run(void *argument)
         quota_unlock(lock, LOCK_EXCLUSIVE);
     }
     if (result == 0)
-        volume_spread_update(volume);
+        volume->upcalls->volume_spread_update(volume);
     tell(quota, result);
     quota->ended = result;
     quota->is_switching = false;

@@ -9,12 +9,9 @@
 #include "fs/base/environment.h"
 #include "fs/base/error.h"
 #include "fs/base/sabotage.h"
-#include "fs/files/inode_table.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_types.h"
-#include "fs/quota/quota.h"
-#include "fs/volume/lun_copier.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -99,11 +96,11 @@ static void settle_inodes(struct freeze *freeze)
     uint64_t seen;
     bool was_mapped;
     do {
-        was_mapped = inode_table_call_mapped_in(volume->inodes);
+        was_mapped = volume->upcalls->inode_table_call_mapped_in(volume->inodes);
         while (gate->kernel_writes > 0 && volume_check(volume) == 0)
             wait_queue_wait(volume->scheduler, &gate->quiet);
         seen = gate->let_in_count;
-        inode_table_settle(volume->inodes);
+        volume->upcalls->inode_table_settle(volume->inodes);
     } while ((was_mapped || gate->kernel_writes > 0 || seen != gate->let_in_count) &&
              volume_check(volume) == 0);
 }
@@ -120,7 +117,7 @@ static void settle(struct freeze *freeze)
     if (volume_check(volume) == 0)
         journal_rest(volume->journal);
     if (volume_check(volume) == 0 && volume->lun_copier != NULL)
-        lun_copier_settle(volume->lun_copier);
+        volume->upcalls->lun_copier_settle(volume->lun_copier);
 }
 
 bool freeze_lets_write(const struct freeze *freeze)
@@ -207,7 +204,7 @@ void freeze_forget(struct volume *volume, struct cluster_lock *lock)
     struct freeze *freeze = volume->freeze;
     (void)lock;
     if (volume->quota != NULL)
-        quota_look_again(volume->quota);
+        volume->upcalls->quota_look_again(volume->quota);
     // Without the right nothing is let in; with the next one all begins anew.
     if (freeze != NULL)
         freeze->gate.is_shut = false;

@@ -20,14 +20,6 @@
 struct lun_copier;
 struct volume;
 
-// Where the data of the LUN that leaves stands, and where it is copied to. In struct volume; all 0:
-// no LUN leaves.
-struct lun_move_range {
-    uint64_t first_block, end_block; // of the LUN; linear addresses (fs/base/stripes.h)
-    uint64_t span_first, span_end;   // the volume's addresses among which its are: more, if striped
-    uint64_t target_block, target_id; // behind the volume's end
-};
-
 struct lun_copier *lun_copier_new(struct volume *volume);
 void lun_copier_stop(struct lun_copier *copier); // waits
 void lun_copier_free(struct lun_copier *copier);

@@ -6,8 +6,6 @@
 #include "fs/base/environment.h"
 #include "fs/base/error.h"
 #include "fs/base/sabotage.h"
-#include "fs/files/inode_table.h"
-#include "fs/quota/quota.h"
 #include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -59,8 +57,8 @@ void transaction_change_inode(struct transaction *transaction, struct inode *ino
     inode_use_space(inode, &transaction->space);
     inode->charge = &transaction->charge;
     inode_change(inode, transaction->handle);
-    inode_table_note_change(transaction->volume, inode->number,
-                            journal_transaction_ticket(transaction->handle));
+    transaction->volume->upcalls->inode_table_note_change(
+        transaction->volume, inode->number, journal_transaction_ticket(transaction->handle));
 }
 
 void transaction_adopt_inode(struct transaction *transaction, struct inode *inode)
@@ -74,28 +72,30 @@ void transaction_adopt_inode(struct transaction *transaction, struct inode *inod
 // A charge in a transaction of its own, for the simulator to find.
 static void charge_apart(struct transaction *transaction)
 {
+    const struct volume_upcalls *upcalls = transaction->volume->upcalls;
     struct volume *volume = transaction->volume;
     struct quota_charge *charge = &transaction->charge;
     journal_sync(volume->journal);
     if (journal_transaction_begin(volume->journal, QUOTA_LEDGER_BLOCKS, &transaction->handle) != 0)
         return;
-    if (quota_charge_is_covered(volume->quota, charge))
-        quota_charge_apply(volume->quota, charge, transaction->handle);
+    if (upcalls->quota_charge_is_covered(volume->quota, charge))
+        upcalls->quota_charge_apply(volume->quota, charge, transaction->handle);
     journal_transaction_end(transaction->handle);
 }
 
 static int run_change(struct transaction *transaction,
                       int (*change)(struct transaction *transaction, void *context), void *context)
 {
+    const struct volume_upcalls *upcalls = transaction->volume->upcalls;
     struct quota *quota = transaction->volume->quota;
     struct quota_charge *charge = &transaction->charge;
     charge->count = 0;
     int result = change(transaction, context);
     if (result != 0 || charge->count == 0)
         return result;
-    if (quota_charge_is_covered(quota, charge)) {
+    if (upcalls->quota_charge_is_covered(quota, charge)) {
         if (!SABOTAGE(quota_charge_apart))
-            quota_charge_apply(quota, charge, transaction->handle);
+            upcalls->quota_charge_apply(quota, charge, transaction->handle);
         return 0;
     }
     if (transaction->undo != NULL)
@@ -142,18 +142,20 @@ static void pause_before_taking(struct transaction *transaction)
 static int take_shares(struct transaction *transaction)
 {
     pause_before_taking(transaction);
-    return quota_take(transaction->volume->quota, &transaction->charge);
+    return transaction->volume->upcalls->quota_take(transaction->volume->quota,
+                                                    &transaction->charge);
 }
 
 // Before locks of lower rank are waited for the ledger goes.
 static int wait_or_take(struct transaction *transaction, int result, void *context)
 {
+    const struct volume_upcalls *upcalls = transaction->volume->upcalls;
     struct quota *quota = transaction->volume->quota;
-    quota_charge_end(quota, &transaction->charge);
+    upcalls->quota_charge_end(quota, &transaction->charge);
     result = result == TRANSACTION_WAIT ? transaction->wait(transaction, context)
                                         : take_shares(transaction);
     transaction->space.retry_count = 0;
-    return result != 0 ? result : quota_charge_begin(quota, &transaction->charge);
+    return result != 0 ? result : upcalls->quota_charge_begin(quota, &transaction->charge);
 }
 
 // Whether `change` is to run again; the groups are let go.
@@ -168,11 +170,12 @@ static bool goes_on(struct transaction *transaction, int *result, void *context)
 int transaction_run(struct transaction *transaction,
                     int (*change)(struct transaction *transaction, void *context), void *context)
 {
+    const struct volume_upcalls *upcalls = transaction->volume->upcalls;
     struct quota *quota = transaction->volume->quota;
     transaction->charge.is_unrefusable = transaction->space.uses_margin && !transaction->must_fit;
     int result = transaction_check_writable(transaction->volume);
     if (result == 0)
-        result = quota_charge_begin(quota, &transaction->charge);
+        result = upcalls->quota_charge_begin(quota, &transaction->charge);
     if (result != 0)
         return result;
     do {
@@ -182,6 +185,6 @@ int transaction_run(struct transaction *transaction,
         result = attempt(transaction, change, context);
         allocator_release(&transaction->space);
     } while (goes_on(transaction, &result, context));
-    quota_charge_end(quota, &transaction->charge);
+    upcalls->quota_charge_end(quota, &transaction->charge);
     return result;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // One mounted volume on one node: what the whole core shares. Wired in visible order by
-// volume_open; no state of the core lives outside of it, so many can live in one process.
+// volume_start; no state of the core lives outside of it, so many can live in one process.
 #pragma once
 
 #include <errno.h>
@@ -16,9 +16,9 @@
 #include "fs/base/lun_table.h"
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
-#include "fs/volume/lun_copier.h"
 
 #include "fs/format/journal_format.h"
+#include "fs/volume/upcalls.h"
 
 struct allocator;
 struct borrower;
@@ -28,9 +28,9 @@ struct freeze_gate;
 struct damage;
 struct inode_table;
 struct journal;
-struct lock_service;
 struct lun_access;
 struct lock_table;
+struct lun_copier;
 struct quota;
 struct space_watch;
 struct volume_luns;
@@ -50,6 +50,14 @@ struct volume_options {
     bool keep_names;        // the kernel may keep names and attributes (docs/caching.md)
 };
 
+// Where the data of the LUN that leaves stands, and where it is copied to. In struct volume; all 0:
+// no LUN leaves.
+struct lun_move_range {
+    uint64_t first_block, end_block; // of the LUN; linear addresses (fs/base/stripes.h)
+    uint64_t span_first, span_end;   // the volume's addresses among which its are: more, if striped
+    uint64_t target_block, target_id; // behind the volume's end
+};
+
 struct volume {
     struct environment *environment;
     struct scheduler *scheduler; // the environment's
@@ -62,8 +70,9 @@ struct volume {
     struct geometry geometry;
     struct lamport_clock clock;
     struct gate *gate;
-    uint32_t slot;        // ours
-    uint64_t incarnation; // ours in this slot
+    uint32_t slot;                        // ours
+    uint64_t incarnation;                 // ours in this slot
+    const struct volume_upcalls *upcalls; // set by volume_start
     struct cache *cache;
     struct damage *damage;
     struct journal *journal; // NULL when read-only
@@ -73,8 +82,7 @@ struct volume {
     struct freeze *freeze;
     struct space_watch *space_watch;
     struct volume_luns *luns;
-    void (*luns_changed)(struct volume_luns *luns); // the superblock names others; may be NULL
-    uint32_t lun_count;                             // behind the first one, that `device` has
+    uint32_t lun_count; // behind the first one, that `device` has
     uint64_t lun_ids[FORMAT_FURTHER_LUNS_MAX];
     uint64_t member_slots;      // of the cluster's view, a bit each; 0: there is none
     uint32_t lun_epoch;         // geometry.lun_epoch that they are of
@@ -123,23 +131,9 @@ void volume_free(struct volume *volume);
 // The journal of a slot as this volume configures it: for replay of others' and for its own.
 void volume_journal_config(struct volume *volume, uint32_t slot, struct journal_config *config);
 
-// Builds the core: journal (clean by now; none if read-only), cache, locks over `service`,
-// allocator, inodes. The gate is open and the lock service has its first view. While another node
-// keeps the volume frozen it waits, but for a read-only mount. On an error nothing is left; after
-// an I/O error the volume has failed. Waits.
-int volume_start(struct volume *volume, uint32_t slot, uint64_t incarnation,
-                 struct lock_service *service);
-// The clean end: no operation is under way and no file open. Everything durable and in place, all
-// rights given back, the journal marked clean. Waits. After an error the mount has failed.
-int volume_stop(struct volume *volume);
-// The end after a failure: nothing is written. No operation is under way any more. Waits.
-void volume_abandon(struct volume *volume);
-
 // Ends the mount because of `error` (logged once, with `where`): no further write, all waiters get
 // the error, the mount answers EIO. Idempotent.
 void volume_fail(struct volume *volume, int error, const char *where);
-// Whether a lane may have I/O in flight. Lanes do not use `device`.
-bool volume_has_lane_io(const struct volume *volume);
 // 0, or the error that ended the mount.
 static inline int volume_check(const struct volume *volume)
 {

@@ -8,8 +8,6 @@
 #include "fs/base/sabotage.h"
 #include "fs/base/text.h"
 #include "fs/format/format_find.h"
-#include "fs/structures/allocator.h"
-#include "fs/structures/cache.h"
 #include "fs/volume/volume.h"
 
 enum { PROOF_POLL_NS = 20 * 1000 * 1000 };
@@ -27,9 +25,9 @@ static void adopt_size(struct volume *volume, const struct geometry *now)
     struct geometry *g = &volume->geometry;
     TEXT(size, 32);
     if (volume->allocator != NULL)
-        allocator_grow(volume->allocator, now->ag_count);
+        volume->upcalls->allocator_grow(volume->allocator, now->ag_count);
     if (volume->cache != NULL)
-        cache_grow(volume->cache, now->block_count);
+        volume->upcalls->cache_grow(volume->cache, now->block_count);
     g->feature_incompat = now->feature_incompat;
     g->ag_map_block_count = now->ag_map_block_count;
     g->ag_count = now->ag_count;
@@ -66,8 +64,8 @@ void volume_adopt(struct volume *volume, const struct geometry *now)
 {
     memcpy(volume->geometry.label, now->label, sizeof(now->label));
     volume->geometry.feature_compat = now->feature_compat;
-    if (volume->luns_changed != NULL && !has_named_luns(volume, now))
-        volume->luns_changed(volume->luns);
+    if (volume->luns != NULL && !has_named_luns(volume, now))
+        volume->upcalls->volume_luns_look(volume->luns);
     if (now->slot_count > volume->geometry.slot_count)
         adopt_slots(volume, now);
     if (now->block_count <= volume->geometry.block_count)

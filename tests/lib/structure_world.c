@@ -121,18 +121,15 @@ static const struct lock_service_operations service_operations = {
     .cancel = service_nothing,
 };
 
-static const struct lock_type lock_types[] = {
-    [LOCK_INODE] = {"inode", 40, true, false, NULL, NULL, NULL},
-    [LOCK_ORPHANS] = {"orphans", 50, true, false, NULL, NULL, NULL},
-    [LOCK_AG_MAP] = {"group map", 60, true, false, NULL, NULL, NULL},
-    [LOCK_AG] = {"group", 70, true, false, NULL, NULL, allocator_group_forget},
+static const struct lock_hooks lock_hooks[LOCK_TYPE_COUNT] = {
+    [LOCK_AG] = {.forget = allocator_group_forget},
 };
 
-const struct lock_type *lock_type_of(uint32_t id)
-{
-    CHECK(id < sizeof(lock_types) / sizeof(lock_types[0]) && lock_types[id].name != NULL);
-    return &lock_types[id];
-}
+static const struct volume_upcalls upcalls = {
+    .cache_grow = cache_grow,
+    .allocator_grow = allocator_grow,
+    .lock_hooks = lock_hooks,
+};
 
 void volume_fail(struct volume *volume, int error, const char *where)
 {
@@ -397,6 +394,7 @@ static void mount(void *argument)
         .bytes_max = world->options.cache_bytes,
     };
     memcpy(cache.format_id, volume->geometry.format_id, 16);
+    volume->upcalls = &upcalls;
     volume->cache = cache_new(&cache);
     volume->locks = lock_table_new(volume, &world->service);
     volume->allocator = allocator_new(volume);

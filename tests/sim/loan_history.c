@@ -64,13 +64,11 @@ void volume_fail(struct volume *volume, int error, const char *where)
     CHECK(false);
 }
 
-const struct lock_type *lock_type_of(uint32_t id)
-{
-    static const struct lock_type inode = {
-        "inode", 40, true, false, loan_pages_quiesce, loan_pages_stop_filling, NULL};
-    (void)id;
-    return &inode;
-}
+static const struct lock_hooks lock_hooks[LOCK_TYPE_COUNT] = {
+    [LOCK_INODE] = {.quiesce = loan_pages_quiesce, .stop_filling = loan_pages_stop_filling},
+};
+
+static const struct volume_upcalls upcalls = {.lock_hooks = lock_hooks};
 
 // --- links -----------------------------------------------------------------------------------
 
@@ -351,6 +349,7 @@ static void make_node(struct world *world, int index)
         .send = send_frame,
         .context = node,
     });
+    node->volume.upcalls = &upcalls;
     node->volume.locks = lock_table_new(&node->volume, dlm_service_locks(node->service));
 }
 

@@ -16,6 +16,7 @@
 #include "fs/operations/operation.h"
 #include "fs/volume/scrubber.h"
 #include "fs/volume/volume_luns.h"
+#include "fs/volume/volume_start.h"
 #include "journal/journal.h"
 #include "mkfs/geometry.h"
 #include "mkfs/write_layout.h"

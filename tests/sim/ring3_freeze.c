@@ -17,6 +17,7 @@
 #include "fs/operations/operation.h"
 #include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
+#include "fs/volume/volume_start.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/ring2_fsck.h"
 #include "tests/sim/ring3.h"

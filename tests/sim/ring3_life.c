@@ -23,6 +23,7 @@
 #include "fs/volume/gated_device.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
+#include "fs/volume/volume_start.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/ring2_node.h"
 #include "tests/sim/ring3.h"

@@ -15,6 +15,7 @@
 #include "fs/cluster/cluster_state.h"
 #include "fs/daemon/guard.h"
 #include "fs/volume/gated_device.h"
+#include "fs/volume/volume_start.h"
 #include "tests/sim/reservations.h"
 
 enum { PATH_A = 1, PATH_B, PEER_PATH, NODE_ID = 1, INCARNATION = 7, PEER_KEY = 22 };

@@ -115,13 +115,11 @@ static void forget(struct volume *volume, struct cluster_lock *lock)
     record(volume, 'f');
 }
 
-const struct lock_type *lock_type_of(uint32_t id)
-{
-    static const struct lock_type inode = {"inode", 40, true, false, quiesce, NULL, forget};
-    static const struct lock_type owner = {"owner", 30, false, true, NULL, NULL, NULL};
-    static const struct lock_type open = {"open", 35, true, true, NULL, NULL, NULL};
-    return id == LOCK_OWNER ? &owner : id == LOCK_OPEN ? &open : &inode;
-}
+static const struct lock_hooks lock_hooks[LOCK_TYPE_COUNT] = {
+    [LOCK_INODE] = {.quiesce = quiesce, .forget = forget},
+};
+
+static const struct volume_upcalls upcalls = {.lock_hooks = lock_hooks};
 
 // --- the world -------------------------------------------------------------------------------
 
@@ -196,6 +194,7 @@ static struct world *world_new(uint64_t seed)
             .send = send_frame,
             .context = node,
         });
+        node->volume.upcalls = &upcalls;
         node->volume.locks = lock_table_new(&node->volume, dlm_service_locks(node->service));
     }
     install_view(world);

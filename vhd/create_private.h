@@ -17,6 +17,3 @@ int vhdx_regions_write(struct vhd_file *file, const struct vhdx_regions *regions
 enum { VHD_HEADER_ROOM = 3072 };
 int vhd_header_set_parent(struct vhd_file *file, struct vhd_header_disk *header,
                           const struct vhd_link *link, uint64_t locators_offset);
-
-// Writes a VHD's two footers, sealed, so that one is valid at any time; durable.
-int vhd_footers_write(struct vhd_image *image);

@@ -127,3 +127,6 @@ static inline uint64_t vhd_round_up(uint64_t value, uint64_t unit)
 {
     return (value + unit - 1) / unit * unit;
 }
+
+// Writes a VHD's two footers, sealed, so that one is valid at any time; durable.
+int vhd_footers_write(struct vhd_image *image);

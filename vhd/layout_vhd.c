@@ -13,7 +13,6 @@
 #include "fs/base/error.h"
 #include "fs/base/memory.h"
 #include "fs/base/sabotage.h"
-#include "vhd/create_private.h"
 #include "vhd/image_private.h"
 
 enum { DATA_ALIGNMENT = 4096 };

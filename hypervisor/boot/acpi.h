@@ -11,19 +11,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "hypervisor/devices/acpi_ports.h"
+
 enum {
     ACPI_ADDRESS = 0xe0000, // of the tables, where kernels look for the first one, too
     ACPI_BYTES_MAX = 0x10000,
     ACPI_ROOT_BYTES = 64, // of them, before the first table
-
-    ACPI_PORT_PC = 0x600,    // pc_power, where SeaBIOS expects it
-    ACPI_PORT_SLEEP = 0x620, // control, then status
-    ACPI_PORT_RESET = 0x622,
-    ACPI_SLEEP_OFF = 5, // what the guest writes as type to power off
-    ACPI_RESET = 1,     // and to reset
-
-    ACPI_PORT_SLOTS = 0x630,      // pci_slots
-    ACPI_PORT_GENERATION = 0x640, // vmgenid
 
     ACPI_BUTTON_INTERRUPT = 17,     // the power button was pressed
     ACPI_SLOTS_INTERRUPT = 18,      // devices come or go

@@ -4,7 +4,7 @@
 #include <linux/pci_regs.h>
 #include <string.h>
 
-#include "hypervisor/boot/acpi.h"
+#include "hypervisor/devices/acpi_ports.h"
 
 enum {
     INTEL = 0x8086,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/devices/power.h"
 
-#include "hypervisor/boot/acpi.h"
+#include "hypervisor/devices/acpi_ports.h"
 
 enum {
     SLEEP_ENABLE = 1 << 5, // ACPI 6.4, 4.8.3.7

@@ -17,15 +17,15 @@
 #include "fs/base/cleanup.h"
 #include "fs/base/memory.h"
 #include "fs/base/path_beneath.h"
+#include "fs/base/path_walk.h"
 #include "vhd/file_locks.h"
-#include "vhd/path_walk.h"
 
 struct posix_file {
     struct vhd_file file; // first
     int fd;
     struct timespec modified; // when it was opened
     bool shares_by_copy;      // copy_file_range shares extents here
-    struct vhd_walk walk;     // paths to parents begin in its folder
+    struct path_walk walk;    // paths to parents begin in its folder
 };
 
 static int fd_of(const struct vhd_file *file)
@@ -191,7 +191,7 @@ static bool is_fuse(int fd)
 }
 
 // Takes `fd` and the walk's folder over, unless it fails.
-static int wrap(int fd, const struct vhd_walk *walk, const char *path, bool is_writable,
+static int wrap(int fd, const struct path_walk *walk, const char *path, bool is_writable,
                 struct vhd_file **file)
 {
     struct stat status;
@@ -211,16 +211,16 @@ static int wrap(int fd, const struct vhd_walk *walk, const char *path, bool is_w
     posix->modified = status.st_mtim;
     posix->shares_by_copy = is_fuse(fd);
     posix->walk = *walk;
-    vhd_owners_add_image(&posix->walk.owners, status.st_uid, status.st_gid);
+    path_owners_add_image(&posix->walk.owners, status.st_uid, status.st_gid);
     *file = &posix->file;
     return 0;
 }
 
 // Releases `fd`, which may be an error, and the walk's folder if it fails.
-static int lock_and_wrap(int fd, const struct vhd_walk *walk, const char *path, bool is_writable,
+static int lock_and_wrap(int fd, const struct path_walk *walk, const char *path, bool is_writable,
                          unsigned flags, struct vhd_file **file)
 {
-    int result = fd < 0 ? fd : vhd_walk_may_open(walk, fd, is_writable) ? 0 : -EACCES;
+    int result = fd < 0 ? fd : path_walk_may_open(&walk->owners, fd, is_writable) ? 0 : -EACCES;
     if (result == 0 && !(flags & VHD_POSIX_NO_LOCK))
         result = lock_file(fd, is_writable);
     if (result == 0)
@@ -232,11 +232,18 @@ static int lock_and_wrap(int fd, const struct vhd_walk *walk, const char *path, 
     return result;
 }
 
+// The library has one error for all that an owner may not do.
+static int resolve(struct path_walk *walk, int directory, const char *path, bool stays_in_mount)
+{
+    int result = path_walk_resolve(walk, directory, path, stays_in_mount, NULL);
+    return result == -ENOLINK ? -EACCES : result;
+}
+
 // The caller's own path may name a block device.
-static int open_named(struct vhd_walk *walk, const char *path, int flags)
+static int open_named(struct path_walk *walk, const char *path, int flags)
 {
     struct stat status;
-    int result = vhd_walk_path(walk, AT_FDCWD, path, false);
+    int result = resolve(walk, AT_FDCWD, path, false);
     if (result < 0)
         return result;
     if (fstatat(walk->folder, walk->name, &status, 0) != 0)
@@ -249,18 +256,18 @@ static int open_named(struct vhd_walk *walk, const char *path, int flags)
 
 // A path from an image names a regular file. Windows does not keep to the case of names.
 static int open_referenced(const struct vhd_posix_opener *opener, const struct posix_file *from,
-                           struct vhd_walk *walk, const char *path, int flags)
+                           struct path_walk *walk, const char *path, int flags)
 {
     bool is_confined = opener->flags & VHD_POSIX_CONFINED;
     walk->owners = from->walk.owners;
-    int result = vhd_walk_path(walk, from->walk.folder, path, !is_confined);
+    int result = resolve(walk, from->walk.folder, path, !is_confined);
     if (result < 0)
         return result;
-    if (is_confined && !vhd_walk_ends_in(walk, from->walk.folder, false) &&
-        !(opener->allowed >= 0 && vhd_walk_ends_in(walk, opener->allowed, true)))
+    if (is_confined && !path_walk_ends_in(walk, from->walk.folder, false) &&
+        !(opener->allowed >= 0 && path_walk_ends_in(walk, opener->allowed, true)))
         return -EPERM;
     int fd = path_beneath_open(walk->folder, walk->name, flags, 0);
-    if (fd == -ENOENT && !(opener->flags & VHD_POSIX_EXACT_CASE) && vhd_walk_ignore_case(walk))
+    if (fd == -ENOENT && !(opener->flags & VHD_POSIX_EXACT_CASE) && path_walk_ignore_case(walk))
         fd = path_beneath_open(walk->folder, walk->name, flags, 0);
     return fd;
 }
@@ -269,7 +276,7 @@ static int open_file(struct vhd_opener *opener, const struct vhd_file *from, con
                      bool is_writable, struct vhd_file **file)
 {
     const struct vhd_posix_opener *posix = (struct vhd_posix_opener *)opener;
-    struct vhd_walk walk = {.folder = -1};
+    struct path_walk walk = {.folder = -1};
     // A FIFO would wait for its other end.
     int flags = (is_writable ? O_RDWR : O_RDONLY) | O_CLOEXEC | O_NONBLOCK;
     int fd = from == NULL
@@ -286,14 +293,14 @@ void vhd_posix_opener_init(struct vhd_posix_opener *opener, unsigned flags)
 
 int vhd_posix_create(const char *path, struct vhd_file **file)
 {
-    struct vhd_walk walk = {.folder = -1};
+    struct path_walk walk = {.folder = -1};
     struct stat status;
-    int fd = lstat(path, &status) == 0 ? -EEXIST : vhd_walk_path(&walk, AT_FDCWD, path, false);
-    if (fd == 0 && !vhd_walk_may_open(&walk, walk.folder, true))
+    int fd = lstat(path, &status) == 0 ? -EEXIST : resolve(&walk, AT_FDCWD, path, false);
+    if (fd == 0 && !path_walk_may_open(&walk.owners, walk.folder, true))
         fd = -EACCES;
     if (fd == 0)
         fd = path_beneath_open(walk.folder, walk.name, O_RDWR | O_CREAT | O_EXCL, 0600);
-    walk.owners = (struct vhd_owners){0}; // the new file is the caller's
+    walk.owners = (struct path_owners){0}; // the new file is the caller's
     return lock_and_wrap(fd, &walk, path, true, 0, file);
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Image files of the host, through read and write; and where their parents lie: in the same mount.
 // Root opens a path from an image, or through a symbolic link, only if their owners could
-// (vhd/owners.h).
+// (fs/base/path_owners.h).
 //
 // Two programs that change one image at once destroy it. QEMU keeps others away with locks of open
 // file descriptions on bytes 100 to 299; these files take part in that, on all nodes of a volume.

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 LIBRARIES += base
 base_PURE  := fs/base/crc32c.c fs/base/random.c fs/base/text.c fs/base/error.c fs/base/siphash.c fs/base/memory.c \
-              fs/base/reservation.c fs/base/lun_map.c fs/base/lun_table.c
+              fs/base/reservation.c fs/base/lun_map.c fs/base/lun_table.c fs/base/path_owners.c
 base_SHELL := fs/base/capabilities.c fs/base/check.c fs/base/descriptors.c fs/base/local_socket.c fs/base/log.c fs/base/coroutine.c fs/base/environment.c \
               fs/base/block_device.c fs/base/write_log.c fs/base/change_map.c fs/base/mount_type.c fs/base/paths.c \
-              fs/base/path_beneath.c fs/base/escape.c
+              fs/base/path_beneath.c fs/base/path_walk.c fs/base/escape.c
 # The block devices; who uses the aio one links -laio.
 base_SHELL += fs/base/block_device_open.c fs/base/block_device_luns.c fs/base/block_device_file.c \
               fs/base/block_device_aio.c

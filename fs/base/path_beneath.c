@@ -5,20 +5,19 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
-#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
+#include "fs/base/path_walk.h"
 
 enum { ATTEMPTS_MAX = 16 }; // openat2 gives up on ".." while anything on the host is renamed
-enum { LINKS_MAX = 40, DEPTH_MAX = 512, PROC_PATH_BYTES = 32 };
+enum { DEPTH_MAX = 512, PROC_PATH_BYTES = 32 };
 
 static int with_errno(int result)
 {
@@ -39,30 +38,22 @@ bool path_is_root_only(const struct stat *status)
     return status->st_uid == 0 && (status->st_mode & (S_IWGRP | S_IWOTH)) == 0;
 }
 
-// Groups and ACLs are not consulted, so this errs on the side of refusal.
-static bool may_access(uid_t user, const struct stat *status, int access)
-{
-    if (user == 0 || status->st_uid == user)
-        return true;
-    if ((access & W_OK) != 0 && (status->st_mode & S_ISVTX) != 0)
-        return false;
-    return (status->st_mode & (mode_t)access) == (mode_t)access;
-}
-
 static int access_of(int flags)
 {
     return (flags & O_ACCMODE) == O_RDONLY && (flags & O_TRUNC) == 0 ? R_OK : R_OK | W_OK;
 }
 
 // Without fs.protected_hardlinks a user can link any file into a directory of their own.
-static int check_hard_link(int directory, const struct stat *file, int access)
+static int check_hard_link(int directory, int file, const struct stat *status, int access)
 {
     struct stat parent;
-    if (!S_ISREG(file->st_mode) || file->st_nlink < 2 || geteuid() != 0)
+    struct path_owners owners = {0};
+    if (!S_ISREG(status->st_mode) || status->st_nlink < 2)
         return 0;
     if (fstat(directory, &parent) != 0)
         return -errno;
-    return may_access(parent.st_uid, file, access) ? 0 : -EMLINK;
+    path_owners_add(&owners, parent.st_uid);
+    return path_walk_may_open(&owners, file, (access & W_OK) != 0) ? 0 : -EMLINK;
 }
 
 // --- beneath a directory -------------------------------------------------------------------------
@@ -106,7 +97,7 @@ static int open_beneath(int directory, const char *path, int flags, mode_t mode)
         return found;
     if (fstat(found, &status) != 0)
         return -errno;
-    int result = check_hard_link(directory, &status, access_of(flags));
+    int result = check_hard_link(directory, found, &status, access_of(flags));
     return result == 0 ? reopen(found, &status, flags) : result;
 }
 
@@ -172,109 +163,31 @@ int path_beneath_remove_tree(int directory, const char *name, const char *unlock
 
 // --- named paths ---------------------------------------------------------------------------------
 
-struct walk {
-    int at;             // O_PATH: what the components so far lead to
-    struct stat status; // of `at`
-    uid_t user;         // whose symbolic link was followed; 0: only root's
-    unsigned link_count;
-    int access;
-    char rest[PATH_MAX]; // the components that are left
-};
-
-// Takes the descriptor, or returns the error that is passed in its place.
-static int move_to(struct walk *walk, int next)
+static int check_found(const struct path_walk *walk, int found, int access)
 {
-    if (next < 0)
-        return next;
-    if (walk->at >= 0)
-        close(walk->at);
-    walk->at = next;
-    return or_errno(fstat(next, &walk->status));
-}
-
-static int move_to_start(struct walk *walk, const char *start)
-{
-    return move_to(walk, or_errno(open(start, O_PATH | O_DIRECTORY | O_CLOEXEC)));
-}
-
-static int follow(struct walk *walk, const char *name, int link, uid_t owner)
-{
-    char target[PATH_MAX];
-    struct statfs volume;
-    if (++walk->link_count > LINKS_MAX)
-        return -ELOOP;
-    // The text of a link such as /proc/self/fd/0 need not be a path.
-    if (fstatfs(link, &volume) == 0 && volume.f_type == PROC_SUPER_MAGIC)
-        return walk->user != 0
-                   ? -ENOLINK
-                   : move_to(walk, or_errno(openat(walk->at, name, O_PATH | O_CLOEXEC)));
-    if (owner != 0 && geteuid() == 0) {
-        if (walk->user != 0 && walk->user != owner)
-            return -ENOLINK;
-        walk->user = owner;
-    }
-    ssize_t length = readlinkat(link, "", target, sizeof(target));
-    if (length <= 0)
-        return length < 0 ? -errno : -ENOENT;
-    size_t rest_bytes = strlen(walk->rest) + 1;
-    if ((size_t)length + rest_bytes > sizeof(walk->rest))
-        return -ENAMETOOLONG;
-    memmove(walk->rest + length, walk->rest, rest_bytes);
-    memcpy(walk->rest, target, (size_t)length);
-    return target[0] == '/' ? move_to_start(walk, "/") : 0;
-}
-
-static int step(struct walk *walk, const char *name)
-{
-    enum { FLAGS = O_PATH | O_NOFOLLOW | O_CLOEXEC };
-    struct stat found;
-    if (!may_access(walk->user, &walk->status, X_OK))
-        return -ENOLINK;
-    int next = openat(walk->at, name, FLAGS | O_DIRECTORY); // only this triggers an automount
-    if (next < 0 && errno == ENOTDIR)
-        next = openat(walk->at, name, FLAGS);
-    if (next < 0)
+    struct stat status;
+    if (found < 0)
+        return -ENOENT;
+    if (fstat(found, &status) != 0)
         return -errno;
-    int result = or_errno(fstat(next, &found));
-    if (result == 0)
-        result = check_hard_link(walk->at, &found, walk->access);
-    if (result == 0 && !S_ISLNK(found.st_mode))
-        return move_to(walk, next);
-    if (result == 0)
-        result = follow(walk, name, next, found.st_uid);
-    close(next);
-    return result;
-}
-
-static int walk_components(struct walk *walk)
-{
-    char name[NAME_MAX + 1];
-    int result = move_to_start(walk, walk->rest[0] == '/' ? "/" : ".");
-    while (result == 0) {
-        const char *first = walk->rest + strspn(walk->rest, "/");
-        size_t length = strcspn(first, "/");
-        if (length == 0)
-            return may_access(walk->user, &walk->status, walk->access) ? 0 : -ENOLINK;
-        if (length > NAME_MAX)
-            return -ENAMETOOLONG;
-        memcpy(name, first, length);
-        name[length] = '\0';
-        memmove(walk->rest, first + length, strlen(first + length) + 1);
-        result = step(walk, name);
-    }
-    return result;
+    if (!path_walk_may_open(&walk->owners, found, (access & W_OK) != 0))
+        return -ENOLINK;
+    return check_hard_link(walk->folder, found, &status, access);
 }
 
 int path_named_find(const char *path, int access)
 {
-    struct walk walk = {.at = -1, .access = access};
-    if (*path == '\0' || strlen(path) >= sizeof(walk.rest))
-        return with_errno(*path == '\0' ? -ENOENT : -ENAMETOOLONG);
-    memcpy(walk.rest, path, strlen(path) + 1);
-    int result = walk_components(&walk);
-    if (result != 0 && walk.at >= 0)
-        close(walk.at);
-    return with_errno(result == 0 ? walk.at : result);
+    struct path_walk walk = {.folder = -1};
+    int found = -1;
+    int result = path_walk_resolve(&walk, AT_FDCWD, path, false, &found);
+    if (path_owners_are_locked_out(&walk.owners))
+        result = -ENOLINK; // also for the user's own file, and whether or not the name exists
+    if (result == 0)
+        result = check_found(&walk, found, access);
+    cleanup_close_descriptor(&walk.folder);
+    if (result != 0)
+        cleanup_close_descriptor(&found);
+    return with_errno(result == 0 ? found : result);
 }
 
 int path_named_resolve(const char *path, int access, char resolved[PATH_MAX])

@@ -10,21 +10,21 @@
 #include "fs/base/check.h"
 #include "fs/base/cleanup.h"
 #include "fs/base/memory.h"
+#include "fs/base/path_owners.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/lane.h"
 #include "fs/locks/range_locks.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 #include "vhd/file_locks.h"
-#include "vhd/owners.h"
 
 struct image_file {
     struct vhd_file file; // first
     struct export_opener *opener;
     struct open_file *open;
     uint64_t inode, folder;
-    struct vhd_owners owners; // of this image and of those that lead to it
-    bool is_parent;           // `open` is ours
+    struct path_owners owners; // of this image and of those that lead to it
+    bool is_parent;            // `open` is ours
 };
 
 static struct image_file *image_of(struct vhd_file *file)
@@ -215,7 +215,7 @@ int export_file_new(struct export_opener *opener, const struct export_opened *op
     }
     image->file.size_bytes = (uint64_t)found.stat.st_size;
     image->file.modified_s = found.stat.st_mtim.tv_sec;
-    vhd_owners_add_image(&image->owners, found.stat.st_uid, found.stat.st_gid);
+    path_owners_add_image(&image->owners, found.stat.st_uid, found.stat.st_gid);
     *file = &image->file;
     return 0;
 }
@@ -223,14 +223,15 @@ int export_file_new(struct export_opener *opener, const struct export_opened *op
 // --- parents -------------------------------------------------------------------------------------
 
 static void read_permissions(struct volume *volume, const struct attributes *of,
-                             struct vhd_permissions *permissions)
+                             struct path_permissions *permissions)
 {
     permissions->uid = of->stat.st_uid;
     permissions->gid = of->stat.st_gid;
     permissions->mode = of->stat.st_mode;
-    ssize_t bytes = of->xattr_count == 0 ? 0
-                                         : operation_get_xattr(volume, of->inode, VHD_ACL_NAME,
-                                                               permissions->acl, VHD_ACL_BYTES_MAX);
+    ssize_t bytes = of->xattr_count == 0
+                        ? 0
+                        : operation_get_xattr(volume, of->inode, PATH_ACL_NAME, permissions->acl,
+                                              PATH_ACL_BYTES_MAX);
     permissions->acl_bytes = bytes == -ENODATA ? 0 : bytes;
 }
 
@@ -238,10 +239,10 @@ static void read_permissions(struct volume *volume, const struct attributes *of,
 // links are not followed: they may lead out of the volume. -EACCES: one of `owners` could not read
 // the file.
 static int walk(struct volume *volume, const char *path, uint64_t *folder, struct attributes *found,
-                struct vhd_owners *owners)
+                struct path_owners *owners)
 {
     char name[FORMAT_NAME_BYTES_MAX + 1];
-    CLEANUP_FREE struct vhd_permissions *permissions = memory_new(sizeof(*permissions));
+    CLEANUP_FREE struct path_permissions *permissions = memory_new(sizeof(*permissions));
     int result = operation_get_attributes(volume, *folder, found);
     if (result != 0)
         return result;
@@ -254,7 +255,7 @@ static int walk(struct volume *volume, const char *path, uint64_t *folder, struc
         path += length;
         *folder = found->inode;
         read_permissions(volume, found, permissions);
-        vhd_owners_enter(owners, permissions);
+        path_owners_enter(owners, permissions);
         result = operation_lookup(volume, *folder, name, found);
         if (result != 0)
             return result;
@@ -262,7 +263,7 @@ static int walk(struct volume *volume, const char *path, uint64_t *folder, struc
     if (!S_ISREG(found->stat.st_mode))
         return -EINVAL;
     read_permissions(volume, found, permissions);
-    return vhd_owners_may_open(owners, permissions, false) ? 0 : -EACCES;
+    return path_owners_may_open(owners, permissions, false) ? 0 : -EACCES;
 }
 
 // A path from the root on is one of the host that made the image, not of the volume: the library
@@ -273,7 +274,7 @@ static int open_parent(struct vhd_opener *self, const struct vhd_file *from, con
     struct export_opener *opener = (struct export_opener *)self;
     struct export_opened opened = {.folder = ((const struct image_file *)from)->folder,
                                    .name = path};
-    struct vhd_owners owners = ((const struct image_file *)from)->owners;
+    struct path_owners owners = ((const struct image_file *)from)->owners;
     struct attributes found = {0};
     CHECK(!is_writable);
     if (path[0] == '/' || opened.folder == 0)
@@ -289,7 +290,7 @@ static int open_parent(struct vhd_opener *self, const struct vhd_file *from, con
         operation_release(opener->volume, opened.file);
         return result;
     }
-    vhd_owners_add_image(&owners, found.stat.st_uid, found.stat.st_gid);
+    path_owners_add_image(&owners, found.stat.st_uid, found.stat.st_gid);
     image_of(*file)->owners = owners;
     image_of(*file)->is_parent = true;
     return 0;

@@ -6,6 +6,11 @@ tests/unit/test_base_SOURCES   := tests/unit/test_base.c
 tests/unit/test_base_LIBRARIES := base
 tests/unit/test_base_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_path_owners
+tests/unit/test_path_owners_SOURCES   := tests/unit/test_path_owners.c
+tests/unit/test_path_owners_LIBRARIES := base
+tests/unit/test_path_owners_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_path_beneath
 tests/unit/test_path_beneath_SOURCES   := tests/unit/test_path_beneath.c
 tests/unit/test_path_beneath_LIBRARIES := base

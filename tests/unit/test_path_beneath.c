@@ -15,6 +15,7 @@
 
 #include "fs/base/cleanup.h"
 #include "fs/base/path_beneath.h"
+#include "fs/base/path_walk.h"
 
 enum { USER = 61001 };
 
@@ -140,6 +141,44 @@ static void test_a_users_link_gives_only_the_users_access(void **state)
     assert_int_equal(outcome(path_named_open("home/up/new", O_RDWR | O_CREAT, 0600)), -ENOLINK);
 }
 
+static void test_every_user_on_the_way_counts(void **state)
+{
+    (void)state;
+    needs_root();
+    make("closed/users", S_IFREG | 0600, USER);
+    make("not-for-group", S_IFREG | 0604, 0);
+    make("sticky", S_IFDIR | 0777, 0);
+    make("sticky/file", S_IFREG | 0644, 0);
+    assert_int_equal(chmod("sticky", 01777), 0);
+    make_link("../closed", "home/closed", USER);
+    make_link("..", "home/up", USER);
+    make_link("home/own", "others", USER + 1);
+    assert_int_equal(outcome(path_named_find("home/closed/users", R_OK)), -ENOLINK);
+    assert_int_equal(outcome(path_named_find("home/closed/missing", R_OK)), -ENOLINK);
+    assert_int_equal(outcome(path_named_find("home/up/not-for-group", R_OK)), -ENOLINK);
+    assert_int_equal(outcome(path_named_find("home/up/others", R_OK)), -ENOLINK);
+    assert_int_equal(outcome(path_named_find("home/up/sticky/file", R_OK)), 0);
+    assert_int_equal(path_named_unlink("home/up/sticky/file"), -ENOLINK);
+}
+
+static void test_a_walk_ends_at_the_last_name(void **state)
+{
+    struct path_walk walk = {.folder = -1};
+    int found = 0;
+    (void)state;
+    make_link("sub/new", "home/dangling", USER);
+    assert_int_equal(path_walk_resolve(&walk, home, "dangling", true, &found), 0);
+    assert_int_equal(found, -1);
+    assert_string_equal(walk.name, "new");
+    assert_int_equal(walk.owners.count, 1); // the link's
+    assert_true(path_walk_ends_in(&walk, home, true));
+    assert_false(path_walk_ends_in(&walk, home, false));
+    close(walk.folder);
+    assert_int_equal(path_walk_resolve(&walk, home, "/proc/version", true, NULL), -EXDEV);
+    assert_int_equal(path_walk_resolve(&walk, home, "missing/new", false, NULL), -ENOENT);
+    assert_int_equal(walk.folder, -1);
+}
+
 static void test_paths_resolve_as_with_realpath(void **state)
 {
     static const char *const paths[] = {
@@ -174,6 +213,8 @@ int main(void)
         TEST(test_only_regular_files_beneath_are_opened),
         TEST(test_a_hard_link_gives_no_access),
         TEST(test_a_users_link_gives_only_the_users_access),
+        TEST(test_every_user_on_the_way_counts),
+        TEST(test_a_walk_ends_at_the_last_name),
         TEST(test_paths_resolve_as_with_realpath),
         TEST(test_removal_follows_no_link),
     };

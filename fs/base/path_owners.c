@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/owners.h"
+#include "fs/base/path_owners.h"
 
 #include <linux/posix_acl.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "fs/base/endian.h"
 
@@ -15,7 +16,7 @@ struct acl_entry_disk { // as in linux/posix_acl_xattr.h
 
 // The rights that the user has whichever other groups it belongs to. With an ACL, the group bits of
 // the mode are the mask.
-static unsigned certain_rights(uid_t uid, gid_t gid, const struct vhd_permissions *file)
+static unsigned certain_rights(uid_t uid, gid_t gid, const struct path_permissions *file)
 {
     if (file->uid == uid)
         return ACL_READ | ACL_WRITE | ACL_EXECUTE;
@@ -37,45 +38,56 @@ static unsigned certain_rights(uid_t uid, gid_t gid, const struct vhd_permission
     return gid != 0 && gid == file->gid ? of_group : rights;
 }
 
-void vhd_owners_add(struct vhd_owners *owners, uid_t uid)
+void path_owners_add(struct path_owners *owners, uid_t uid)
 {
-    vhd_owners_add_image(owners, uid, 0);
+    path_owners_add_image(owners, uid, 0);
 }
 
-void vhd_owners_add_image(struct vhd_owners *owners, uid_t uid, gid_t gid)
+void path_owners_add_image(struct path_owners *owners, uid_t uid, gid_t gid)
 {
-    if (uid == 0 || owners->count > VHD_OWNERS_MAX)
+    if (uid == 0 || owners->count > PATH_OWNERS_MAX)
         return;
     for (unsigned i = 0; i < owners->count; i++) {
         if (owners->users[i].uid == uid)
             return;
     }
-    if (owners->count < VHD_OWNERS_MAX) {
+    if (owners->count < PATH_OWNERS_MAX) {
         owners->users[owners->count].uid = uid;
         owners->users[owners->count].gid = gid;
     }
     owners->count++;
 }
 
-void vhd_owners_enter(struct vhd_owners *owners, const struct vhd_permissions *directory)
+void path_owners_enter(struct path_owners *owners, const struct path_permissions *directory)
 {
-    for (unsigned i = 0; i < owners->count && i < VHD_OWNERS_MAX; i++) {
+    for (unsigned i = 0; i < owners->count && i < PATH_OWNERS_MAX; i++) {
         if ((certain_rights(owners->users[i].uid, owners->users[i].gid, directory) & ACL_EXECUTE) ==
             0)
             owners->users[i].is_locked_out = true;
     }
 }
 
-bool vhd_owners_may_open(const struct vhd_owners *owners, const struct vhd_permissions *file,
+bool path_owners_are_locked_out(const struct path_owners *owners)
+{
+    for (unsigned i = 0; i < owners->count && i < PATH_OWNERS_MAX; i++) {
+        if (owners->users[i].is_locked_out)
+            return true;
+    }
+    return false;
+}
+
+bool path_owners_may_open(const struct path_owners *owners, const struct path_permissions *file,
                          bool is_writable)
 {
     unsigned wanted = is_writable ? ACL_READ | ACL_WRITE : ACL_READ;
-    if (owners->count > VHD_OWNERS_MAX)
+    if (owners->count > PATH_OWNERS_MAX)
         return false;
+    // Write permission on a sticky directory does not cover the entries of other users.
+    bool is_owner_only = is_writable && (file->mode & S_ISVTX) != 0;
     for (unsigned i = 0; i < owners->count; i++) {
         uid_t uid = owners->users[i].uid;
         if (uid != file->uid &&
-            (owners->users[i].is_locked_out ||
+            (is_owner_only || owners->users[i].is_locked_out ||
              (certain_rights(uid, owners->users[i].gid, file) & wanted) != wanted))
             return false;
     }

@@ -11,34 +11,36 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#define VHD_ACL_NAME "system.posix_acl_access"
+#define PATH_ACL_NAME "system.posix_acl_access"
 
-enum { VHD_OWNERS_MAX = 8, VHD_ACL_BYTES_MAX = 4096 };
+enum { PATH_OWNERS_MAX = 8, PATH_ACL_BYTES_MAX = 4096 };
 
 // All zero: nobody but root.
-struct vhd_owners {
-    unsigned count; // above VHD_OWNERS_MAX, everything is denied
+struct path_owners {
+    unsigned count; // above PATH_OWNERS_MAX, everything is denied
     struct {
         uid_t uid;
         gid_t gid;          // 0: no group is known
         bool is_locked_out; // of a directory on the way
-    } users[VHD_OWNERS_MAX];
+    } users[PATH_OWNERS_MAX];
 };
 
-struct vhd_permissions {
+struct path_permissions {
     uid_t uid;
     gid_t gid;
     mode_t mode;
     ssize_t acl_bytes;                    // 0: there is no ACL; negative: it could not be read
-    unsigned char acl[VHD_ACL_BYTES_MAX]; // the value of VHD_ACL_NAME
+    unsigned char acl[PATH_ACL_BYTES_MAX]; // the value of PATH_ACL_NAME
 };
 
-void vhd_owners_add(struct vhd_owners *owners, uid_t uid);
+void path_owners_add(struct path_owners *owners, uid_t uid);
 // The same for the owner of an image with this group.
-void vhd_owners_add_image(struct vhd_owners *owners, uid_t uid, gid_t gid);
+void path_owners_add_image(struct path_owners *owners, uid_t uid, gid_t gid);
 // Records that a name is looked up in this directory.
-void vhd_owners_enter(struct vhd_owners *owners, const struct vhd_permissions *directory);
+void path_owners_enter(struct path_owners *owners, const struct path_permissions *directory);
+// Whether one of them may not search a directory that was entered.
+bool path_owners_are_locked_out(const struct path_owners *owners);
 // Whether all of them may read the file, or read and write it. Users may always use their own
 // files.
-bool vhd_owners_may_open(const struct vhd_owners *owners, const struct vhd_permissions *file,
+bool path_owners_may_open(const struct path_owners *owners, const struct path_permissions *file,
                          bool is_writable);

@@ -152,10 +152,15 @@ static const char *why_nothing_was_done(const struct check *check)
 static int sum_up(struct check *check)
 {
     uint64_t errors = problem_error_count(&check->found);
+    const char *path = check->options->path;
     progress_clear(&check->progress);
+    if (check->options->restore_path != NULL) {
+        fprintf(check->out,
+                "%s: the repair was undone; the volume has its earlier problems again\n", path);
+        return FSCK_EXIT_CORRECTED;
+    }
     problem_report_end(&check->found);
     print_counts(check);
-    const char *path = check->options->path;
     if (errors > 0 && !check->was_changed) {
         fprintf(check->out, "%s: %llu problems, %s\n", path, (ull)errors,
                 why_nothing_was_done(check));

@@ -104,6 +104,7 @@ struct check {
     struct check_online *online; // NULL: nobody else uses the volume
     struct seen_blocks *seen;    // takes note of blocks in groups; NULL: nobody asks
     const struct rescued_superblock *rescued; // NULL: the disk's own counts
+    bool has_no_other_signature;              // libblkid has looked, and found none
     struct problems problems;
     struct progress progress;
 

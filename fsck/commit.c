@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fsck/commit.h"
 
+#include <string.h>
+
+#include "fs/base/cleanup.h"
 #include "fs/base/error.h"
 #include "fs/format/boot_signature.h"
 #include "fs/format/format_change.h"
@@ -151,9 +154,25 @@ static void renew_boot_area(struct check *check)
     }
 }
 
+// What destroyed the first superblock has usually destroyed the signatures before it too. Another
+// program's signature is overwritten only with -y, which a lost volume requires.
+static bool needs_boot_area(const struct check *check)
+{
+    CLEANUP_FREE void *found = block_buffer_new(BLOCK_BYTES);
+    uint8_t wanted[BLOCK_BYTES] __attribute__((aligned(8)));
+    if (check->rescued != NULL && check->rescued->is_lost)
+        return true;
+    if (check->finding.places[0].verified == 0 || !check->has_no_other_signature)
+        return false;
+    boot_signature_encode(wanted, 0, &check->geometry);
+    return block_device_read(check->device, check->environment->scheduler, 0, found, BLOCK_BYTES) ==
+               0 &&
+           memcmp(found, wanted, BLOCK_BYTES) != 0;
+}
+
 int commit(struct check *check)
 {
-    if (check->rescued != NULL && check->rescued->is_lost)
+    if (needs_boot_area(check))
         renew_boot_area(check);
     int result = undo_save(check);
     if (result < 0)

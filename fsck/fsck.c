@@ -72,6 +72,8 @@ static int check_device(struct check *check)
         return FSCK_EXIT_OPERATIONAL;
     if (check->rescued != NULL && check->rescued->is_lost)
         warn_of_signature(check, "the repair destroys it");
+    TEXT(ignored, 1);
+    check->has_no_other_signature = signatures_find(check->options->path, &ignored) == 0;
     int status = check_run(check);
     if (status == FSCK_EXIT_CORRECTED && check->options->restore_path == NULL)
         warn_of_signature(check, "remove that signature with wipefs, then run 'lunfs protect'");

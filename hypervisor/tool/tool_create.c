@@ -95,6 +95,15 @@ static bool fill(void *context, const char *partial, struct text *why)
     return take_in(partial, &boot->firmware, "firmware", why) && vm_save(vm, partial, why);
 }
 
+// With disk files alone on the command line, the user has not chosen the name.
+static void say_imported(const char *directory)
+{
+    static struct vm vm;
+    TEXT(ignored, 1);
+    if (vm_find(&vm, directory, &ignored))
+        tool_say("Imported VM %s in %s.", vm.name, vm.directory);
+}
+
 static int make(const struct tool_verb *verb, int argc, char **argv, bool imports,
                 const char *advice)
 {
@@ -108,6 +117,8 @@ static int make(const struct tool_verb *verb, int argc, char **argv, bool import
     if ((status = tool_check_start(&making.options)) != 0)
         return status;
     status = tool_make_machine(making.options.target, fill, &making);
+    if (status == TOOL_EXIT_OK && imports)
+        say_imported(making.options.target);
     for (char *rest = notes.bytes; status == TOOL_EXIT_OK && rest != NULL && *rest != '\0';)
         tool_say("%s", strsep(&rest, "\n"));
     if (status == TOOL_EXIT_OK && advice != NULL)

@@ -185,14 +185,39 @@ bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struc
     return true;
 }
 
-uint64_t disk_exports_find_claim(const char *file)
+struct claim_found {
+    int64_t node_id; // 0: there is no claim
+    uint64_t generation;
+};
+
+static struct claim_found find_claim(const char *file)
 {
     const char *const arguments[] = {"lunfs", "stat", file, "--json", NULL};
     struct json_object *answer = has_daemon(file) ? program_ask(arguments) : NULL;
-    bool is_claimed = json_object_get_int64(json_object_object_get(answer, "disk_of_node")) != 0;
-    uint64_t generation = json_object_get_uint64(json_object_object_get(answer, "disk_generation"));
+    const struct claim_found claim = {
+        json_object_get_int64(json_object_object_get(answer, "disk_of_node")),
+        json_object_get_uint64(json_object_object_get(answer, "disk_generation"))};
     json_object_put(answer);
-    return !is_claimed ? 0 : generation != 0 ? generation : UINT64_MAX;
+    return claim;
+}
+
+uint64_t disk_exports_find_claim(const char *file)
+{
+    const struct claim_found claim = find_claim(file);
+    return claim.node_id == 0 ? 0 : claim.generation != 0 ? claim.generation : UINT64_MAX;
+}
+
+// `cause` is why the disk could not be exported, which is not what the user has asked for.
+static void explain_busy(const char *disk, const char *cause, struct text *why)
+{
+    int64_t node_id = find_claim(disk).node_id;
+    if (node_id == 0)
+        text_add(why, "%s", cause);
+    else
+        text_add(why,
+                 "%s: the disk is in use: node %lld exports it. Stop the VM that uses it, or run "
+                 "`lunfs export delete` for this file on that node; nothing was changed",
+                 disk, (long long)node_id);
 }
 
 static bool take_and_leave(struct vm *vm, unsigned index, struct text *why)
@@ -220,8 +245,11 @@ bool disk_exports_prove_idle(struct vm *vm, struct text *why)
             continue; // this VM has never run on it
         foreign_disk_name(&foreign, vm, vm->disks[i]);
         const char *claimed = access(foreign.stand_in, F_OK) == 0 ? foreign.stand_in : vm->disks[i];
-        if (disk_exports_find_claim(claimed) != 0 && !take_and_leave(vm, i, why))
+        TEXT(cause, PATH_MAX + 600);
+        if (disk_exports_find_claim(claimed) != 0 && !take_and_leave(vm, i, &cause)) {
+            explain_busy(vm->disks[i], cause.bytes, why);
             return false;
+        }
     }
     return true;
 }

@@ -18,6 +18,7 @@
 #include "fs/tool/tool_attributes.h"
 #include "fs/tool/tool_clone_tree.h"
 #include "fs/tool/tool_path.h"
+#include "fs/tool/tool_snapshot_vm.h"
 
 struct request {
     const char *source;
@@ -108,6 +109,21 @@ static bool clone_locked(struct request *request, const char *partial, int lock,
            tool_clone_publish(&clone, &staged, request->name);
 }
 
+static bool warn_of_vms(void *context, const struct tool_directory *parent, const char *name,
+                        unsigned char type)
+{
+    TOOL_DIRECTORY(directory);
+    TEXT(ignored, 1);
+    if (type != DT_DIR || !tool_tree_enter(parent, name, &directory, &ignored))
+        return true;
+    if (tool_snapshot_vm_has_nic(&directory))
+        tool_tree_warn(&directory, NULL,
+                       "this VM has the same MAC addresses as the original; to get a copy with "
+                       "new ones, remove it and use `lunvm clone NAME NEW`");
+    tool_tree_visit(&directory, warn_of_vms, context, &ignored);
+    return true;
+}
+
 static bool clone_directory(struct request *request)
 {
     const struct tool_directory *parent = &request->parent;
@@ -123,6 +139,8 @@ static bool clone_directory(struct request *request)
     if (tool_lock_check(lock, parent, lock_name.bytes, &ignored) &&
         tool_tree_remove(parent, partial.bytes, false, &ignored))
         unlinkat(parent->fd, lock_name.bytes, 0);
+    if (is_made)
+        warn_of_vms(NULL, parent, request->name, DT_DIR);
     return is_made;
 }
 

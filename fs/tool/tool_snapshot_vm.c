@@ -78,3 +78,16 @@ bool tool_snapshot_vm_check(const struct tool_directory *directory,
     json_object_put(description);
     return is_complete;
 }
+
+bool tool_snapshot_vm_has_nic(const struct tool_directory *directory)
+{
+    struct stat status;
+    CLEANUP_CLOSE int file = path_beneath_open(directory->fd, DESCRIPTION, O_RDONLY, 0);
+    if (file < 0 || fstat(file, &status) != 0 || status.st_size > DESCRIPTION_BYTES_MAX)
+        return false;
+    struct json_object *description = json_object_from_fd(file);
+    struct json_object *nics = json_object_object_get(description, "cards");
+    bool has_nic = json_object_is_type(nics, json_type_array) && json_object_array_length(nics) > 0;
+    json_object_put(description);
+    return has_nic;
+}

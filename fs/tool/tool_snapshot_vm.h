@@ -8,3 +8,5 @@
 // vm.json names; else `why` names the first that is missing.
 bool tool_snapshot_vm_check(const struct tool_directory *directory,
                             const struct tool_directory *staged, struct text *why);
+// Whether the directory has a vm.json with a NIC, whose MAC address a plain copy would share.
+bool tool_snapshot_vm_has_nic(const struct tool_directory *directory);

@@ -21,9 +21,10 @@
 static bool share(const char *from, const char *to, struct text *why)
 {
     const char *const arguments[] = {"lunfs", "clone", from, to, NULL};
-    bool is_done = program_run(arguments);
+    TEXT(said, PATH_MAX); // its warning about MAC addresses does not apply: the clone gets new ones
+    bool is_done = program_run_quietly(arguments, &said);
     if (!is_done)
-        text_add(why, "%s: it cannot be cloned", from);
+        text_add(why, "%s: it cannot be cloned: %s", from, said.bytes);
     return is_done;
 }
 

@@ -19,6 +19,7 @@
 #include "fs/base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
+#include "fs/tool/tool_export_names.h"
 
 struct request {
     const char *action, *what; // what: a file, or for `list` and with a device a mount
@@ -352,10 +353,12 @@ static int offer(struct request *request)
 static void print_export(struct json_object *row)
 {
     const char *format = tool_text(row, "format");
-    TEXT(size, 32);
+    TEXT(size, 64);
     text_add_size(&size, tool_number(row, "size_bytes"));
     if (strcmp(format, "raw") != 0)
         text_add(&size, ", %s", format);
+    if (tool_flag(row, "name_is_outdated"))
+        text_add(&size, ", renamed or removed");
     escape_printf("%s: %s%s, %s\n  socket %s, %llu queues, serial %s\n", tool_text(row, "file"),
                   size.bytes, tool_flag(row, "read_only") ? ", read-only" : "",
                   tool_flag(row, "connected") ? "in use" : "not connected",
@@ -376,6 +379,7 @@ static int list(struct request *request)
         return TOOL_EXIT_FAILURE;
     if (request->json)
         return tool_print_json(result);
+    tool_export_names_update(json_object_object_get(result, "exports"));
     for (unsigned i = 0; i < tool_count(result, "exports"); i++)
         print_export(tool_element(result, "exports", i));
     json_object_put(result);

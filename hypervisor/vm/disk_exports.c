@@ -138,7 +138,7 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
 
 static bool has_daemon(const char *path)
 {
-    const char *const arguments[] = {"lunfs", "export", "list", path, NULL};
+    const char *const arguments[] = {"lunfs", "export", "list", path, "--json", NULL};
     TEXT(ignored, 100);
     return program_run_quietly(arguments, &ignored);
 }

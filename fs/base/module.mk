@@ -2,6 +2,7 @@
 LIBRARIES += base
 base_PURE  := fs/base/crc32c.c fs/base/random.c fs/base/text.c fs/base/error.c fs/base/siphash.c fs/base/memory.c \
               fs/base/reservation.c fs/base/lun_map.c fs/base/lun_table.c fs/base/path_owners.c
+base_PURE  += $(wildcard fs/base/cli/value*.c)
 base_SHELL := fs/base/capabilities.c fs/base/check.c fs/base/descriptors.c fs/base/local_socket.c fs/base/log.c fs/base/coroutine.c fs/base/environment.c \
               fs/base/block_device.c fs/base/write_log.c fs/base/change_map.c fs/base/mount_type.c fs/base/paths.c \
               fs/base/path_beneath.c fs/base/path_walk.c fs/base/escape.c

@@ -26,6 +26,11 @@ tests/unit/test_format_SOURCES   := tests/unit/test_format.c
 tests/unit/test_format_LIBRARIES := format base
 tests/unit/test_format_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_cli_value
+tests/unit/test_cli_value_SOURCES   := tests/unit/test_cli_value.c
+tests/unit/test_cli_value_LIBRARIES := base
+tests/unit/test_cli_value_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_time_slices
 tests/unit/test_time_slices_SOURCES   := tests/unit/test_time_slices.c
 tests/unit/test_time_slices_LIBRARIES := base

@@ -10,6 +10,8 @@ base_SHELL := fs/base/capabilities.c fs/base/check.c fs/base/descriptors.c fs/ba
 base_SHELL += fs/base/block_device_open.c fs/base/block_device_luns.c fs/base/block_device_file.c \
               fs/base/block_device_aio.c
 base_SHELL += fs/base/environment_tool.c fs/base/progress.c fs/base/stop_request.c
+# The command line; users of json.c link -ljson-c.
+base_SHELL += $(addprefix fs/base/cli/,command.c completion.c help.c json.c manual.c mistakes.c parse.c scan.c table.c)
 # The real event loop; who uses it links -levent_core.
 base_SHELL += fs/base/environment_event.c fs/base/errand.c fs/base/post_list.c fs/base/timer_heap.c
 # Reservations of a LUN, asked for by lunfsd's helper.

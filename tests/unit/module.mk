@@ -21,6 +21,11 @@ tests/unit/test_escape_SOURCES   := tests/unit/test_escape.c
 tests/unit/test_escape_LIBRARIES := base
 tests/unit/test_escape_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_cli
+tests/unit/test_cli_SOURCES   := tests/unit/test_cli.c
+tests/unit/test_cli_LIBRARIES := base
+tests/unit/test_cli_LDLIBS    := -lcmocka -ljson-c
+
 UNIT_TESTS += tests/unit/test_format
 tests/unit/test_format_SOURCES   := tests/unit/test_format.c
 tests/unit/test_format_LIBRARIES := format base

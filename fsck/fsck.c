@@ -13,6 +13,7 @@
 #include "fs/base/memory.h"
 #include "fs/format/signatures.h"
 #include "fsck/check.h"
+#include "fsck/check_run.h"
 #include "fsck/rescue.h"
 
 static int refuse(const struct fsck_options *options, int error)

@@ -16,6 +16,7 @@
 #include "fsck/check.h"
 #include "fsck/flipped_bit.h"
 #include "fsck/image_content.h"
+#include "fsck/passes.h"
 #include "fsck/seen_blocks.h"
 #include "journal/header.h"
 

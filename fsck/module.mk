@@ -3,7 +3,7 @@
 LIBRARIES += fsck_check
 fsck_check_PURE  := fsck/flipped_bit.c fsck/tree_build.c fsck/space.c fsck/overlaps.c fsck/references.c fsck/seen_blocks.c fsck/access_list.c fsck/rebuild_access_lists.c fsck/inode_table.c fsck/quota_sums.c fsck/read_set.c \
                     fsck/rebuild_xattrs.c fsck/found_volume.c
-fsck_check_SHELL := fsck/check.c fsck/check_context.c fsck/scrub.c fsck/scrub_relations.c fsck/problem.c fsck/block_reader.c fsck/chunk_cache.c \
+fsck_check_SHELL := fsck/check_run.c fsck/passes.c fsck/check_context.c fsck/scrub.c fsck/scrub_relations.c fsck/problem.c fsck/block_reader.c fsck/chunk_cache.c \
                     fsck/tree_walk.c fsck/inode_items.c fsck/directory_entries.c \
                     fsck/pass0_superblock.c fsck/pass1_slots.c fsck/pass2_groups.c \
                     fsck/pass3_inodes.c fsck/pass4_directories.c fsck/pass5_space.c fsck/pass6_quotas.c fsck/quota_blocks.c \

@@ -6,6 +6,7 @@
 #include "fs/base/error.h"
 #include "fs/format/lun_table_store.h"
 #include "fsck/check.h"
+#include "fsck/passes.h"
 
 static bool place_is_sound(const struct format_superblock_place *place)
 {

@@ -10,6 +10,7 @@
 #include "fs/format/format_text.h"
 #include "fsck/block_reader.h"
 #include "fsck/check.h"
+#include "fsck/passes.h"
 #include "journal/header.h"
 
 // --- the blocks of slots ---------------------------------------------------------------------

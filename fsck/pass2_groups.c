@@ -9,6 +9,7 @@
 #include "fs/base/error.h"
 #include "fsck/block_reader.h"
 #include "fsck/check.h"
+#include "fsck/passes.h"
 #include "fsck/tree_walk.h"
 
 typedef unsigned long long ull;

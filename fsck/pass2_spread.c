@@ -4,6 +4,7 @@
 #include "fs/format/spread_copies.h"
 #include "fsck/block_reader.h"
 #include "fsck/check.h"
+#include "fsck/passes.h"
 
 static bool place_is_unused(struct check *check, uint32_t ag)
 {

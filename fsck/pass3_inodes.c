@@ -17,6 +17,7 @@
 #include "fsck/directory_entries.h"
 #include "fsck/inode_items.h"
 #include "fsck/inode_path.h"
+#include "fsck/passes.h"
 #include "fsck/tree_walk.h"
 
 typedef unsigned long long ull;

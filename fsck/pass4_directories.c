@@ -2,6 +2,7 @@
 // Assumes the whole inode table. Compares what each inode says of its place in the tree of
 // directories with what was found: parents, link counts, orphan lists. Reads nothing.
 #include "fsck/check.h"
+#include "fsck/passes.h"
 
 typedef unsigned long long ull;
 

@@ -3,6 +3,7 @@
 // them: every block belongs to exactly one, or to as many files that share it as the group says.
 // Leaves the runs sorted, for the repair.
 #include "fsck/check.h"
+#include "fsck/passes.h"
 
 typedef unsigned long long ull;
 

@@ -12,6 +12,7 @@
 #include "fs/base/check.h"
 #include "fs/base/cleanup.h"
 #include "fsck/check.h"
+#include "fsck/passes.h"
 #include "fsck/quota_blocks.h"
 #include "fsck/tree_walk.h"
 

@@ -8,7 +8,20 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fsck/scrub.h"
+enum scrub_kind {
+    SCRUB_SUPERBLOCK,
+    SCRUB_ORPHANS,
+    SCRUB_QUOTA,  // a slot's bucket of records
+    SCRUB_LEDGER, // a slot's
+    SCRUB_MAP,
+    SCRUB_GROUP,
+    SCRUB_INODE,
+};
+
+struct scrub_object {
+    enum scrub_kind kind;
+    uint64_t id; // slot, group or inode; else 0
+};
 
 struct read_set_entry {
     struct scrub_object object;

@@ -11,6 +11,7 @@
 #include "fs/base/memory.h"
 #include "fs/base/sabotage.h"
 #include "fsck/block_reader.h"
+#include "fsck/passes.h"
 #include "fsck/quota_blocks.h"
 
 // So that a cancel is not slept over.

@@ -23,26 +23,12 @@
 #include <stdint.h>
 
 #include "fs/format/format.h"
+#include "fsck/read_set.h"
 
 struct block_device;
 struct environment;
 struct log;
 struct scrub;
-
-enum scrub_kind {
-    SCRUB_SUPERBLOCK,
-    SCRUB_ORPHANS,
-    SCRUB_QUOTA,  // a slot's bucket of records
-    SCRUB_LEDGER, // a slot's
-    SCRUB_MAP,
-    SCRUB_GROUP,
-    SCRUB_INODE,
-};
-
-struct scrub_object {
-    enum scrub_kind kind;
-    uint64_t id; // slot, group or inode; else 0
-};
 
 // What an entry says of its inode.
 struct scrub_promise {

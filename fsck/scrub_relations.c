@@ -24,6 +24,7 @@
 #include "fs/base/memory.h"
 #include "fs/base/sabotage.h"
 #include "fsck/block_reader.h"
+#include "fsck/passes.h"
 #include "fsck/quota_blocks.h"
 #include "fsck/scrub_private.h"
 

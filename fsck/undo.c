@@ -10,6 +10,7 @@
 #include "fs/base/error.h"
 #include "fs/format/spread_copies.h"
 #include "fsck/check.h"
+#include "fsck/passes.h"
 #include "fsck/superblocks.h"
 #include "fsck/undo_file.h"
 

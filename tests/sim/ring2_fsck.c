@@ -4,6 +4,7 @@
 
 #include "fs/base/check.h"
 #include "fsck/check.h"
+#include "fsck/check_run.h"
 #include "tests/sim/ring2_fsck.h"
 
 struct fsck_run {

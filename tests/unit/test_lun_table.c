@@ -12,6 +12,7 @@
 #include "fs/base/block_device.h"
 #include "fs/base/lun_map.h"
 #include "fs/base/random.h"
+#include "fsck/check_run.h"
 
 enum { LUNS = 6, LUN_BLOCKS = 40, BLOCKS = LUNS * LUN_BLOCKS };
 

@@ -174,6 +174,7 @@ static bool is_safe(const char *name)
     static const char *const safe[] = {
 #define PROBLEM(problem, number, severity, repair, stage, sentence, remedy)                        \
     [PROBLEM_##problem] = PROBLEM_REPAIR_##repair == PROBLEM_REPAIR_SAFE ? #problem : "",
+#include "fsck/check_run.h"
 #include "fsck/problems.def"
 #undef PROBLEM
     };

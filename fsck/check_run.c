@@ -1,69 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/check.h"
+#include "fsck/check_run.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "fs/base/error.h"
-#include "fsck/block_reader.h"
 #include "fsck/commit.h"
 #include "fsck/repair.h"
 #include "fsck/undo.h"
+#include "fsck/passes.h"
 
 typedef unsigned long long ull;
 
-static void clear_progress(void *context)
-{
-    struct check *check = context;
-    progress_clear(&check->progress);
-}
-
 // --- one round -------------------------------------------------------------------------------
-
-static void forget_round(struct check *check)
-{
-    space_pool_deinit(&check->pool);
-    space_deinit(&check->space);
-    overlaps_deinit(&check->overlaps);
-    inode_table_deinit(&check->inodes);
-    quota_sums_deinit(&check->quotas);
-    free(check->groups);
-    free(check->flipped.numbers);
-    free(check->strays.leaves);
-    check->strays = (struct stray_leaves){.count = 0};
-    check->groups = NULL;
-    check->flipped = (struct block_numbers){.count = 0};
-    check->file_count = check->directory_count = check->orphan_count = 0;
-}
-
-static int run_passes(struct check *check)
-{
-    int result = pass2_groups(check);
-    if (result == 0) {
-        pass2_spread_copies(check);
-        pass6_quota_blocks(check);
-        result = pass3_inodes(check);
-    }
-    if (result < 0)
-        return result;
-    pass4_directories(check);
-    pass5_space(check);
-    pass6_quotas(check);
-    space_pool_init(&check->pool, &check->space);
-    return check_cancelled(check);
-}
 
 // What belongs to no round is done when all is written: it is not found again.
 static int run_round(struct check *check)
 {
-    forget_round(check);
+    check_forget_round(check);
     memset(check->problems.counts, 0, sizeof(check->problems.counts));
     check->problems.is_silent = !check->options->is_verbose;
     check->round++;
     check_note(check, "round %u", check->round + 1);
     int result = pass1_slots_again(check);
-    return result == 0 ? run_passes(check) : result;
+    return result == 0 ? check_run_passes(check) : result;
 }
 
 // --- the rounds ------------------------------------------------------------------------------
@@ -124,7 +85,7 @@ static int check_volume(struct check *check)
         check_note(check, "left cleanly, not looked at further (-f does)");
         return 0;
     }
-    result = run_passes(check);
+    result = check_run_passes(check);
     check->found = check->problems;
     if (result == 0 && problem_count(&check->problems) > 0 && check_may_repair(check))
         result = put_right(check);
@@ -198,16 +159,6 @@ static int release_claim(struct check *check, int status)
     return FSCK_EXIT_OPERATIONAL;
 }
 
-static void deinit(struct check *check)
-{
-    if (check->has_overlay)
-        journal_scan_deinit(&check->overlay);
-    block_reader_free(check->reader);
-    forget_round(check);
-    lun_tables_deinit(&check->lun_tables);
-    change_log_deinit(&check->changes);
-}
-
 static int status_of(struct check *check, int result)
 {
     if (result == 0)
@@ -217,49 +168,13 @@ static int status_of(struct check *check, int result)
     return check->is_beyond_repair ? FSCK_EXIT_UNCORRECTED : FSCK_EXIT_OPERATIONAL;
 }
 
-static void init(struct check *check)
-{
-    check->problems = (struct problems){
-        .out = check->out,
-        // After the repair it would be too late to ask for the whole list of losses.
-        .is_verbose = check->options->is_verbose || check->options->may_shrink,
-        .before_line = clear_progress,
-        .context = check,
-    };
-    progress_init(&check->progress);
-    change_log_init(&check->changes);
-    check->reader = block_reader_new(check);
-}
-
-int check_survey(struct check *check)
-{
-    init(check);
-    check->problems.is_silent = true;
-    int result = pass0_superblock(check);
-    if (result < 0)
-        return result;
-    pass1_claim(check);
-    for (uint32_t slot = 0; slot < check->geometry.slot_count; slot++)
-        pass1_slot(check, slot);
-    result = pass1_slots_again(check);
-    if (result == 0)
-        result = run_passes(check);
-    progress_clear(&check->progress);
-    return result;
-}
-
-void check_survey_end(struct check *check)
-{
-    deinit(check);
-}
-
 int check_run(struct check *check)
 {
-    init(check);
+    check_init(check);
     int result = pass0_superblock(check);
     if (result == 0)
         result = check->options->restore_path != NULL ? undo_restore(check) : check_volume(check);
     int status = release_claim(check, status_of(check, result));
-    deinit(check);
+    check_deinit(check);
     return status;
 }

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fsck/passes.h"
+
+#include <stdlib.h>
+
+#include "fsck/block_reader.h"
+
+static void clear_progress(void *context)
+{
+    struct check *check = context;
+    progress_clear(&check->progress);
+}
+
+void check_forget_round(struct check *check)
+{
+    space_pool_deinit(&check->pool);
+    space_deinit(&check->space);
+    overlaps_deinit(&check->overlaps);
+    inode_table_deinit(&check->inodes);
+    quota_sums_deinit(&check->quotas);
+    free(check->groups);
+    free(check->flipped.numbers);
+    free(check->strays.leaves);
+    check->strays = (struct stray_leaves){.count = 0};
+    check->groups = NULL;
+    check->flipped = (struct block_numbers){.count = 0};
+    check->file_count = check->directory_count = check->orphan_count = 0;
+}
+
+int check_run_passes(struct check *check)
+{
+    int result = pass2_groups(check);
+    if (result == 0) {
+        pass2_spread_copies(check);
+        pass6_quota_blocks(check);
+        result = pass3_inodes(check);
+    }
+    if (result < 0)
+        return result;
+    pass4_directories(check);
+    pass5_space(check);
+    pass6_quotas(check);
+    space_pool_init(&check->pool, &check->space);
+    return check_cancelled(check);
+}
+
+void check_deinit(struct check *check)
+{
+    if (check->has_overlay)
+        journal_scan_deinit(&check->overlay);
+    block_reader_free(check->reader);
+    check_forget_round(check);
+    lun_tables_deinit(&check->lun_tables);
+    change_log_deinit(&check->changes);
+}
+
+void check_init(struct check *check)
+{
+    check->problems = (struct problems){
+        .out = check->out,
+        // After the repair it would be too late to ask for the whole list of losses.
+        .is_verbose = check->options->is_verbose || check->options->may_shrink,
+        .before_line = clear_progress,
+        .context = check,
+    };
+    progress_init(&check->progress);
+    change_log_init(&check->changes);
+    check->reader = block_reader_new(check);
+}
+
+int check_survey(struct check *check)
+{
+    check_init(check);
+    check->problems.is_silent = true;
+    int result = pass0_superblock(check);
+    if (result < 0)
+        return result;
+    pass1_claim(check);
+    for (uint32_t slot = 0; slot < check->geometry.slot_count; slot++)
+        pass1_slot(check, slot);
+    result = pass1_slots_again(check);
+    if (result == 0)
+        result = check_run_passes(check);
+    progress_clear(&check->progress);
+    return result;
+}
+
+void check_survey_end(struct check *check)
+{
+    check_deinit(check);
+}

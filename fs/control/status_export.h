@@ -19,17 +19,8 @@
 // answers {"taken": true}. export-expect has "inode": its offer will be taken soon.
 #pragma once
 
-#include <stdbool.h>
-
-struct export_options;
 struct exports;
 struct json_object;
-
-// The members that say what was asked for, to and from an object; false with a sentence in *why if
-// one makes no sense.
-void status_export_add_options(struct json_object *object, const struct export_options *options);
-bool status_export_take_options(struct json_object *object, struct export_options *options,
-                                const char **why);
 
 int status_export_create(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);

@@ -5,25 +5,10 @@
 
 #include "fs/base/text.h"
 
-void status_add_text(struct json_object *object, const char *name, const char *text)
-{
-    json_object_object_add(object, name, json_object_new_string(text));
-}
-
-void status_add_number(struct json_object *object, const char *name, uint64_t number)
-{
-    json_object_object_add(object, name, json_object_new_uint64(number));
-}
-
 const char *status_keep_sentence(struct json_object *result, const char *sentence)
 {
     status_add_text(result, "why", sentence);
     return json_object_get_string(json_object_object_get(result, "why"));
-}
-
-void status_add_flag(struct json_object *object, const char *name, int flag)
-{
-    json_object_object_add(object, name, json_object_new_boolean(flag));
 }
 
 void status_volume_add(struct json_object *result, const struct geometry *geometry)

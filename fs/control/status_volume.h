@@ -4,6 +4,7 @@
 
 #include <stdint.h>
 
+#include "fs/control/status_json.h"
 #include "fs/format/format.h"
 
 struct json_object;
@@ -11,10 +12,6 @@ struct json_object;
 // uuid, label, format_id, size_bytes, slot_count ...
 void status_volume_add(struct json_object *result, const struct geometry *geometry);
 
-// Adders with little words: texts are copied.
-void status_add_text(struct json_object *object, const char *name, const char *text);
-void status_add_number(struct json_object *object, const char *name, uint64_t number);
-void status_add_flag(struct json_object *object, const char *name, int flag);
 // A copy of `sentence` that lives as long as `result`: for a handler's *why.
 const char *status_keep_sentence(struct json_object *result, const char *sentence);
 // "devices": the volume's LUNs, each with "device" (its path), "id", "size_bytes", "joins".

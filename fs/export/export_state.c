@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "fs/base/cleanup.h"
-#include "fs/control/status_export.h"
-#include "fs/control/status_volume.h"
+#include "fs/control/status_json.h"
 #include "fs/daemon/run_lock.h"
+#include "fs/export/export_json.h"
 #include "fs/files/receipts.h"
 
 enum { STATE_BYTES_MAX = 8192 };

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-# One non-recursive Makefile: each folder's module.mk names its files; the rules are here.
+# One non-recursive Makefile: each folder's module.mk names its programs; the rules are here.
 #
 #   sudo make demo        three nodes, one LUN, a real VM, a node dies, the VM goes on
 #   sudo make check       all tests within 20 minutes on two cores
 #   make                  the programs, in build/
 #   make SAN=address,undefined ...    the same with sanitizers, in a folder of its own below build/
 #
-# A module.mk adds to:
-#   LIBRARIES            names; for each: NAME_PURE and NAME_SHELL (source files)
-#   PROGRAMS             names; for each: NAME_SOURCES, NAME_LIBRARIES (in link order), NAME_LDLIBS
+# Each folder that LAYERS lists is a library of all its C files. A module.mk adds to:
+#   PROGRAMS             names; for each: NAME_SOURCES, NAME_LIBRARIES and NAME_LDLIBS
 #   TEST_PROGRAMS        like PROGRAMS, built by `make tests` only
-# Pure files reach no system call, clock, thread or environment; tests/check_pure proves it.
+#   PURE                 files that reach no system call, clock or thread (tests/house/check_pure)
+# A folder in NAME_LIBRARIES includes its subfolders. The link order always comes from LAYERS, and
+# each library is searched once, so a call to a higher layer does not link.
 
 comma    := ,
 SAN      ?=
@@ -23,7 +24,10 @@ WARNINGS := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototy
 OPTIMISE ?= $(if $(SAN),-O1,-O2) -g
 CFLAGS   += -std=gnu11 $(OPTIMISE) $(WARNINGS) -fno-strict-aliasing -fno-common -D_GNU_SOURCE \
             -D_FILE_OFFSET_BITS=64 -DFUSE_USE_VERSION=314 -I. -MMD -MP -ffunction-sections -fdata-sections
-LDFLAGS  += -pthread -Wl,--gc-sections,-z,pack-relative-relocs
+LDFLAGS  += -pthread -Wl,--gc-sections,--as-needed
+# A program depends only on those that it calls.
+LDLIBS   += -lfuse3 -lseccomp -levent_core -ljson-c -laio -lcpg -lquorum -lvotequorum -lcmap -lssl \
+            -lcrypto -lzstd -lblkid
 ifneq ($(SAN),)
 CFLAGS   += -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
 LDFLAGS  += -fsanitize=$(SAN)
@@ -36,10 +40,11 @@ CFLAGS   += -DLUNFS_SABOTAGE
 endif
 
 .DEFAULT_GOAL := all
-LIBRARIES     :=
+LAYERS        := $(shell awk '/^[a-z]/ { top_first = $$1 " " top_first } END { print top_first }' LAYERS)
+PURE          :=
 PROGRAMS      :=
 TEST_PROGRAMS :=
--include $(wildcard fs/base/module.mk dlm/module.mk journal/module.mk fs/module.mk vhd/module.mk \
+-include $(wildcard base/module.mk dlm/module.mk journal/module.mk fs/module.mk vhd/module.mk \
                     mkfs/module.mk fsck/module.mk hypervisor/module.mk tests/module.mk \
                     tests/*/module.mk)
 
@@ -48,25 +53,26 @@ TEST_PROGRAMS += $(UNIT_TESTS)
 
 objects = $(patsubst %.c,$(BUILD)/%.o,$(1))
 
+mains     := $(foreach program,$(PROGRAMS),$($(program)_SOURCES))
+library    = $(BUILD)/lib/$(subst /,-,$(1)).a
+libraries  = $(foreach layer,$(filter $(1) $(addsuffix /%,$(1)),$(LAYERS)),$(call library,$(layer)))
+
+# The folder is a prerequisite so that a file that was removed leaves the library.
 define library_rule
-$(BUILD)/lib$(1).a: $(call objects,$($(1)_PURE) $($(1)_SHELL))
+$(call library,$(1)): $(call objects,$(filter-out $(mains),$(wildcard $(1)/*.c))) $(1)/.
+	@mkdir -p $$(@D)
 	@rm -f $$@
-	@ar rcs $$@ $$^
+	@ar rcs $$@ $$(filter %.o,$$^)
 endef
-$(foreach library,$(LIBRARIES),$(eval $(call library_rule,$(library))))
+$(foreach layer,$(LAYERS),$(eval $(call library_rule,$(layer))))
 
 define program_rule
-$(BUILD)/$(1): $(call objects,$($(1)_SOURCES)) $(patsubst %,$(BUILD)/lib%.a,$($(1)_LIBRARIES))
+$(BUILD)/$(1): $(call objects,$($(1)_SOURCES)) $(call libraries,$($(1)_LIBRARIES))
 	@mkdir -p $$(@D)
 	@echo "  LD      $(1)"
-	@$$(CC) $$(LDFLAGS) -o $$@ -Wl,--start-group $$^ -Wl,--end-group $($(1)_LDLIBS)
+	@$$(CC) $$(LDFLAGS) -o $$@ $$^ $($(1)_LDLIBS) $$(LDLIBS)
 endef
 $(foreach program,$(PROGRAMS) $(TEST_PROGRAMS),$(eval $(call program_rule,$(program))))
-
-# What runs once for a command is made small, not fast: all programs together are to stay under 2 MB.
-ifeq ($(origin OPTIMISE)$(SAN),file)
-$(foreach cold,fs/tool/ fs/control/ mkfs/ fsck/repair fsck/rebuild fsck/undo vhd/tool hypervisor/tool/ hypervisor/vm/ hypervisor/keeper/,$(BUILD)/$(cold)%.o): CFLAGS += -Os
-endif
 
 $(BUILD)/%.o: %.c
 	@mkdir -p $(@D)

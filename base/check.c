@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/check.h"
+#include "base/check.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/crc32c.h"
+#include "base/crc32c.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/error.h"
+#include "base/error.h"
 
 #include <errno.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@ struct error_row {
 
 static const struct error_row rows[] = {
 #define ERROR(name, number, errno_value, sentence) {number, errno_value, sentence},
-#include "fs/base/errors.def"
+#include "base/errors.def"
 #undef ERROR
 };
 

@@ -8,7 +8,7 @@
 
 enum error {
 #define ERROR(name, number, errno_value, sentence) ERROR_##name = number,
-#include "fs/base/errors.def"
+#include "base/errors.def"
 #undef ERROR
 };
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/escape.h"
+#include "base/escape.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 enum { BYTES_PER_BYTE_MAX = 6 }; // \u007f
 

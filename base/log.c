@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/log.h"
+#include "base/log.h"
 
 #include <stdio.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/text.h"
 
 enum { LINE_BYTES = 1024 };
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 void *memory_new(size_t bytes)
 {

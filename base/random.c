@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/random.h"
+#include "base/random.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // Spreads one seed over the state (splitmix64, Steele et al. 2014).
 static uint64_t splitmix(uint64_t *seed)

@@ -6,7 +6,7 @@
 enum sabotage {
     SABOTAGE_none,
 #define SABOTAGE_SWITCH(name, rule, sentence) SABOTAGE_##name,
-#include "fs/base/sabotage.def"
+#include "base/sabotage.def"
 #undef SABOTAGE_SWITCH
     SABOTAGE_count,
 };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/siphash.h"
+#include "base/siphash.h"
 
 #include <endian.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/text.h"
+#include "base/text.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 void text_init(struct text *text, char *bytes, size_t capacity)
 {

@@ -3,10 +3,10 @@
 // part that knows them; messages are gathered per peer and leave as frames at the end of a step.
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
 
 #include <stdlib.h>
 #include <string.h>

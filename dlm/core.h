@@ -20,12 +20,12 @@
 // walk alone.
 #pragma once
 
+#include "base/check.h"
 #include "dlm/core_ranges.h"
 #include "dlm/core_table.h"
 #include "dlm/core_view.h"
 #include "dlm/dlm.h"
 #include "dlm/message.h"
-#include "fs/base/check.h"
 
 // A member of the current view, this node among them.
 struct core_peer {

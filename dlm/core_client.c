@@ -8,8 +8,8 @@
 // because no lock above CR is left to tell it (rule 19).
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 #include <errno.h>
 #include <string.h>

@@ -16,8 +16,8 @@
 // search is under way may be told of a ring that has just opened: POSIX allows that.
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 #include <errno.h>
 #include <stdlib.h>

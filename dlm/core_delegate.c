@@ -20,7 +20,7 @@
 // leaves nothing to anybody yet.
 #include "dlm/core.h"
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 
 #include <errno.h>
 

@@ -3,7 +3,7 @@
 // let go of, who left is forgotten, what the dead hold stays until they are recovered.
 #include "dlm/core.h"
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 
 // Only the old master knows what the dead hold here: it tells the new one.
 static void relay_dead(struct dlm_core *core, const struct core_resource *resource,

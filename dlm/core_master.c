@@ -6,8 +6,8 @@
 // called back. A resource that is being rebuilt (is_moving) only listens.
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 #include <errno.h>
 #include <string.h>

@@ -23,8 +23,8 @@
 // and then the master knows. Nor NL, which excludes nothing.
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 // ---- the holder's end -------------------------------------------------------------------------
 

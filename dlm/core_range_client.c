@@ -17,8 +17,8 @@
 // others would share it with an owner that still believes to be alone.
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 #include <errno.h>
 #include <stdlib.h>

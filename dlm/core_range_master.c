@@ -7,8 +7,8 @@
 // to wait: "somebody holds it" would be an answer that nobody alive can vouch for.
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 #include <errno.h>
 

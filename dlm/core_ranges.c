@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dlm/core_ranges.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 static bool overlaps(const struct dlm_range *a, const struct dlm_range *b)
 {

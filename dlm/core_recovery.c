@@ -13,8 +13,8 @@
 //   recovered(B) ...                                  recovered(B): what was held for B goes
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,8 +3,8 @@
 // is granted what is decided in core_master.c.
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 // ---- resources --------------------------------------------------------------------------------
 

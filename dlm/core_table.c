@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dlm/core_table.h"
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 // Looking in: who holds what, where the rebuild stands, and all of it as text.
 #include "dlm/core.h"
 
-#include "fs/base/error.h"
+#include "base/error.h"
 
 #include <inttypes.h>
 #include <string.h>

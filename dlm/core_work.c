@@ -7,8 +7,8 @@
 //                  └── settle ◄────────────┴──────────────────┘
 #include "dlm/core.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 #include <string.h>
 

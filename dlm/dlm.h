@@ -21,10 +21,10 @@
 //  - `recovered` comes after the dead node was fenced and its journal's clean mark was durable.
 #pragma once
 
+#include "base/lamport.h"
+#include "base/lock_name.h"
+#include "base/text.h"
 #include "dlm/mode.h"
-#include "fs/base/lamport.h"
-#include "fs/base/lock_name.h"
-#include "fs/base/text.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -3,13 +3,13 @@
 // a whole before its first message is used, so none is ever half applied.
 #include "dlm/message.h"
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 // ---- fields -----------------------------------------------------------------------------------
 

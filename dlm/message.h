@@ -22,8 +22,8 @@
 // can be mistaken. Notes have serials of their own: a lock's note may move where the lock does not.
 #pragma once
 
+#include "base/endian.h"
 #include "dlm/dlm.h"
-#include "fs/base/endian.h"
 
 enum {
     MESSAGE_MAGIC = 0x4d444c4c, // "LLDM"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dlm/mode.h"
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 // clang-format off
 static const bool compatible[DLM_MODE_COUNT][DLM_MODE_COUNT] = {

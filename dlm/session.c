@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dlm/session.h"
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -18,8 +18,8 @@
 // many have come in without an answer. What stays unconfirmed in an idle session is few.
 #pragma once
 
+#include "base/endian.h"
 #include "dlm/dlm.h"
-#include "fs/base/endian.h"
 
 struct session_frame_wire {
     le32_t length;   // 0   of the payload, at most DLM_FRAME_BYTES_MAX

@@ -1,61 +1,43 @@
 # SPDX-License-Identifier: Apache-2.0
-# The file system, a folder a part (docs/design.md); each library takes whole ones where it can.
-LIBRARIES += format
-format_SHELL := fs/format/format_find.c fs/format/format_store.c fs/format/lun_label.c fs/format/lun_find.c \
-                fs/format/lun_recognise.c fs/format/lun_table_store.c fs/format/signatures.c fs/format/volume_file.c \
-                fs/format/boot_signature.c fs/format/lun_stack.c fs/format/spread_copies.c
-format_PURE  := $(filter-out $(format_SHELL) fs/format/journal_format.c,$(wildcard fs/format/*.c))
+PURE += fs/cache/packed_block.c
+PURE += $(addprefix fs/check/dump/,image_content.c image_names.c)
+PURE += $(addprefix fs/check/,flipped_bit.c inode_table.c overlaps.c quota_sums.c read_set.c \
+    references.c seen_blocks.c space.c)
+PURE += fs/check/passes/access_list.c
+PURE += $(addprefix fs/cluster/fencing/,heartbeat_block.c heartbeat_machine.c lease.c)
+PURE += $(addprefix fs/cluster/membership/,membership.c membership_echo.c membership_events.c \
+    membership_facts.c membership_grace.c membership_install.c membership_merge.c \
+    membership_message.c membership_prepared.c membership_round.c membership_state.c \
+    membership_tasks.c membership_text.c membership_wishes.c)
+PURE += fs/data/written_ranges.c
+PURE += fs/export/export_format.c
+PURE += fs/export/queue/virtio_block.c
+PURE += $(addprefix fs/format/,acl.c format.c format_change.c format_decode.c format_fields.c \
+    format_node.c format_quota.c format_text.c format_ticket.c)
+PURE += fs/fuse/fuse_dialect.c
+PURE += fs/guard/guard_rules.c
+PURE += $(addprefix fs/lanes/,pass.c pass_map.c)
+PURE += fs/protocol/mount_options.c
+PURE += fs/quota/quota_limits.c
+PURE += fs/structures/quota_charge.c
+PURE += fs/tree/tree_node.c
 
-# Cache, trees, free space, and what stands in inodes: blocks in, blocks out, all through the journal.
-LIBRARIES += fs_structures
-fs_structures_PURE  := fs/quota/quota_charge.c fs/structures/packed_block.c fs/structures/tree_node.c
-fs_structures_SHELL := $(filter-out $(fs_structures_PURE),$(wildcard fs/structures/*.c)) \
-                       fs/format/journal_format.c fs/volume/volume_look.c
+PROGRAMS += lunfsd
+lunfsd_SOURCES   := fs/daemon/lunfsd.c
+lunfsd_LIBRARIES := fs dlm vhd journal base
 
-# The mount: FUSE, lanes, guard and the log. Exported disks. The control protocol and what it tells.
-# Who uses them links -lfuse3, -laio and -ljson-c.
-LIBRARIES += frontend
-frontend_PURE  := fs/fuse/fuse_dialect.c fs/daemon/mount_options.c fs/daemon/guard_rules.c \
-                  fs/export/export_format.c fs/export/guest_memory.c fs/export/virtio_block.c \
-                  fs/export/virtio_ring.c
-frontend_SHELL := $(filter-out $(frontend_PURE) fs/fuse/mount_lunfs.c fs/daemon/lunfsd.c \
-                    fs/daemon/worker.c fs/daemon/worker_mount.c fs/lanes/pass.c fs/lanes/pass_map.c, \
-                    $(wildcard fs/fuse/*.c fs/daemon/*.c fs/lanes/*.c fs/export/*.c fs/control/*.c))
+PROGRAMS += lunfs
+lunfs_SOURCES   := fs/tool/tool.c
+lunfs_LIBRARIES := fs dlm vhd journal base
 
 PROGRAMS += mount.lunfs
-mount.lunfs_SOURCES   := fs/fuse/mount_lunfs.c
-mount.lunfs_LIBRARIES := frontend format base
-mount.lunfs_LDLIBS    := -ljson-c
+mount.lunfs_SOURCES   := fs/mount/mount_lunfs.c
+mount.lunfs_LIBRARIES := fs base
 
 # umount(8)'s helper is the same program under another name, in the build folder too.
 all: $(BUILD)/umount.fuse.lunfs
 $(BUILD)/umount.fuse.lunfs: $(BUILD)/mount.lunfs
 	@ln -sf mount.lunfs $@
-
-# Locks between coroutines and nodes, the volume, a node's part in the cluster, the worker's life.
-LIBRARIES += fs_core
-LOCK_TABLE    := $(filter-out fs/locks/dlm_service.c fs/locks/range_locks_dlm.c, \
-                   $(wildcard fs/locks/*.c))
-fs_core_SHELL := $(filter-out fs/volume/volume_look.c fs/volume/transaction.c, \
-                   $(wildcard fs/locks/*.c fs/cluster/*.c fs/volume/*.c)) fs/daemon/worker.c \
-                 fs/daemon/worker_mount.c
-
-# The operations, and what open files need between them: passes, first writes, the reaper.
-LIBRARIES += fs_operations
-fs_operations_PURE  := fs/lanes/pass.c fs/lanes/pass_map.c fs/quota/quota_limits.c fs/files/written_ranges.c
-fs_operations_SHELL := $(filter-out $(fs_operations_PURE) fs/quota/quota_charge.c, \
-                         $(wildcard fs/operations/*.c fs/files/*.c fs/quota/*.c)) \
-                       fs/volume/transaction.c
-
-PROGRAMS += lunfsd
-lunfsd_SOURCES   := fs/daemon/lunfsd.c
-lunfsd_LIBRARIES := frontend vhd fs_core fs_operations fs_core fsck_check fs_structures dlm journal format base
-lunfsd_LDLIBS    := -lfuse3 -lseccomp -levent_core -ljson-c -laio -lcpg -lquorum -lvotequorum -lcmap -lssl -lcrypto
-
-PROGRAMS += lunfs
-lunfs_SOURCES   := $(wildcard fs/tool/*.c) mkfs/occupied.c
-lunfs_LIBRARIES := frontend vhd fsck_image fsck_check fs_structures journal dlm format base
-lunfs_LDLIBS    := -ljson-c -lblkid
 
 # Installation: DESTDIR for packages. mount(8), mkfs(8) and fsck(8) find the programs by these
 # names, also for the type fuse.lunfs that /proc/mounts shows.

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fsck/commit.h"
-#include "fsck/repair.h"
-#include "fsck/undo.h"
-#include "fsck/passes.h"
+#include "base/error.h"
+#include "fs/check/passes/passes.h"
+#include "fsck/repair/commit.h"
+#include "fsck/repair/repair.h"
+#include "fsck/repair/undo.h"
 
 typedef unsigned long long ull;
 

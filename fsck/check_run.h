@@ -2,7 +2,7 @@
 // One run of fsck.lunfs over a volume.
 #pragma once
 
-#include "fsck/check.h"
+#include "fs/check/check.h"
 #include "fsck/options.h"
 
 // All of it: the passes, the repair, the verdict. `check` is zeroed but for options, device,

@@ -5,14 +5,14 @@
 #include <stdlib.h>
 #include <sys/file.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/device_timeouts.h"
-#include "fs/base/environment_tool.h"
-#include "fs/base/error.h"
-#include "fs/base/escape.h"
-#include "fs/base/memory.h"
-#include "fs/format/signatures.h"
-#include "fsck/check.h"
+#include "base/block/device_timeouts.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/escape.h"
+#include "base/memory.h"
+#include "base/runtime/environment_tool.h"
+#include "fs/check/check.h"
+#include "fs/probe/signatures.h"
 #include "fsck/check_run.h"
 #include "fsck/rescue.h"
 

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/format/lun_recognise.h"
+#include "base/error.h"
+#include "fs/probe/lun_recognise.h"
 
 typedef unsigned long long ull;
 

@@ -2,7 +2,7 @@
 // The command line of fsck.lunfs.
 #pragma once
 
-#include "fsck/check_options.h"
+#include "fs/check/check_options.h"
 
 enum fsck_exit { // fsck(8)
     FSCK_EXIT_CLEAN = 0,

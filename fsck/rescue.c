@@ -6,13 +6,13 @@
 #include <strings.h>
 #include <time.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_text.h"
-#include "fsck/superblock_rebuild.h"
-#include "fsck/volume_scan.h"
+#include "fsck/rescue/superblock_rebuild.h"
+#include "fsck/rescue/volume_scan.h"
 
 typedef unsigned long long ull;
 

@@ -9,9 +9,9 @@
 // that only -y repairs.
 #pragma once
 
-#include "fsck/check.h"
+#include "fs/check/check.h"
 #include "fsck/lun_labels.h"
-#include "fsck/padded_device.h"
+#include "fsck/rescue/padded_device.h"
 
 struct rescue {
     struct lun_labels labels;

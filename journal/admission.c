@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Who may open a handle, and when: in order of arrival, as soon as the running transaction and the
 // log have room for all that it may change. Whoever is let in cannot fail for lack of room.
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "journal/state.h"
 
 // A credit may become an image or a revoke: counted as both, which costs a header block at most.

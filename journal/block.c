@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where a block stands: the only code that changes a block's memberships. A block counts as one
 // uncommitted change of its lock for each of running, committing and freed (until durable).
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 #include "journal/state.h"
 
 void journal_block_init(struct journal_block *block, uint64_t address, struct lock_name lock,

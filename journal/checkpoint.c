@@ -9,9 +9,9 @@
 // for that commit is always reserved, so the checkpoint always gets on.
 #include <stddef.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "journal/state.h"
 
 enum { BLOCKS_PER_ROUND_MAX = 1024 };

@@ -7,9 +7,9 @@
 //
 // Handles wait only while the old ones end and the images are copied. A retire that is wanted while
 // handles drain gets a record of its own; else it rides along.
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "journal/state.h"
 
 // --- the committer ---------------------------------------------------------------------------

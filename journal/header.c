@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 void journal_header_encode(struct journal_header_disk *disk, const struct journal_header *header)
 {

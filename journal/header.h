@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/endian.h"
+#include "base/endian.h"
 
 enum { JOURNAL_HEADER_COPIES = 2, JOURNAL_SALT_BYTES = 16, JOURNAL_FORMAT_VERSION = 1 };
 

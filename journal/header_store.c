@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "journal/state.h"
 
 // Whether the copy is valid; logged if it is not: after a torn write that is to be expected.

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // --- groups of requests ------------------------------------------------------------------------
 

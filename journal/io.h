@@ -7,8 +7,8 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/coroutine.h"
+#include "base/block/block_device.h"
+#include "base/runtime/coroutine.h"
 
 enum { JOURNAL_CHUNK_BLOCKS = 64 };
 

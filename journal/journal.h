@@ -25,11 +25,11 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/environment.h"
-#include "fs/base/lamport.h"
-#include "fs/base/lock_name.h"
-#include "fs/base/log.h"
+#include "base/block/block_device.h"
+#include "base/lamport.h"
+#include "base/lock_name.h"
+#include "base/log.h"
+#include "base/runtime/environment.h"
 
 struct journal;
 struct journal_handle;

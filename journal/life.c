@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "journal/state.h"
 
 #define SECOND_NS UINT64_C(1000000000)

@@ -5,7 +5,7 @@
 // by the durable tail, never by write-back.
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "journal/state.h"
 
 int journal_lock_compare(const struct journal_lock *a, const struct journal_lock *b)

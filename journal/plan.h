@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/lock_name.h"
+#include "base/lock_name.h"
 #include "journal/journal.h"
 
 struct journal_plan;

@@ -3,9 +3,9 @@
 // depend on free space in the pool. mkfs does not, because most slots are never used.
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
 #include "journal/state.h"
 
 enum {

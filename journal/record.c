@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/sabotage.h"
 #include "journal/header.h"
 
 enum { BLOCK = 4096, CHECKSUM_OFFSET = offsetof(struct journal_record_disk, checksum) };

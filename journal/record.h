@@ -23,8 +23,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/endian.h"
-#include "fs/base/lock_name.h"
+#include "base/endian.h"
+#include "base/lock_name.h"
 
 #define JOURNAL_RECORD_MAGIC 0x43524a4cu // bytes "LJRC"
 

@@ -6,10 +6,10 @@
 //        └ from here handles go on                                                    └ durable
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "journal/state.h"
 
 enum {

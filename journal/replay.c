@@ -13,10 +13,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "journal/state.h"
 
 struct replay {

@@ -5,9 +5,9 @@
 //
 //   rest    all in place ─► tail at the head ─► header: clean          any crash: nothing to replay
 //   wake    header: in use, durable ─► the first handle opens          any crash: replays nothing
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "journal/state.h"
 
 static bool is_empty(const struct journal *journal)

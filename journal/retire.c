@@ -9,9 +9,9 @@
 //   A: EX, writes b (v1) ─ commit ─ in place ─ PR            B: PR, reads v1
 //   A: PR to NL: clean, no retire?                           B: EX, writes b (v2), in place
 //   A dies, replay finds v1 live in A's log                  and puts it over v2
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "journal/state.h"
 
 enum { BLOCKS_PER_FLUSH_MAX = 4096 }; // what is sorted and settled in one slice (rule P4)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "journal/ring.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 uint32_t journal_ring_used(const struct journal_ring *ring)
 {

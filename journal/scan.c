@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/crc32c.h"
+#include "base/error.h"
 #include "journal/plan.h"
 #include "journal/state.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "journal/state.h"
 
 void journal_status_get(const struct journal *journal, struct journal_status *status)

@@ -10,10 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
 #include "journal/state.h"
 
 enum { CHUNKS_IN_FLIGHT = 4 };

@@ -12,7 +12,7 @@
 
 #include <stdint.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/format.h"
 
 enum { MKFS_GROUPS_PER_SLOT = 4, MKFS_GROUPS_MIN = 4 };

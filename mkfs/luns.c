@@ -6,13 +6,13 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/check.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
+#include "base/block/block_device_file.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/environment.h"
 #include "fs/format/boot_signature.h"
-#include "fs/format/lun_find.h"
-#include "fs/format/signatures.h"
+#include "fs/probe/lun_find.h"
+#include "fs/probe/signatures.h"
 #include "mkfs/geometry.h"
 
 static const uint64_t skip_bytes = (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES;

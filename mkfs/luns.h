@@ -4,7 +4,7 @@
 #pragma once
 
 #include "fs/format/lun_label.h"
-#include "mkfs/occupied.h"
+#include "fs/probe/occupied.h"
 #include "mkfs/options.h"
 
 struct mkfs_lun {
@@ -33,8 +33,8 @@ void mkfs_luns_close(struct mkfs_luns *luns);
 int mkfs_luns_name(struct mkfs_luns *luns, struct environment *environment,
                    struct geometry *geometry, struct text *why);
 
-// Whether they may be overwritten (mkfs/occupied.h), and then claims on what they hold are ours,
-// and moved just now. 0 or an error with a sentence in `why`, and no claim is left.
+// Whether they may be overwritten (fs/probe/occupied.h), and then claims on what they hold are
+// ours, and moved just now. 0 or an error with a sentence in `why`, and no claim is left.
 int mkfs_luns_check(struct mkfs_luns *luns, const struct mkfs_options *options,
                     struct stop_request *stop, struct text *why);
 

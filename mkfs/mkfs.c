@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/environment_tool.h"
-#include "fs/base/error.h"
-#include "fs/base/escape.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/block/block_device_file.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/escape.h"
+#include "base/host/stop_request.h"
+#include "base/runtime/environment_tool.h"
+#include "base/text.h"
 #include "fs/format/format_find.h"
 #include "fs/format/format_text.h"
 #include "mkfs/geometry.h"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/format_change.h"
 
 static const char usage_text[] =

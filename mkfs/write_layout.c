@@ -6,9 +6,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/lamport.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/lamport.h"
 #include "fs/format/format_change.h"
 #include "fs/format/journal_format.h"
 #include "fs/format/spread_copies.h"

@@ -7,9 +7,9 @@
 // Groups but the first stay as they are (rule 16): a volume of any size costs a few MiB.
 #pragma once
 
-#include "fs/base/block_device.h"
-#include "fs/base/environment.h"
-#include "fs/base/log.h"
+#include "base/block/block_device.h"
+#include "base/log.h"
+#include "base/runtime/environment.h"
 #include "fs/format/format.h"
 
 struct mkfs_layout {

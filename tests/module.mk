@@ -9,22 +9,18 @@ TEST_PROGRAMS += tests/null_fuse tests/lun_proxy tests/nodes tests/survivor test
                  tests/visibility_rights tests/witness $(addprefix tests/posix_,$(POSIX_TESTS))
 
 tests/null_fuse_SOURCES := tests/bench/null_fuse.c
-tests/null_fuse_LDLIBS  := -lfuse3
 
 tests/nodes_SOURCES     := tests/bench/nodes.c
 tests/survivor_SOURCES  := tests/bench/survivor.c
 tests/entries_SOURCES   := tests/bench/entries.c
-tests/hold_open_SOURCES := tests/cluster/hold_open.c
+tests/hold_open_SOURCES := tests/cluster/programs/hold_open.c
 TEST_PROGRAMS += tests/descriptor
-tests/descriptor_SOURCES := tests/cluster/descriptor.c
+tests/descriptor_SOURCES := tests/cluster/programs/descriptor.c
 
-tests/pretended_machine_SOURCES   := tests/cluster/pretended_machine.c \
-                                     $(addprefix hypervisor/,keeper/console_line.c keeper/control_socket.c keeper/far_group.c keeper/far_lines.c keeper/qmp.c vm/vm.c vm/vm_lock.c)
-tests/pretended_machine_LIBRARIES := machine base
-tests/pretended_machine_LDLIBS    := -ljson-c -levent_core -lcpg
+tests/pretended_machine_SOURCES   := tests/cluster/programs/pretended_machine.c
+tests/pretended_machine_LIBRARIES := hypervisor base
 
 tests/lun_proxy_SOURCES := tests/lib/lun_proxy.c
-tests/lun_proxy_LDLIBS  := -lfuse3
 
 TEST_PROGRAMS += tests/pulse tests/lock_load
 tests/pulse_SOURCES       := tests/torture/pulse.c
@@ -34,23 +30,23 @@ tests/lock_load_LIBRARIES := base
 TEST_PROGRAMS += tests/reserve
 tests/reserve_SOURCES        := tests/vm/reserve.c
 tests/reserve_LIBRARIES      := base
-tests/open_for_write_SOURCES := tests/cluster/open_for_write.c
-tests/together_SOURCES       := tests/cluster/together.c
-tests/witness_SOURCES        := tests/cluster/witness.c
-tests/caching_SOURCES        := tests/cluster/caching.c tests/cluster/fight.c
-tests/caching_pages_SOURCES  := tests/cluster/caching_pages.c tests/cluster/fight.c
-tests/shared_disk_SOURCES    := tests/cluster/shared_disk.c tests/cluster/fight.c
-tests/visibility_SOURCES     := tests/cluster/visibility.c tests/cluster/views.c tests/lib/expect.c
+tests/open_for_write_SOURCES := tests/cluster/programs/open_for_write.c
+tests/together_SOURCES       := tests/cluster/programs/together.c
+tests/witness_SOURCES        := tests/cluster/programs/witness.c
+tests/caching_SOURCES        := tests/cluster/programs/caching.c tests/cluster/programs/fight.c
+tests/caching_pages_SOURCES  := tests/cluster/programs/caching_pages.c tests/cluster/programs/fight.c
+tests/shared_disk_SOURCES    := tests/cluster/programs/shared_disk.c tests/cluster/programs/fight.c
+tests/visibility_SOURCES     := tests/cluster/programs/visibility.c tests/cluster/programs/views.c tests/lib/expect.c
 tests/visibility_LDLIBS      := -lcmocka
-tests/visibility_listing_SOURCES := tests/cluster/visibility_listing.c tests/cluster/views.c \
+tests/visibility_listing_SOURCES := tests/cluster/programs/visibility_listing.c tests/cluster/programs/views.c \
                                     tests/lib/expect.c
 tests/visibility_listing_LDLIBS  := -lcmocka
-tests/visibility_rights_SOURCES := tests/cluster/visibility_rights.c tests/cluster/views.c \
+tests/visibility_rights_SOURCES := tests/cluster/programs/visibility_rights.c tests/cluster/programs/views.c \
                                    tests/lib/expect.c
 tests/visibility_rights_LDLIBS  := -lcmocka
-tests/visibility_handles_SOURCES := tests/cluster/visibility_handles.c tests/cluster/views.c tests/lib/expect.c
+tests/visibility_handles_SOURCES := tests/cluster/programs/visibility_handles.c tests/cluster/programs/views.c tests/lib/expect.c
 tests/visibility_handles_LDLIBS  := -lcmocka
-tests/exerciser_SOURCES   := tests/cluster/exerciser.c tests/cluster/fight.c
+tests/exerciser_SOURCES   := tests/cluster/programs/exerciser.c tests/cluster/programs/fight.c
 tests/exerciser_LIBRARIES := base
 
 TEST_PROGRAMS += tests/vhost_load tests/vhost_witness tests/vhost_mirror
@@ -80,7 +76,7 @@ check check-long: packages
 	@$(MAKE) --no-print-directory -j2 all tests
 	@$(if $(or $(filter fuzz%,$(PARTS)),$(if $(PARTS),,all)),$(MAKE) --no-print-directory fuzz-build)
 	@printf '%s\n' $(addprefix $(BUILD)/,$(UNIT_TESTS)) > $(BUILD)/unit-tests
-	@printf '%s\n' $(foreach library,$(LIBRARIES),$(call objects,$($(library)_PURE))) > $(BUILD)/pure-objects
+	@printf '%s\n' $(call objects,$(PURE)) > $(BUILD)/pure-objects
 	@BUILD=$(BUILD) SAN=$(SAN) tests/lib/run-parts $(if $(filter check-long,$@),long,check) $(PARTS)
 
 bench: packages
@@ -107,7 +103,7 @@ torture-vm hosts: packages
 	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) tests/lib/contain hosts tests/hosts/run $(SCENARIO)
 
 # SEEDS=n histories of whole nodes from FIRST=s on; make sim-shrink SEED=s makes a failing one smaller.
-# make sim-campaign LONG=n SHORT=n CAMPAIGN=s goes on where it was interrupted (tests/sim/campaign).
+# make sim-campaign LONG=n SHORT=n CAMPAIGN=s goes on where it was interrupted (tests/sim/cluster/campaign).
 .PHONY: sim sim-shrink sim-campaign
 SEEDS ?= 1000
 FIRST ?= 1
@@ -116,8 +112,8 @@ sim sim-shrink sim-campaign: packages
 	@REPOSITORY=$(CURDIR) BUILD=$(BUILD) $(SIM_$@) $(OPTIONS)
 
 SIM_sim          = $(BUILD)/tests/ring3-sim --table --jobs $$(nproc) --seeds $(SEEDS) --first $(FIRST)
-SIM_sim-shrink   = tests/sim/shrink-ring3 $(SEED)
-SIM_sim-campaign = tests/sim/campaign $(LONG) $(SHORT) $(CAMPAIGN)
+SIM_sim-shrink   = tests/sim/cluster/shrink-ring3 $(SEED)
+SIM_sim-campaign = tests/sim/cluster/campaign $(LONG) $(SHORT) $(CAMPAIGN)
 
 # With SABOTAGE=1 and a BUILD of its own: what tests/lib/run-sabotage runs.
 sabotage-programs:

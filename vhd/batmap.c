@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 #include "vhd/image_private.h"
 
 enum {

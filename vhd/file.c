@@ -3,8 +3,8 @@
 
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 
 static bool lies_inside(const struct vhd_file *file, uint64_t offset, uint64_t length)
 {

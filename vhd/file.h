@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The seam between disk images and whatever keeps their files: a file of the host
-// (file_posix.c), a file of a lunfs volume, memory that loses its power (tests/sim/cut_file.c).
+// (file_posix.c), a file of a lunfs volume, memory that loses its power
+// (tests/sim/image/cut_file.c).
 //
 // Offsets and lengths are bytes, of any alignment. A call returns 0 or a negative error and may
 // suspend the coroutine that made it. What a write changed is durable after the next flush that

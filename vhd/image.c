@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "vhd/image_private.h"
 
 // --- opening ---------------------------------------------------------------------------------

@@ -6,9 +6,9 @@
 
 #include <stdatomic.h>
 
+#include "vhd/format/vhd_format.h"
+#include "vhd/format/vhdx_format.h"
 #include "vhd/vhd.h"
-#include "vhd/vhd_format.h"
-#include "vhd/vhdx_format.h"
 
 enum { VHD_PENDING_MAX = 1024, VHD_LOCATORS_MAX = 12 };
 

@@ -3,9 +3,9 @@
 // only blocks that are mixed need their sector bitmap.
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "vhd/image_private.h"
 
 int vhd_image_bitmap(struct vhd_image *image, uint64_t block, const uint8_t **bits)

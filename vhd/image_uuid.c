@@ -3,7 +3,7 @@
 
 #include <sys/random.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 void vhd_uuid_new(uint8_t uuid[16])
 {

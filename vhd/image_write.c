@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
 #include "vhd/batmap.h"
 #include "vhd/image_private.h"
 

@@ -9,10 +9,10 @@
 // copy at the file's beginning counts. Data begins at a multiple of 4096, for direct I/O.
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
 #include "vhd/image_private.h"
 
 enum { DATA_ALIGNMENT = 4096 };

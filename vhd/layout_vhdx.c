@@ -4,7 +4,7 @@
 // data, flush, entry, flush is enough (vhd.h), with half the writes.
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "vhd/image_private.h"
 #include "vhd/vhdx_header.h"
 

@@ -4,8 +4,8 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 enum { LEAF_SHIFT = 9, LEAF_BLOCKS = 1 << LEAF_SHIFT, STATE_MASK = 511 };
 

@@ -2,13 +2,13 @@
 // Reads a VHD's footer, header, parent locators and block table.
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "vhd/batmap.h"
+#include "vhd/format/parent_path.h"
 #include "vhd/image_private.h"
-#include "vhd/parent_path.h"
 
 enum { TABLE_PART_ENTRIES = 16384 };
 

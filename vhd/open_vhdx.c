@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "vhd/format/parent_path.h"
+#include "vhd/format/vhdx_locator.h"
 #include "vhd/image_private.h"
-#include "vhd/parent_path.h"
 #include "vhd/vhdx_header.h"
-#include "vhd/vhdx_locator.h"
 
 enum { TABLE_PART_ENTRIES = 8192 };
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 struct replayed_file {
     struct vhd_file file; // first

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "vhd/file.h"
-#include "vhd/vhdx_log_format.h"
+#include "vhd/format/vhdx_log_format.h"
 
 // Takes both over. The file is read-only.
 struct vhd_file *replayed_file_new(struct vhd_file *below, const struct vhdx_log_plan *plan);

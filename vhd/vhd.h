@@ -15,11 +15,11 @@
 // so a power cut at any moment leaves an image whose table names whole blocks only. What was
 // written since the last flush may be lost, as on any disk.
 //
-// Errors are negative (fs/base/error.h). `why` gets one sentence with what was found where; it may
+// Errors are negative (base/error.h). `why` gets one sentence with what was found where; it may
 // be NULL.
 #pragma once
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "vhd/file.h"
 #include "vhd/map.h"
 

@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "vhd/image_private.h"
 
 enum { ITEM_BYTES_MAX = 1 << 20 };

@@ -3,8 +3,8 @@
 // has them copied to a new child, and from a child to the parent that it is merged into.
 #pragma once
 
+#include "vhd/format/vhdx_format.h"
 #include "vhd/vhd.h"
-#include "vhd/vhdx_format.h"
 
 // The offset of `length` free bytes in the metadata region; 0: there is no room.
 uint32_t vhdx_items_find_room(const struct vhdx_metadata_table_disk *table, uint64_t region_bytes,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 static void check_contract(const struct block_device *device, const struct block_request *request)
 {

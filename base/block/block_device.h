@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 
 enum { BLOCK_BYTES = 4096, BUFFER_ALIGNMENT = 4096 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/block_device_aio.h"
+#include "base/block/block_device_aio.h"
 
 #include <errno.h>
 #include <libaio.h>
@@ -12,8 +12,8 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_luns.h"
-#include "fs/base/check.h"
+#include "base/block/block_device_luns.h"
+#include "base/check.h"
 
 enum { AIO_DEPTH = 256, PROMPT_BYTES_MAX = 128 << 10 };
 

@@ -22,10 +22,10 @@
 // process.
 #pragma once
 
-#include "fs/base/block_device.h"
-#include "fs/base/block_device_open.h"
-#include "fs/base/lun_map.h"
-#include "fs/base/stripes.h"
+#include "base/block/block_device.h"
+#include "base/block/block_device_open.h"
+#include "base/block/lun_map.h"
+#include "base/block/stripes.h"
 
 // `flags`: BLOCK_DEVICE_*. As block_device_open_path, and -EAGAIN if the system's aio limit
 // (fs.aio-max-nr) is used up. Starts its threads. Release with block_device_close, with nothing in
@@ -45,11 +45,11 @@ const struct block_device_opened *block_device_aio_opened(const struct block_dev
 // thread until the device is closed.
 const struct lun_map *block_device_aio_luns(const struct block_device *device);
 
-// One more LUN behind what it has, from the volume's byte `start` on (fs/base/lun_map.h). 0, and
+// One more LUN behind what it has, from the volume's byte `start` on (base/block/lun_map.h). 0, and
 // `opened` is the device's; -EINVAL: its sectors are larger, and it stays the caller's.
 int block_device_aio_add(struct block_device *device, const struct block_device_opened *opened,
                          uint64_t start, uint64_t skip);
-// For indirect LUNs, which have nothing to open (fs/base/block_device_luns.h).
+// For indirect LUNs, which have nothing to open (base/block/block_device_luns.h).
 struct block_device_luns *block_device_aio_parts(struct block_device *device);
 // Before the first one is added: how the volume is striped over them.
 void block_device_aio_stripe(struct block_device *device, struct stripes stripes);

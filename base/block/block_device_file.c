@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/block_device_file.h"
+#include "base/block/block_device_file.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_luns.h"
-#include "fs/base/check.h"
+#include "base/block/block_device_luns.h"
+#include "base/check.h"
 
 struct block_device_file {
     struct block_device device; // first: a device is its file

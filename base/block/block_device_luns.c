@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/block_device_luns.h"
+#include "base/block/block_device_luns.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 static uint32_t count_of(const struct block_device_luns *luns)
 {

@@ -3,9 +3,9 @@
 // touch several. Offsets are the volume's; with one LUN they are the LUN's own.
 #pragma once
 
-#include "fs/base/block_device.h"
-#include "fs/base/block_device_open.h"
-#include "fs/base/lun_map.h"
+#include "base/block/block_device.h"
+#include "base/block/block_device_open.h"
+#include "base/block/lun_map.h"
 
 struct block_device_luns {
     struct lun_map map;

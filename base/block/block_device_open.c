@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/block_device_open.h"
+#include "base/block/block_device_open.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,8 +14,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/cleanup.h"
+#include "base/block/block_device.h"
+#include "base/cleanup.h"
 
 // --- blocking calls --------------------------------------------------------------------------
 
@@ -216,7 +216,7 @@ int block_device_open_path(const char *path, unsigned flags, struct block_device
 
 // --- devices that a mount holds ----------------------------------------------------------------
 
-// Far beyond the end of any LUN, and beyond the locks of the slots (fs/daemon/guard_lock.c).
+// Far beyond the end of any LUN, and beyond the locks of the slots (fs/guard/guard_lock.c).
 static const off_t mark_byte = ((off_t)1 << 62) + 4096;
 
 int block_device_mark_mounted(int fd)

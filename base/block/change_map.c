@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/change_map.h"
+#include "base/block/change_map.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,7 +7,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // Locks of files are not fair: who waits for the room stands in its door meanwhile.
 enum { BYTE_DOOR, BYTE_ROOM };

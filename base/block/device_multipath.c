@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/device_multipath.h"
+#include "base/block/device_multipath.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 #include <sys/ioctl.h>
 #include <sys/sysmacros.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 
 enum { REPLY_BYTES = 65536, WORDS_MAX = 256 };
 

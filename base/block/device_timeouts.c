@@ -3,7 +3,7 @@
 // its slaves, a SCSI disk to its transport. The layers of one path add up, for each try of a
 // command. The paths of a multipath device add up too, because they are tried one after the other.
 // Of the parts of a logical volume or a RAID the slowest counts.
-#include "fs/base/device_timeouts.h"
+#include "base/block/device_timeouts.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -17,7 +17,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "fs/base/device_multipath.h"
+#include "base/block/device_multipath.h"
 
 enum {
     FILE_IO_MS = 1000, // a regular file: its own disk's retries are short

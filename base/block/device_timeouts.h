@@ -11,7 +11,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 struct device_timeouts {
     bool is_bounded;     // else some layer queues for ever

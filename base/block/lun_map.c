@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/lun_map.h"
+#include "base/block/lun_map.h"
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
 
 void lun_map_init(struct lun_map *map, int descriptor)
 {

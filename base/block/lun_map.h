@@ -7,8 +7,8 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#include "fs/base/lun_table.h"
-#include "fs/base/stripes.h"
+#include "base/block/lun_table.h"
+#include "base/block/stripes.h"
 
 struct lun_place {
     _Atomic uint64_t start;                  // the volume's first byte that stands there

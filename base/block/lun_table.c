@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/lun_table.h"
+#include "base/block/lun_table.h"
 
 #include <stdlib.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 bool lun_range_has(uint64_t first, uint64_t length, uint64_t block, uint64_t *count)
 {

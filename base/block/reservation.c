@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/reservation.h"
+#include "base/block/reservation.h"
 
 #include <errno.h>
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 
 enum { NODE_MASK = 0xff };
 

@@ -11,7 +11,7 @@
 // SCSI registers each path of a host separately. A path without the key gets it only while another
 // path of the host provably still has it (rule 51).
 //
-// Pure: the commands are a table; fs/base/reservation_device.h has the kernel's.
+// Pure: the commands are a table; base/block/reservation_device.h has the kernel's.
 #pragma once
 
 #include <errno.h>

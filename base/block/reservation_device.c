@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Finds the paths of a LUN in sysfs and sends each command to one of them, past device-mapper.
-#include "fs/base/reservation_device.h"
+#include "base/block/reservation_device.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -15,8 +15,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "fs/base/device_multipath.h"
-#include "fs/base/reservation_path.h"
+#include "base/block/device_multipath.h"
+#include "base/block/reservation_path.h"
 
 // A path is named by its device number.
 enum { PATH_SELF = 0, LINE_BYTES = 160 };

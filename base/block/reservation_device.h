@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "fs/base/reservation.h"
+#include "base/block/reservation.h"
 
 // Whether the descriptor's device is a LUN as a whole, whose reservation is nobody else's business:
 // a disk or a multipath device, and no partition, logical volume or file. Whether it has

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "fs/base/reservation_path.h"
+#include "base/block/reservation_path.h"
 
 enum { OPCODE_REGISTER = 0x0d, OPCODE_REPORT = 0x0e, ACTION_UNREGISTER = 1 };
 enum { TYPE_ALL_REGISTRANTS = 5, REPORT_BYTES = 16384, TRIES = 3 };

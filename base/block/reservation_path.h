@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The reservation commands of one protocol, on a descriptor of one path. The contracts are those of
-// struct reservation_commands. For fs/base/reservation_device.c alone.
+// struct reservation_commands. For base/block/reservation_device.c alone.
 #pragma once
 
-#include "fs/base/reservation.h"
+#include "base/block/reservation.h"
 
 struct reservation_protocol {
     int (*register_key)(int path, uint64_t old_key, uint64_t key, bool replaces);

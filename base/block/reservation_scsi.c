@@ -23,7 +23,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "fs/base/reservation_path.h"
+#include "base/block/reservation_path.h"
 
 enum {
     INQUIRY = 0x12,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/write_log.h"
+#include "base/block/write_log.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 enum { UNIT_SHIFT_LEAST = 12, WORD_BITS = 64 };
 static const uint64_t units_most = (uint64_t)1 << 28; // 32 MiB of bits, for a TiB in blocks

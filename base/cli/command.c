@@ -2,9 +2,9 @@
 // Reads the tables: the tree of commands, a command's options, and its operands.
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cli/private.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cli/private.h"
+#include "base/text.h"
 
 const struct cli_option cli_json_options[] = {
     {.name = "json", .help = "Print the result as JSON", .id = CLI_ID_JSON},

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "fs/base/cli/private.h"
+#include "base/cli/private.h"
 
 // --- scripts ---------------------------------------------------------------------------------
 

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "fs/base/cli/private.h"
-#include "fs/base/text.h"
+#include "base/cli/private.h"
+#include "base/text.h"
 
 enum {
     LINE_COLUMNS = 80,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/cli/json.h"
+#include "base/cli/json.h"
 
 #include <json-c/json.h>
 #include <stdio.h>
 
-#include "fs/base/escape.h"
+#include "base/escape.h"
 
 void cli_json_print(struct json_object *value)
 {

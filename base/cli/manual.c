@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/cli/private.h"
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/cli/private.h"
+#include "base/escape.h"
+#include "base/text.h"
 
 #define BEGIN_MARK ".\\\" BEGIN GENERATED "
 #define END_MARK   ".\\\" END GENERATED\n"

@@ -6,9 +6,9 @@
 #include <strings.h>
 #include <sys/param.h>
 
-#include "fs/base/cli/private.h"
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/cli/private.h"
+#include "base/escape.h"
+#include "base/text.h"
 
 enum { WORD_BYTES_MAX = 32 }; // nothing longer is a misspelt name
 

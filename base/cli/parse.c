@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cli/private.h"
-#include "fs/base/cli/version.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cli/private.h"
+#include "base/cli/version.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 static const char generate_prefix[] = "--generate=";
 

@@ -5,7 +5,7 @@
 #include <getopt.h>
 #include <stdio.h>
 
-#include "fs/base/cli/cli.h"
+#include "base/cli/cli.h"
 
 struct text;
 

@@ -4,9 +4,9 @@
 // command is tried with its own options.
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cli/private.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cli/private.h"
+#include "base/text.h"
 
 enum {
     GETOPT_OPERAND = 1,

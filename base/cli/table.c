@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/cli/table.h"
+#include "base/cli/table.h"
 
 #include <stdarg.h>
 #include <string.h>
 #include <sys/param.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/escape.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 enum { GAP_COLUMNS = 2, ESCAPED_BYTES_PER_BYTE = 4 };
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/cli/value_scan.h"
+#include "base/cli/value_scan.h"
 
 enum { DIGITS = 2 * VALUE_MAC_BYTES };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/cli/value_scan.h"
-#include "fs/base/text.h"
+#include "base/cli/value_scan.h"
+#include "base/text.h"
 
 static void add_number(struct text *text, uint64_t number)
 {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/cli/value_scan.h"
+#include "base/cli/value_scan.h"
 
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 enum { QUOTED_BYTES_MAX = 60 };
 

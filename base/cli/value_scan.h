@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "fs/base/cli/value.h"
+#include "base/cli/value.h"
 
 struct value_scan {
     const char *string;     // the whole input

@@ -2,8 +2,8 @@
 // Sizes, and rates, which are sizes per second.
 #include <string.h>
 
-#include "fs/base/cli/value_scan.h"
-#include "fs/base/text.h"
+#include "base/cli/value_scan.h"
+#include "base/text.h"
 
 // Row i is 1024^i bytes.
 static const struct {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/capabilities.h"
+#include "base/host/capabilities.h"
 
 #include <errno.h>
 #include <linux/capability.h>

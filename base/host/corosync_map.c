@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/corosync_map.h"
+#include "base/host/corosync_map.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,8 +8,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/text.h"
 
 bool corosync_map_string(cmap_handle_t cmap, const char *name, char *text, size_t bytes)
 {

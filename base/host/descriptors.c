@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/descriptors.h"
+#include "base/host/descriptors.h"
 
 #include <fcntl.h>
 #include <sys/resource.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 
 void descriptors_reserve(int count)
 {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/local_socket.h"
+#include "base/host/local_socket.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,9 +10,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 
 static int open_named(const char *path, int flags, struct sockaddr_un *address)
 {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/mount_type.h"
+#include "base/host/mount_type.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/paths.h"
+#include "base/cleanup.h"
+#include "base/host/paths.h"
 
 // proc(5): a line begins with the mount's number; the type follows a hyphen; blanks in names are
 // escaped.

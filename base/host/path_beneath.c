@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/path_beneath.h"
+#include "base/host/path_beneath.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,8 +13,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_walk.h"
+#include "base/cleanup.h"
+#include "base/host/path_walk.h"
 
 enum { ATTEMPTS_MAX = 16 }; // openat2 gives up on ".." while anything on the host is renamed
 enum { DEPTH_MAX = 512, PROC_PATH_BYTES = 32 };

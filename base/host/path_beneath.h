@@ -28,7 +28,7 @@ int path_beneath_remove_tree(int directory, const char *name, const char *unlock
 // --- paths that the administrator has named ------------------------------------------------------
 
 // Such a path may still lead through a user's directory. Root follows a user's symbolic link only
-// to something that this user may access in the same way (fs/base/path_owners.h); otherwise the
+// to something that this user may access in the same way (base/host/path_owners.h); otherwise the
 // error is -ENOLINK. `access` is R_OK, W_OK or both. All else is as above.
 
 // An O_PATH descriptor of an object of any type.

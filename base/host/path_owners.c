@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/path_owners.h"
+#include "base/host/path_owners.h"
 
 #include <linux/posix_acl.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/endian.h"
+#include "base/endian.h"
 
 enum { ACL_HEADER_BYTES = 4 };
 
@@ -77,7 +77,7 @@ bool path_owners_are_locked_out(const struct path_owners *owners)
 }
 
 bool path_owners_may_open(const struct path_owners *owners, const struct path_permissions *file,
-                         bool is_writable)
+                          bool is_writable)
 {
     unsigned wanted = is_writable ? ACL_READ | ACL_WRITE : ACL_READ;
     if (owners->count > PATH_OWNERS_MAX)

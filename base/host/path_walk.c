@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/path_walk.h"
+#include "base/host/path_walk.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -14,8 +14,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 
 enum { LINKS_MAX = 40, DIRECTORY_FLAGS = O_PATH | O_DIRECTORY | O_CLOEXEC };
 enum { MORE_NAMES = 1 };
@@ -25,7 +25,7 @@ struct walker {
     bool stays_in_mount;
     uint64_t mount;
     unsigned link_count;
-    int found; // O_PATH: what walk->name refers to, or -1
+    int found;                             // O_PATH: what walk->name refers to, or -1
     char rest[PATH_MAX], target[PATH_MAX]; // what is left of the path; a link's text
     struct path_permissions permissions;
 };
@@ -172,7 +172,8 @@ int path_walk_resolve(struct path_walk *walk, int directory, const char *path, b
     walker->stays_in_mount = stays_in_mount;
     walker->mount = stays_in_mount ? mount_of(directory) : 0;
     memcpy(walker->rest, path, length + 1);
-    int result = change_folder(walker, openat(directory, path[0] == '/' ? "/" : ".", DIRECTORY_FLAGS));
+    int result =
+        change_folder(walker, openat(directory, path[0] == '/' ? "/" : ".", DIRECTORY_FLAGS));
     while (result == MORE_NAMES)
         result = step(walker);
     if (result < 0)

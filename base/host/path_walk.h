@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The resolver for host paths that may contain symbolic links. It takes one name at a time, to
-// learn who chose the path (fs/base/path_owners.h), and opens nothing for reading or writing.
-// Most callers want the path_named functions of fs/base/path_beneath.h, which are built on it.
+// learn who chose the path (base/host/path_owners.h), and opens nothing for reading or writing.
+// Most callers want the path_named functions of base/host/path_beneath.h, which are built on it.
 #pragma once
 
 #include <limits.h>
 
-#include "fs/base/path_owners.h"
+#include "base/host/path_owners.h"
 
 struct path_walk {
     struct path_owners owners;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/paths.h"
+#include "base/host/paths.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 void paths_add(struct paths *paths, const char *path)
 {

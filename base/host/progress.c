@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/progress.h"
+#include "base/host/progress.h"
 
 #include <unistd.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/text.h"
 
 enum { BAR_WIDTH = 40 };
 

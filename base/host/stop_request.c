@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/stop_request.h"
+#include "base/host/stop_request.h"
 
 #include <signal.h>
 #include <stddef.h>

@@ -2,15 +2,15 @@
 // Stacks come from mmap, with a guard page below, and are kept for the next coroutine. A switch
 // saves the callee-saved registers on the old stack and takes them from the new one (System V ABI,
 // AMD64 supplement 1.0, section 3.2.1): no system call, unlike swapcontext().
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
-#include "fs/base/check.h"
-#include "fs/base/sanitizer.h"
+#include "base/check.h"
+#include "base/sanitizer.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #include <sanitizer/common_interface_defs.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 
 struct sleeper {
     struct environment_timer timer; // first: the timer is the sleeper

@@ -2,7 +2,7 @@
 // libevent waits for descriptors; everything else is here: timers under one timerfd of
 // CLOCK_BOOTTIME (libevent's own count CLOCK_MONOTONIC, which stands still while the machine
 // sleeps), and a list of posts, with an eventfd for when the core sleeps.
-#include "fs/base/environment_event.h"
+#include "base/runtime/environment_event.h"
 
 #include <event2/event.h>
 #include <sched.h>
@@ -14,12 +14,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/memory.h"
-#include "fs/base/post_list.h"
-#include "fs/base/random.h"
-#include "fs/base/timer_heap.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/random.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/post_list.h"
+#include "base/runtime/timer_heap.h"
 
 enum {
     AWAKE_NS = 50000,   // about what two wake-ups take

@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 
 // Work handed to the core. Embedded in its owner, which fills `function` and leaves the rest alone
 // until `function` has been entered; then it may be posted again. Nothing is allocated.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/environment_tool.h"
+#include "base/runtime/environment_tool.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -8,9 +8,9 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
 
 struct armed_timer {
     struct environment_timer *timer; // its `implementation` points back here

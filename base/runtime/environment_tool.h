@@ -8,7 +8,7 @@
 //   environment_tool_free(environment);
 #pragma once
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 
 struct environment *environment_tool_new(void);
 // No timer is armed, no coroutine alive.

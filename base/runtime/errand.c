@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/errand.h"
+#include "base/runtime/errand.h"
 
 #include <errno.h>
 #include <pthread.h>
 #include <stdbool.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/environment_event.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment_event.h"
 
 struct errand {
     struct environment_post done; // first

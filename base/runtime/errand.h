@@ -6,5 +6,5 @@
 struct environment;
 
 // What `run` returned. -EAGAIN if no thread can be had: it was not called. In the real environment
-// only (fs/base/environment_event.h).
+// only (base/runtime/environment_event.h).
 int errand_run(struct environment *environment, int (*run)(void *argument), void *argument);

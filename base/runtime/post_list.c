@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/post_list.h"
+#include "base/runtime/post_list.h"
 
 #include <stddef.h>
 

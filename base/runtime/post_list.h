@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "fs/base/environment_event.h"
+#include "base/runtime/environment_event.h"
 
 // Zeroed before the first use.
 struct post_list {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/timer_heap.h"
+#include "base/runtime/timer_heap.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 struct armed_timer {
     struct environment_timer *timer;

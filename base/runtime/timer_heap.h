@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 
 struct armed_timer;
 

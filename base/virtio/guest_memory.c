@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/guest_memory.h"
+#include "base/virtio/guest_memory.h"
 
 static bool wraps(uint64_t address, uint64_t length)
 {

@@ -19,7 +19,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#include "fs/export/guest_memory.h"
+#include "base/virtio/guest_memory.h"
 
 enum {
     VIRTIO_RING_SIZE_MAX = 1024,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dlm/transport.h"
+#include "dlm/transport/transport.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -11,9 +11,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "dlm/transport_internal.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "dlm/transport/transport_internal.h"
 
 // A cut cable is noticed after about so long, though nothing answers (rule 20 counts from there).
 enum { DEAD_AFTER_MS = 2000, KEEPALIVE_IDLE_S = 1, KEEPALIVE_INTERVAL_S = 1, KEEPALIVE_COUNT = 2 };

@@ -20,10 +20,10 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
+#include "base/log.h"
+#include "base/runtime/environment.h"
+#include "base/text.h"
 #include "dlm/message.h"
-#include "fs/base/environment.h"
-#include "fs/base/log.h"
-#include "fs/base/text.h"
 
 enum {
     TRANSPORT_KEY_BYTES = 32,

@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "dlm/transport_internal.h"
+#include "dlm/transport/transport_internal.h"
 
 #define NEXT_LINK_NS ((uint64_t)150 * 1000 * 1000)
 #define LAST_LINK_NS ((uint64_t)1500 * 1000 * 1000) // covers one retransmission of the SYN

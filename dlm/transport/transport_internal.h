@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Inside the transport. Included by dlm/transport*.c alone.
+// Inside the transport. Included by this folder alone.
 //
 //   transport.c         peers and their sessions: connecting, reconnecting, frames in and out
 //   transport_listen.c  who knocks: accept, hello, handing the connection to its peer
@@ -9,10 +9,10 @@
 
 #include <sys/queue.h>
 
+#include "base/runtime/environment_event.h"
 #include "dlm/session.h"
-#include "dlm/transport.h"
-#include "dlm/transport_tls.h"
-#include "fs/base/environment_event.h"
+#include "dlm/transport/transport.h"
+#include "dlm/transport/transport_tls.h"
 
 enum {
     TRANSPORT_PENDING_MAX = 128,

@@ -4,8 +4,8 @@
 #include <openssl/kdf.h>
 #include <openssl/params.h>
 
-#include "dlm/transport.h"
-#include "fs/base/check.h"
+#include "base/check.h"
+#include "dlm/transport/transport.h"
 
 void transport_key_derive(uint8_t key[TRANSPORT_KEY_BYTES], const uint8_t *authkey,
                           size_t authkey_bytes, const uint8_t volume_id[16])

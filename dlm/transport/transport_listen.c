@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "dlm/transport_internal.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "dlm/transport/transport_internal.h"
 
 enum { BACKLOG = 64 };
 

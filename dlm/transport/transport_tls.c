@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dlm/transport_tls.h"
+#include "dlm/transport/transport_tls.h"
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -10,9 +10,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/environment_event.h"
 
 enum { OUTPUT_BYTES = 262144, READ_BYTES_MIN = 16384, REASON_BYTES = 160 };
 

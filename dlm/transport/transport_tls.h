@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 
 struct tls_context;
 struct tls_stream;

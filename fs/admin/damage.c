@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/damage.h"
+#include "fs/admin/damage.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
 #include "fs/format/format_find.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/lun_copier.h"
+#include "fs/admin/lun_copier.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/write_log.h"
+#include "base/block/block_device.h"
+#include "base/block/write_log.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "fs/admin/volume_luns.h"
 #include "fs/format/format_find.h"
-#include "fs/volume/freeze.h"
+#include "fs/locks/freeze.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_luns.h"
 
 static const uint64_t look_again_ns = UINT64_C(50000000);
 static const uint64_t told_ns = UINT64_C(1000000000); // so long after it a beat tells of a change

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/lun_move.h"
+#include "fs/admin/lun_move.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "base/text.h"
+#include "fs/admin/lun_copier.h"
+#include "fs/admin/slots.h"
+#include "fs/admin/volume_change.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_group.h"
-#include "fs/volume/freeze.h"
-#include "fs/volume/lun_copier.h"
-#include "fs/volume/slots.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
 
 static const uint64_t look_again_ns = UINT64_C(50000000);
 static const uint64_t patience_ns = UINT64_C(12000000000); // with nodes that do not have the LUN

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/volume/volume_luns.h"
+#include "fs/admin/volume_luns.h"
 
 struct text;
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/lun_room.h"
+#include "fs/admin/lun_room.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
 #include "fs/files/room_file.h"
 #include "fs/format/format_change.h"
 #include "fs/format/lun_table_store.h"
+#include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 

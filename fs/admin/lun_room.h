@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Room for a LUN that leaves with no other in its place (rule 45; docs/volumes.md has the
 // timelines): as many free blocks as it has, and the table that makes an indirect LUN of them
-// (fs/base/lun_table.h). From then on it leaves as for any other one (lun_move.h).
+// (base/block/lun_table.h). From then on it leaves as for any other one (lun_move.h).
 //
 //   a file without a name ─► blocks ─► table ─► all durable ─► named ─┬─► exchanged: the table's
 //      died here: the file ends, its blocks are free   the file stays └─► forgotten: free

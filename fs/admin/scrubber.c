@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/scrubber.h"
+#include "fs/admin/scrubber.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "fs/cache/cache.h"
 #include "fs/files/live_inode.h"
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "fs/structures/orphans.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The scrub of a mounted volume: fsck.lunfs's checks (fsck/scrub.h) under this node's locks. One at
-// a time, in the background; what it finds marks the volume (fs/volume/damage.h), is logged, and is
-// kept for whoever asks. All on the core.
+// The scrub of a mounted volume: fsck.lunfs's checks (fs/check/scrub/scrub.h) under this node's
+// locks. One at a time, in the background; what it finds marks the volume (fs/admin/damage.h), is
+// logged, and is kept for whoever asks. All on the core.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fsck/scrub.h"
+#include "fs/check/scrub/scrub.h"
 
 struct scrubber;
 struct volume;

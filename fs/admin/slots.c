@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/slots.h"
+#include "fs/admin/slots.h"
 
 #include <stdlib.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 
 // A beat of a live node may tear on 512-byte sectors: read once more (rule 36).
 int slot_read_heartbeat(struct block_device *device, struct scheduler *scheduler,

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "dlm/heartbeat.h"
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
+#include "fs/cluster/fencing/heartbeat.h"
 #include "fs/format/format.h"
 
 struct slot_survey {

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/space_watch.h"
+#include "fs/admin/space_watch.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
-#include "fs/structures/allocator.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
+#include "base/text.h"
+#include "fs/allocator/allocator.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t interval_ns = UINT64_C(30000000000);

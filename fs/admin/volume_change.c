@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/volume_change.h"
+#include "fs/admin/volume_change.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/admin/slots.h"
+#include "fs/admin/volume_spread.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_store.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
-#include "fs/volume/freeze.h"
-#include "fs/volume/slots.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
-#include "fs/volume/volume_spread.h"
 
 // --- the superblock --------------------------------------------------------------------------
 

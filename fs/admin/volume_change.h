@@ -40,7 +40,7 @@ struct volume_laggard {
 // -EALREADY: there is nothing to gain; -EAGAIN: a node, named in `laggard`, sees less of the LUN.
 // It tells so once a beat: ask again some beats later before you believe it. Waits.
 int volume_change_size(struct volume *volume, struct volume_laggard *laggard, struct text *why);
-// The same onto a LUN that the superblock names as the next one (fs/volume/volume_luns.h); -ESTALE:
+// The same onto a LUN that the superblock names as the next one (fs/admin/volume_luns.h); -ESTALE:
 // it names another one by now.
 int volume_change_size_onto(struct volume *volume, uint64_t lun_id, struct volume_laggard *laggard,
                             struct text *why);

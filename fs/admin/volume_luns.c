@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/volume_luns_private.h"
+#include "fs/admin/volume_luns_private.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
-#include "fs/base/write_log.h"
+#include "base/block/block_device.h"
+#include "base/block/write_log.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "fs/admin/lun_copier.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/reaper.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
 #include "fs/format/lun_table_store.h"
-#include "fs/volume/lun_copier.h"
 
 static const uint64_t retry_ns = UINT64_C(2000000000); // for a LUN that is not to be seen yet
 

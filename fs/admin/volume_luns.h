@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "dlm/heartbeat.h"
+#include "fs/cluster/fencing/heartbeat.h"
 #include "fs/volume/volume.h"
 
 struct text;
@@ -31,7 +31,7 @@ struct lun_access {
     // Gives the last one back; the volume has nothing on it.
     void (*drop)(struct lun_access *access, uint32_t number);
 
-    // As `add`, for one that is no device (fs/base/lun_table.h). Its table follows, and is to be
+    // As `add`, for one that is no device (base/block/lun_table.h). Its table follows, and is to be
     // copied. Neither waits. NULL: the volume cannot have such.
     void (*add_indirect)(struct lun_access *access, const struct geometry *geometry,
                          uint32_t number);

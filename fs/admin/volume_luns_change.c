@@ -4,17 +4,17 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "base/text.h"
+#include "fs/admin/lun_copier.h"
+#include "fs/admin/lun_move.h"
+#include "fs/admin/lun_room.h"
+#include "fs/admin/volume_change.h"
+#include "fs/admin/volume_luns_private.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
-#include "fs/volume/lun_copier.h"
-#include "fs/volume/lun_move.h"
-#include "fs/volume/lun_room.h"
-#include "fs/volume/volume_change.h"
 #include "fs/volume/volume_look.h"
-#include "fs/volume/volume_luns_private.h"
 
 static const uint64_t patience_ns = UINT64_C(12000000000); // with the other nodes
 static const uint64_t look_again_ns = UINT64_C(250000000);

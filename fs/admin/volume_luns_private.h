@@ -2,8 +2,8 @@
 // What volume_luns.c and volume_luns_change.c share, and nobody else.
 #pragma once
 
-#include "fs/base/environment.h"
-#include "fs/volume/volume_luns.h"
+#include "base/runtime/environment.h"
+#include "fs/admin/volume_luns.h"
 
 struct volume_luns {
     struct environment_timer timer; // first

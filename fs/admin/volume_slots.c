@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/volume_slots.h"
+#include "fs/admin/volume_slots.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/lamport.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/lamport.h"
+#include "base/text.h"
+#include "fs/admin/volume_change.h"
 #include "fs/files/room_file.h"
 #include "fs/format/format_quota.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
 #include "journal/journal.h"
 
 enum { TRIES_MAX = 16 }; // pieces that were too small, before it is given up

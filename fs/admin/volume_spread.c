@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/volume_spread.h"
+#include "fs/admin/volume_spread.h"
 
 #include <errno.h>
 
-#include "fs/base/error.h"
-#include "fs/base/log.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "fs/admin/volume_change.h"
+#include "fs/allocator/allocator_spread.h"
 #include "fs/format/spread_copies.h"
-#include "fs/structures/allocator_spread.h"
-#include "fs/volume/freeze.h"
+#include "fs/locks/freeze.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
 
 static int write_copy(struct volume *volume, uint32_t ag)
 {

@@ -1,25 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/volume_start.h"
+#include "fs/admin/volume_start.h"
 
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/admin/damage.h"
+#include "fs/admin/lun_copier.h"
+#include "fs/admin/space_watch.h"
+#include "fs/admin/volume_luns.h"
+#include "fs/admin/volume_spread.h"
+#include "fs/allocator/allocator.h"
+#include "fs/allocator/allocator_discard.h"
+#include "fs/cache/cache.h"
 #include "fs/files/inode_table.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/quota/quota.h"
-#include "fs/structures/allocator.h"
-#include "fs/structures/allocator_discard.h"
-#include "fs/structures/cache.h"
-#include "fs/volume/damage.h"
-#include "fs/volume/freeze.h"
-#include "fs/volume/lun_copier.h"
-#include "fs/volume/space_watch.h"
 #include "fs/volume/volume_look.h"
-#include "fs/volume/volume_luns.h"
-#include "fs/volume/volume_spread.h"
 #include "journal/journal.h"
 
 static const struct lock_hooks lock_hooks[LOCK_TYPE_COUNT] = {

@@ -2,16 +2,16 @@
 // What an operation does with free space inside its handle, and the reservation around it. Which
 // groups a reservation holds is decided in allocator_choose.c; what a group looks like is in
 // allocator_group.c.
-#include "fs/structures/allocator.h"
+#include "fs/allocator/allocator.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/allocator/allocator_discard.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
-#include "fs/structures/allocator_discard.h"
-#include "fs/structures/allocator_group.h"
 #include "fs/volume/volume.h"
 
 // Attempts of one operation; each learns what the one before did not know.

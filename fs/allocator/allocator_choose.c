@@ -10,12 +10,12 @@
 //
 // Hints (what a group had when it was last seen) spare the locks of full groups in 1 and 3; they
 // decide nothing: 5 and 6 look at every group.
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_group.h"
 #include "fs/volume/volume.h"
 
 // Foreign groups that step 3 asks for.

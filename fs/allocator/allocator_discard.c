@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/structures/allocator_discard.h"
+#include "fs/allocator/allocator_discard.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/format/spread_copies.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_group.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 enum {

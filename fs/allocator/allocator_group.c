@@ -4,18 +4,18 @@
 // Short requests (inodes, tree nodes, small files) go from the front of the group upwards, long
 // ones from a sixteenth on, so that the small do not break the runs of the large. Both go on where
 // the last one ended; the small cursor goes back to what was freed below it.
-#include "fs/structures/allocator_group.h"
+#include "fs/allocator/allocator_group.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "fs/allocator/allocator_discard.h"
 #include "fs/format/format_decode.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_discard.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 

@@ -8,11 +8,11 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
-#include "fs/structures/allocator.h"
-#include "fs/structures/free_extents.h"
-#include "fs/structures/reference_counts.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
+#include "fs/allocator/allocator.h"
+#include "fs/allocator/free_extents.h"
+#include "fs/allocator/reference_counts.h"
 #include "journal/journal.h"
 
 // Blocks freed in a transaction that is not durable yet. They stand in the free tree (or the

@@ -5,9 +5,9 @@
 // nothing has to be undone if its node dies.
 #include <errno.h>
 
-#include "fs/base/memory.h"
-#include "fs/structures/allocator_group.h"
-#include "fs/structures/cache.h"
+#include "base/memory.h"
+#include "fs/allocator/allocator_group.h"
+#include "fs/cache/cache.h"
 #include "fs/volume/volume.h"
 
 void allocator_grow(struct allocator *allocator, uint32_t group_count)

@@ -5,11 +5,11 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/sabotage.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_group.h"
 #include "fs/volume/volume.h"
 
 bool allocator_is_own(const struct volume *volume, uint32_t number)

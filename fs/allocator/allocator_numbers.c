@@ -22,10 +22,10 @@
 // many were skipped that memory says enough.
 #include <errno.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_group.h"
 #include "fs/volume/volume.h"
 
 enum {

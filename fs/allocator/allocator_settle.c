@@ -9,12 +9,12 @@
 // the journal's own checkpoint tells its totals now and then.
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment.h"
+#include "base/check.h"
+#include "base/runtime/environment.h"
+#include "fs/allocator/allocator_discard.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_discard.h"
-#include "fs/structures/allocator_group.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t interval_ns = UINT64_C(1000000000);

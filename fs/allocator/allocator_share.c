@@ -2,11 +2,11 @@
 // Owners of blocks beyond the first: what clones change in a group (docs/clones.md).
 #include <errno.h>
 
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_group.h"
 #include "fs/volume/volume.h"
 
 void allocator_want_sharing(struct allocator_reservation *space, uint32_t count)

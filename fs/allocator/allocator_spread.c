@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/structures/allocator_spread.h"
+#include "fs/allocator/allocator_spread.h"
 
 #include <errno.h>
 
+#include "fs/allocator/allocator_group.h"
 #include "fs/format/spread_copies.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_group.h"
 #include "fs/volume/volume.h"
 
 static int check_place(struct volume *volume, uint32_t ag, struct cluster_lock *lock)

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator_group.h"
 #include "fs/volume/volume.h"
 
 #define SUMMARY_INTERVAL_NS UINT64_C(1000000000)

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/structures/allocator_usage.h"
+#include "fs/allocator/allocator_usage.h"
 
 #include <errno.h>
 
-#include "fs/base/error.h"
-#include "fs/structures/allocator_group.h"
+#include "base/error.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/volume/volume.h"
 
 static int count_in_group(struct allocator_group *group, uint64_t block, uint64_t count,

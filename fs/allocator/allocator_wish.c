@@ -2,8 +2,8 @@
 // Runs at places that the caller chooses, whoever's group that is.
 #include <sys/param.h>
 
-#include "fs/base/check.h"
-#include "fs/structures/allocator_group.h"
+#include "base/check.h"
+#include "fs/allocator/allocator_group.h"
 #include "fs/volume/volume.h"
 
 static uint32_t group_of(const struct volume *volume, const struct allocator_wish *wish)

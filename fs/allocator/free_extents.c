@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/structures/free_extents.h"
+#include "fs/allocator/free_extents.h"
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_types.h"
 

@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/structures/tree.h"
+#include "fs/tree/tree.h"
 
 struct free_extent {
     uint64_t start_block;

@@ -5,15 +5,15 @@
 //   items        [ 2        ]      [ 3 ]
 //   range              [──── one more ────)
 //   new items    [ 2  ][ 3  ][ 2  ][ 4 ][2]
-#include "fs/structures/reference_counts.h"
+#include "fs/allocator/reference_counts.h"
 
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/allocator/free_extents.h"
 #include "fs/format/format_decode.h"
-#include "fs/structures/free_extents.h"
 
 // Read at most; a range with more is changed in several goes.
 enum { ITEMS_MAX = 8 };

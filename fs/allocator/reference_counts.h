@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#include "fs/structures/tree.h"
+#include "fs/tree/tree.h"
 
 struct free_extents;
 

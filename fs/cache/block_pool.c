@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/structures/block_pool.h"
+#include "fs/cache/block_pool.h"
 
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/format/format.h"
 
 // With AddressSanitizer each buffer is a piece of its own, so that a use after its end is seen.

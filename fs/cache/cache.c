@@ -5,21 +5,21 @@
 // looks). Full blocks are packed, too: the pool gives no memory back, so it is kept small.
 //
 //   cache_put ─► lru ─ packed ─► old ─► evicted       whoever finds an old one: back to lru
-#include "fs/structures/cache.h"
+#include "fs/cache/cache.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/hash_limit.h"
-#include "fs/base/lamport.h"
-#include "fs/base/memory.h"
-#include "fs/structures/block_pool.h"
-#include "fs/structures/packed_block.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/hash_limit.h"
+#include "base/lamport.h"
+#include "base/memory.h"
+#include "fs/cache/block_pool.h"
+#include "fs/cache/packed_block.h"
 
 // A version that no clock reaches: whoever wrote it did not mean well, and taking note of it would
 // leave no higher one to give out.

@@ -20,9 +20,9 @@
 #include <sys/queue.h>
 #include <uthash.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/lock_name.h"
-#include "fs/base/log.h"
+#include "base/lock_name.h"
+#include "base/log.h"
+#include "base/runtime/coroutine.h"
 #include "fs/format/format.h"
 #include "journal/journal.h"
 
@@ -108,7 +108,7 @@ void cache_offer(struct cache *cache, const struct cache_identity *identity, con
 void cache_offer_unverified(struct cache *cache, const struct cache_identity *identity,
                             const void *bytes);
 // Whoever finds that a block, or what stands in several, is not as it must be says so here: one
-// error line, and the volume is told (fs/volume/damage.h). Answers `error`, a failed check
+// error line, and the volume is told (fs/admin/damage.h). Answers `error`, a failed check
 // (-ERROR_x).
 int cache_report_damage(struct cache *cache, int error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

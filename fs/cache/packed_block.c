@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/structures/packed_block.h"
+#include "fs/cache/packed_block.h"
 
 #include <stdint.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 #include "fs/format/format.h"
 
 enum { LINES = 64, LINE_BYTES = BLOCK_BYTES / LINES };

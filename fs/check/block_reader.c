@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/block_reader.h"
+#include "fs/check/block_reader.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "fs/check/check.h"
+#include "fs/check/chunk_cache.h"
+#include "fs/check/flipped_bit.h"
+#include "fs/check/seen_blocks.h"
 #include "fs/format/format_ticket.h"
-#include "fsck/check.h"
-#include "fsck/chunk_cache.h"
-#include "fsck/flipped_bit.h"
-#include "fsck/seen_blocks.h"
 
 enum { ONLINE_TRIES = 3 }; // a heartbeat may be written while it is read (protocols, rule 36)
 

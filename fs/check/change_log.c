@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/change_log.h"
+#include "fs/check/change_log.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 enum { BUCKETS_FIRST = 256 };
 

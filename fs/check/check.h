@@ -24,34 +24,34 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "dlm/claim.h"
-#include "fs/base/block_device.h"
-#include "fs/base/environment.h"
-#include "fs/base/lamport.h"
-#include "fs/base/log.h"
-#include "fs/base/lun_table.h"
-#include "fs/base/progress.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/block/lun_table.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "base/lamport.h"
+#include "base/log.h"
+#include "base/runtime/environment.h"
+#include "base/text.h"
+#include "fs/check/change_log.h"
+#include "fs/check/check_options.h"
+#include "fs/check/inode_table.h"
+#include "fs/check/overlaps.h"
+#include "fs/check/problem.h"
+#include "fs/check/quota_sums.h"
+#include "fs/check/read_set.h"
+#include "fs/check/space.h"
+#include "fs/cluster/fencing/claim.h"
 #include "fs/format/format.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_find.h"
 #include "fs/format/journal_format.h"
-#include "fsck/change_log.h"
-#include "fsck/check_options.h"
-#include "fsck/inode_table.h"
-#include "fsck/overlaps.h"
-#include "fsck/problem.h"
-#include "fsck/quota_sums.h"
-#include "fsck/read_set.h"
-#include "fsck/space.h"
 #include "journal/journal.h"
 
 struct block_reader;
 struct seen_blocks;
 
-// The volume is in use meanwhile (fsck/scrub.h): what is looked at is held by its lock, and only
-// for that long, so no bytes are kept from one object to the next.
+// The volume is in use meanwhile (fs/check/scrub/scrub.h): what is looked at is held by its lock,
+// and only for that long, so no bytes are kept from one object to the next.
 struct check_online {
     uint64_t blocks_read;
     const struct scrub_object *noted; // whose blocks go into `read_set` now; NULL: nobody's

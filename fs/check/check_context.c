@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <stdarg.h>
 
-#include "fs/base/escape.h"
-#include "fsck/check.h"
+#include "base/escape.h"
+#include "fs/check/check.h"
 
 static const uint64_t claim_beat_ns = 1000000000;
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/chunk_cache.h"
+#include "fs/check/chunk_cache.h"
 
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 enum {
     CHUNK_COUNT = 4 * CHUNK_CACHE_AHEAD, // 16 MiB

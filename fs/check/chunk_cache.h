@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 
 struct chunk_cache;
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/flipped_bit.h"
+#include "fs/check/flipped_bit.h"
 
 #include <stddef.h>
 
-#include "fs/base/crc32c.h"
+#include "base/crc32c.h"
 #include "fs/format/format.h"
 
 static const uint32_t reversed_polynomial = 0x82f63b78;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/inode_table.h"
+#include "fs/check/inode_table.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 enum { BUCKETS_FIRST = 1024 };
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/overlaps.h"
+#include "fs/check/overlaps.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 void overlaps_deinit(struct overlaps *overlaps)
 {

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fsck/space.h"
+#include "fs/check/space.h"
 
 struct overlap {
     uint64_t block, count;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/problem.h"
+#include "fs/check/problem.h"
 
 #include <stdarg.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/text.h"
 
 enum { SHOWN_MAX = 50, LINE_BYTES = 2048 };
 
@@ -19,7 +19,7 @@ struct problem_row {
 static const struct problem_row rows[PROBLEM_COUNT] = {
 #define PROBLEM(name, number, severity, repair, stage, sentence, remedy)                           \
     {#name, PROBLEM_SEVERITY_##severity, PROBLEM_REPAIR_##repair, PROBLEM_STAGE_##stage, sentence},
-#include "fsck/problems.def"
+#include "fs/check/problems.def"
 #undef PROBLEM
 };
 
@@ -28,7 +28,7 @@ static inline void numbers_are_unique(int number)
 {
     switch (number) {
 #define PROBLEM(name, number, severity, repair, stage, sentence, remedy) case number:
-#include "fsck/problems.def"
+#include "fs/check/problems.def"
 #undef PROBLEM
     default:
         break;

@@ -8,7 +8,7 @@
 
 enum problem {
 #define PROBLEM(name, number, severity, repair, stage, sentence, remedy) PROBLEM_##name,
-#include "fsck/problems.def"
+#include "fs/check/problems.def"
 #undef PROBLEM
     PROBLEM_COUNT,
 };
@@ -16,8 +16,8 @@ enum problem {
 enum problem_severity { PROBLEM_SEVERITY_NOTE, PROBLEM_SEVERITY_ERROR };
 enum problem_repair { PROBLEM_REPAIR_SAFE, PROBLEM_REPAIR_YES };
 
-// In the order in which they are put right (fsck/repair.h). COMMIT is no stage of its own: it goes
-// with the first thing that is written.
+// In the order in which they are put right (fsck/repair/repair.h). COMMIT is no stage of its own:
+// it goes with the first thing that is written.
 enum problem_stage {
     PROBLEM_STAGE_VOLUME,
     PROBLEM_STAGE_INODES,

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/quota_blocks.h"
+#include "fs/check/quota_blocks.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
 
 bool quota_blocks_exist(const struct check *check)
 {

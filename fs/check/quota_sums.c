@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #define uthash_malloc memory_new // which never fails
-#include "fsck/quota_sums.h"
+#include "fs/check/quota_sums.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 void quota_sums_deinit(struct quota_sums *sums)
 {

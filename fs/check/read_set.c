@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/read_set.h"
+#include "fs/check/read_set.h"
 
 #include <stdlib.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 void read_set_deinit(struct read_set *set)
 {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/references.h"
+#include "fs/check/references.h"
 
 #include <stdlib.h>
 
-#include "fs/base/memory.h"
-#include "fsck/space.h"
+#include "base/memory.h"
+#include "fs/check/space.h"
 
 void reference_runs_deinit(struct reference_runs *runs)
 {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/seen_blocks.h"
+#include "fs/check/seen_blocks.h"
 
 #include <stdlib.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 void seen_blocks_deinit(struct seen_blocks *seen)
 {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/space.h"
+#include "fs/check/space.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "fs/format/spread_copies.h"
 
 _Static_assert(sizeof(struct space_run) == 16, "memory goes with this");

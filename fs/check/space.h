@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fs/check/references.h"
 #include "fs/format/format.h"
-#include "fsck/references.h"
 
 enum space_use {
     SPACE_FREE = 0,

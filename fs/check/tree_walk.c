@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/tree_walk.h"
+#include "fs/check/tree_walk.h"
 
 #include <stdlib.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
 
 // The keys that a subtree may hold: from `low` (inclusive) to `high` (exclusive).
 struct range {

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fs/check/problem.h"
 #include "fs/format/format_decode.h"
-#include "fsck/problem.h"
 
 struct check;
 

@@ -5,16 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/environment_event.h"
+#include "base/sabotage.h"
+#include "base/text.h"
+#include "fs/admin/lun_move.h"
+#include "fs/admin/volume_luns.h"
 #include "fs/cluster/cluster_state.h"
-#include "fs/volume/freeze.h"
+#include "fs/locks/freeze.h"
 #include "fs/volume/gated_device.h"
-#include "fs/volume/lun_move.h"
-#include "fs/volume/volume_luns.h"
 
 // --- events ----------------------------------------------------------------------------------
 

@@ -14,10 +14,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "dlm/lease.h"
-#include "fs/base/block_device.h"
-#include "fs/base/environment.h"
-#include "fs/base/reservation.h"
+#include "base/block/block_device.h"
+#include "base/block/reservation.h"
+#include "base/runtime/environment.h"
+#include "fs/cluster/fencing/lease.h"
 #include "fs/volume/volume.h"
 
 struct cluster;

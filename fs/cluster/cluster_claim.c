@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "base/text.h"
 #include "fs/cluster/cluster_state.h"
 
 static struct claim_config make_config(struct cluster *cluster)

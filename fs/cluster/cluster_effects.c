@@ -5,14 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "base/text.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/slot_takeover.h"
-#include "fs/daemon/guard.h"
+#include "fs/guard/guard.h"
 #include "fs/volume/gated_device.h"
 
 enum { REPLAY_AGAIN_NS = 1000 * 1000 * 1000 };

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The heartbeat tests only a volume's first LUN. This reads one block of every other LUN once in
 // each beat, so that a node also knows when one of those is stalled (rule 49).
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/lun_map.h"
+#include "base/block/lun_map.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/io_retry.h"
 

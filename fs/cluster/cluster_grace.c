@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The evidence for a member's grace period (rule 57): whether its heartbeat still moves on the LUN.
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
 
 // A node counts as alive until two of its heartbeats are overdue. With a very short beat, the

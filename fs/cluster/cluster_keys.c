@@ -15,11 +15,11 @@
 // One request is under way at a time. Nothing waits for it, so it cannot delay an unmount.
 #include <errno.h>
 
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/volume_start.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/gated_device.h"
-#include "fs/volume/volume_start.h"
 
 #define CHECK_NS ((uint64_t)5000 * 1000 * 1000)
 #define SOON_NS  ((uint64_t)1000 * 1000 * 1000)

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
 
 // Without quorum this node cannot tell a host that is down from one that it is cut off from.

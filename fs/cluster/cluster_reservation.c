@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// This life's key on the LUN (fs/base/reservation.h), where the LUN has persistent reservations.
+// This life's key on the LUN (base/block/reservation.h), where the LUN has persistent reservations.
 //
 //   founds   key registered ─► claim taken ─► all other keys cleared ─► claim still ours?
 //   joins    key registered ─► has a slot ─► registered anew ─► first write
@@ -16,16 +16,16 @@
 // while another founder took the claim: hence the second look at the claim.
 //
 // All members must have keys, or the reservation would shut some out: that is a feature of the view
-// (dlm/membership.h), which the founder switches on and a joiner must have.
+// (fs/cluster/membership/membership.h), which the founder switches on and a joiner must have.
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "base/text.h"
 #include "fs/cluster/cluster_state.h"
-#include "fs/daemon/guard.h"
+#include "fs/guard/guard.h"
 
 enum { OWN_REQUEST = 0, EARLIER_LOOK_NS = 100 * 1000 * 1000 }; // fences' requests count from 1
 enum { TRIES = 10, REGISTER_TRIES = 60, TRY_AGAIN_NS = 500 * 1000 * 1000 };
@@ -267,7 +267,7 @@ int cluster_reservation_clear(struct cluster *cluster)
     return wait_for_writes(cluster, environment_boot_ns(cluster->config.environment) + command_ns);
 }
 
-// As a fence does for a key that was gone already (dlm/fence_reservation.c).
+// As a fence does for a key that was gone already (fs/cluster/fencing/fence_reservation.c).
 int cluster_reservation_drain(struct cluster *cluster)
 {
     if (cluster->reservation_key == 0)

@@ -10,8 +10,8 @@
 // an outage of the whole array the first node to return must not count the outage against the rest.
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/cluster_lock.h"
 

@@ -2,17 +2,17 @@
 // What the files of the cluster share; for them alone.
 #pragma once
 
-#include "dlm/claim.h"
-#include "dlm/fence.h"
-#include "dlm/heartbeat.h"
-#include "dlm/membership.h"
-#include "dlm/membership_corosync.h"
-#include "dlm/transport.h"
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
+#include "dlm/transport/transport.h"
+#include "fs/admin/slots.h"
 #include "fs/cluster/cluster.h"
+#include "fs/cluster/fencing/claim.h"
+#include "fs/cluster/fencing/fence.h"
+#include "fs/cluster/fencing/heartbeat.h"
+#include "fs/cluster/membership/membership.h"
+#include "fs/cluster/membership/membership_corosync.h"
 #include "fs/cluster/presence.h"
 #include "fs/locks/dlm_service.h"
-#include "fs/volume/slots.h"
 
 enum {
     CLUSTER_PROTOCOL_VERSION = 1,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/gated_device.h"
 

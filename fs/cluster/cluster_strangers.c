@@ -13,10 +13,10 @@
 // may be told later.
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/admin/slots.h"
 #include "fs/cluster/cluster_state.h"
-#include "fs/volume/slots.h"
 
 static const uint64_t look_period_ns = 5000000000;
 

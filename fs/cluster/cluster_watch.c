@@ -3,12 +3,12 @@
 // the claim, the mailbox before a resume (rules 15, 18, 20).
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/admin/volume_luns.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/gated_device.h"
 #include "fs/volume/volume_look.h"
-#include "fs/volume/volume_luns.h"
 
 // A refusal is always safe, so a joiner does not wait for an I/O bound of many minutes.
 #define PROOF_IO_NS_MAX ((uint64_t)30 * 1000 * 1000 * 1000)

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/fence.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/daemon/guard.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/cluster/fencing/fence.h"
+#include "fs/guard/guard.h"
 
 struct presence {
     struct presence_config config;

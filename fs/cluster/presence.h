@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "dlm/heartbeat.h"
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
+#include "fs/cluster/fencing/heartbeat.h"
 #include "fs/volume/gate.h"
 
 struct presence;

@@ -3,13 +3,13 @@
 
 #include <errno.h>
 
-#include "dlm/heartbeat.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/admin/lun_move.h"
+#include "fs/cluster/fencing/heartbeat.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
-#include "fs/volume/lun_move.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 #include "journal/journal.h"
@@ -99,7 +99,7 @@ void recovery_orphans(struct volume *volume, uint32_t slot)
 {
     if (volume->journal == NULL)
         return;
-    volume_look(volume); // what a file had may have become slots (fs/volume/volume_slots.h)
+    volume_look(volume); // what a file had may have become slots (fs/admin/volume_slots.h)
     int result = operation_process_orphans(volume, slot);
     if (result != 0 && volume_check(volume) == 0)
         log_line(volume->log, LOG_LEVEL_WARNING, error_is_check(result) ? -result : 0,

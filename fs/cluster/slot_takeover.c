@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 
 struct watches {
     struct lease_watch slots[FORMAT_SLOT_COUNT_MAX];

@@ -16,9 +16,9 @@
 
 #include <stdint.h>
 
-#include "dlm/claim.h"
-#include "dlm/lease.h"
-#include "fs/volume/slots.h"
+#include "fs/admin/slots.h"
+#include "fs/cluster/fencing/claim.h"
+#include "fs/cluster/fencing/lease.h"
 
 // For the log of who begins one; takes the number of slots.
 #define SLOT_TAKEOVER_NOTICE                                                                       \

@@ -6,18 +6,18 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "dlm/claim.h"
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "fs/admin/slots.h"
+#include "fs/admin/volume_luns.h"
+#include "fs/cluster/fencing/claim.h"
 #include "fs/cluster/presence.h"
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/slot_takeover.h"
-#include "fs/daemon/guard.h"
+#include "fs/guard/guard.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/volume/gated_device.h"
-#include "fs/volume/slots.h"
-#include "fs/volume/volume_luns.h"
 
 enum { SOLO_NODE_ID = 1 };
 

@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#include "dlm/lease.h"
+#include "fs/cluster/fencing/lease.h"
 #include "fs/volume/volume.h"
 
 struct dlm_service;

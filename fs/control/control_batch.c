@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <json-c/json.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
 
 struct batch {
     const struct control_server_config *config;

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/control/control_protocol.h"
+#include "base/check.h"
+#include "fs/protocol/control_protocol.h"
 
 // NULL if the bytes are not one object.
 static struct json_object *parse_object(const char *line, size_t length)

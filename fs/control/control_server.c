@@ -16,14 +16,14 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/error.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/log.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/host/local_socket.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment_event.h"
+#include "base/text.h"
 #include "fs/control/control_batch.h"
 #include "fs/control/control_request.h"
 

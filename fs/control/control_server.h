@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#include "fs/control/control_protocol.h"
+#include "fs/protocol/control_protocol.h"
 
 struct control_server;
 struct environment;

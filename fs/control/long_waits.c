@@ -4,12 +4,12 @@
 #include <json-c/json.h>
 #include <stdlib.h>
 
+#include "base/error.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/runtime/environment.h"
+#include "base/text.h"
 #include "dlm/dlm.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
-#include "fs/base/log.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
 #include "fs/control/status.h"
 #include "fs/control/status_volume.h"
 #include "fs/fuse/fuse_server.h"

@@ -11,7 +11,7 @@
 //   remount (fs/control/status_remount.h)
 #pragma once
 
-#include "fs/daemon/mount_options.h"
+#include "fs/protocol/mount_options.h"
 
 struct cluster;
 struct file_jobs;

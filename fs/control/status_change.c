@@ -5,15 +5,15 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/volume_change.h"
+#include "fs/admin/volume_slots.h"
+#include "fs/admin/volume_spread.h"
+#include "fs/allocator/allocator_discard.h"
 #include "fs/control/status_volume.h"
 #include "fs/operations/operation.h"
-#include "fs/structures/allocator_discard.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
-#include "fs/volume/volume_slots.h"
-#include "fs/volume/volume_spread.h"
 
 static int explain(struct json_object *result, int error, const struct text *sentence,
                    const char **why)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The verbs of the control protocol that change the volume (fs/volume/volume_change.h). All may be
+// The verbs of the control protocol that change the volume (fs/admin/volume_change.h). All may be
 // asked again if there was no answer in time.
 #pragma once
 

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/admin/volume_luns.h"
 #include "fs/control/status_volume.h"
-#include "fs/daemon/guard_luns.h"
+#include "fs/guard/guard_luns.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_luns.h"
 
 static void add_last(const struct volume *volume, struct json_object *result)
 {

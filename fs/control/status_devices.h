@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The verbs of the control protocol about the volume's LUNs (fs/volume/volume_luns.h).
+// The verbs of the control protocol about the volume's LUNs (fs/admin/volume_luns.h).
 //
 //   device-list {}       {"devices": [{"device", "id", "size_bytes", "joins"}], "must_grow",
 //                         "adding", "ended_by", "waits_for", "free", "copied_bytes", "all_bytes"}:

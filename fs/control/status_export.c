@@ -5,7 +5,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/export/export.h"
 #include "fs/export/export_json.h"

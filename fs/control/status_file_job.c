@@ -5,7 +5,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/control/status_volume.h"
 
 static const char *reason_of(int error)

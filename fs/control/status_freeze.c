@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <json-c/json.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/control/status_volume.h"
-#include "fs/volume/freeze.h"
+#include "fs/locks/freeze.h"
 #include "fs/volume/volume.h"
 
 enum { LIMIT_MS_MAX = 3600 * 1000 };

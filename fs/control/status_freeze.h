@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The verbs of the control protocol about freezing (fs/volume/freeze.h), answered on the core. None
+// The verbs of the control protocol about freezing (fs/locks/freeze.h), answered on the core. None
 // waits: whoever froze or thawed asks `freeze-state` until it says what was wanted.
 #pragma once
 

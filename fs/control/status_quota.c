@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
 #include "fs/quota/quota.h"

@@ -5,13 +5,13 @@
 #include <json-c/json.h>
 #include <sys/mount.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/control/status.h"
 #include "fs/control/status_volume.h"
-#include "fs/daemon/mount_options.h"
 #include "fs/export/export.h"
 #include "fs/fuse/fuse_state.h"
 #include "fs/operations/operation.h"
+#include "fs/protocol/mount_options.h"
 #include "fs/volume/volume.h"
 
 static int refuse_change(const struct status_source *source, const struct mount_options *wanted,

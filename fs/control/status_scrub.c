@@ -5,9 +5,9 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/admin/scrubber.h"
 #include "fs/control/status_volume.h"
-#include "fs/volume/scrubber.h"
 
 static uint64_t number_of(struct json_object *arguments, const char *name)
 {

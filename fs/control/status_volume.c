@@ -3,7 +3,7 @@
 
 #include <json-c/json.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 const char *status_keep_sentence(struct json_object *result, const char *sentence)
 {

@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-#include "fs/control/status_json.h"
 #include "fs/format/format.h"
+#include "fs/protocol/status_json.h"
 
 struct json_object;
 

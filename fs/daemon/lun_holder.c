@@ -15,14 +15,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/log.h"
-#include "fs/daemon/run_lock.h"
+#include "base/block/block_device_file.h"
+#include "base/cleanup.h"
+#include "base/log.h"
 #include "fs/format/boot_signature.h"
 #include "fs/format/format_find.h"
 #include "fs/format/lun_label.h"
-#include "fs/format/lun_stack.h"
+#include "fs/probe/lun_stack.h"
+#include "fs/protocol/run_lock.h"
 
 enum {
     LUNS_MAX = FORMAT_FURTHER_LUNS_MAX + 2, // the first one, and one more while a LUN is replaced

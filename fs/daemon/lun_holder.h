@@ -14,7 +14,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/format.h"
 
 struct log;

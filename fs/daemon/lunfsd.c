@@ -22,23 +22,23 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "dlm/fence.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/escape.h"
-#include "fs/base/reservation_device.h"
-#include "fs/base/text.h"
-#include "fs/daemon/guard.h"
-#include "fs/daemon/log_daemon.h"
+#include "base/block/reservation_device.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "fs/cluster/fencing/fence.h"
 #include "fs/daemon/lun_holder.h"
-#include "fs/daemon/run_lock.h"
-#include "fs/daemon/startup.h"
 #include "fs/daemon/supervisor.h"
-#include "fs/daemon/supervisor_link.h"
-#include "fs/daemon/volume_probe.h"
 #include "fs/daemon/worker.h"
-#include "fs/fuse/fuse_mount.h"
 #include "fs/fuse/fuse_state.h"
+#include "fs/guard/guard.h"
+#include "fs/probe/volume_probe.h"
+#include "fs/protocol/fuse_mount.h"
+#include "fs/protocol/log_daemon.h"
+#include "fs/protocol/run_lock.h"
+#include "fs/protocol/startup.h"
+#include "fs/protocol/supervisor_link.h"
 
 enum { LEAVE_PATIENCE_MS = 30000, RELEASE_PATIENCE_MS = 3000 };
 

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/text.h"
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/solo.h"
-#include "fs/daemon/startup.h"
+#include "fs/protocol/startup.h"
 
 enum { FIRST_REPORT_S = 2, REPEAT_S = 30, REASON_BYTES = 200 };
 #define SECOND_NS ((uint64_t)1000000000)

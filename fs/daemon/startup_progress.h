@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // While a mount joins, the worker reports what it is waiting for: to the log, and through the guard
-// to mount's standard error and systemd's status (fs/daemon/startup.h). It reports after 2 s, when
-// the reason changes, and every 30 s.
+// to mount's standard error and systemd's status (fs/protocol/startup.h). It reports after 2 s,
+// when the reason changes, and every 30 s.
 #pragma once
 
-#include "fs/base/environment.h"
-#include "fs/base/log.h"
+#include "base/log.h"
+#include "base/runtime/environment.h"
 #include "fs/control/status.h"
 
 struct startup_progress;

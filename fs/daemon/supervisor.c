@@ -19,20 +19,20 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/log.h"
-#include "fs/base/sanitizer.h"
-#include "fs/base/text.h"
-#include "fs/daemon/mount_options.h"
-#include "fs/daemon/run_lock.h"
-#include "fs/daemon/startup.h"
-#include "fs/daemon/supervisor_link.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/host/local_socket.h"
+#include "base/log.h"
+#include "base/sanitizer.h"
+#include "base/text.h"
 #include "fs/daemon/supervisor_restart.h"
-#include "fs/fuse/fuse_mount.h"
 #include "fs/fuse/fuse_standby.h"
 #include "fs/fuse/fuse_state.h"
+#include "fs/protocol/fuse_mount.h"
+#include "fs/protocol/mount_options.h"
+#include "fs/protocol/run_lock.h"
+#include "fs/protocol/startup.h"
+#include "fs/protocol/supervisor_link.h"
 
 enum {
     PATROL_MS = 100,        // while there is no worker

@@ -26,7 +26,7 @@ struct supervisor_handover {
     int32_t client;             // `lunfs restart`, which waits for its answer
     int32_t holder, holder_pid; // of lun_holder.h: a pidfd, or -1, and the process
     uint8_t volume_id[16], format_id[16];
-    int32_t depot[2]; // the entrance and the exit of fs/export/vhost_handover.h's
+    int32_t depot[2]; // the entrance and the exit of fs/export/vhost/vhost_handover.h's
 };
 enum { SUPERVISOR_HANDOVER_VERSION = 2 };
 

@@ -10,11 +10,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/text.h"
-#include "fs/daemon/mount_options.h"
-#include "fs/daemon/startup.h"
+#include "base/cleanup.h"
+#include "base/text.h"
 #include "fs/fuse/fuse_state.h"
+#include "fs/protocol/mount_options.h"
+#include "fs/protocol/startup.h"
 
 enum { CHECK_SECONDS_MAX = 10 };
 

@@ -4,6 +4,6 @@
 
 struct worker_context;
 
-// Runs until the mount is over: 0, or an exit code of fs/daemon/startup.h. Called once, in the
+// Runs until the mount is over: 0, or an exit code of fs/protocol/startup.h. Called once, in the
 // process that guard_run forked.
 int worker_run(const struct worker_context *context);

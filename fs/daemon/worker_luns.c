@@ -5,18 +5,18 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_aio.h"
-#include "fs/base/block_device_luns.h"
-#include "fs/base/errand.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/block/block_device_aio.h"
+#include "base/block/block_device_luns.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/runtime/errand.h"
+#include "base/text.h"
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/solo.h"
-#include "fs/daemon/guard.h"
 #include "fs/daemon/lun_holder.h"
 #include "fs/daemon/write_barrier.h"
 #include "fs/format/format_change.h"
+#include "fs/guard/guard.h"
 
 struct candidate {
     const struct worker_luns *luns;
@@ -127,7 +127,7 @@ static int take(struct worker_luns *luns, const struct candidate *candidate,
     return result;
 }
 
-// --- the way of fs/volume/volume_luns.h ------------------------------------------------------
+// --- the way of fs/admin/volume_luns.h ------------------------------------------------------
 
 static void publish(struct worker_luns *luns, uint32_t number, uint64_t id, const char *path)
 {

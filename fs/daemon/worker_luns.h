@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// How the worker gets at the LUNs of its volume behind the first one (fs/volume/volume_luns.h):
+// How the worker gets at the LUNs of its volume behind the first one (fs/admin/volume_luns.h):
 //
 //   the helper finds it ─► opened ─► on the guard's page ─► slot lock, key ─► part of the device
 //
 // On the core's thread; what may block is done by a thread of its own.
 #pragma once
 
-#include "fs/base/device_timeouts.h"
-#include "fs/volume/volume_luns.h"
+#include "base/block/device_timeouts.h"
+#include "fs/admin/volume_luns.h"
 
 struct block_device;
 struct cluster;

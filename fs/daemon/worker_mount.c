@@ -5,20 +5,20 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment_event.h"
+#include "base/text.h"
 #include "dlm/dlm.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
 #include "fs/cluster/cluster.h"
-#include "fs/daemon/guard.h"
-#include "fs/daemon/guard_helper.h"
-#include "fs/daemon/startup.h"
 #include "fs/fuse/fuse_server.h"
+#include "fs/guard/guard.h"
+#include "fs/guard/guard_helper.h"
 #include "fs/locks/dlm_service.h"
+#include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
-#include "fs/volume/freeze.h"
+#include "fs/protocol/startup.h"
 #include "fs/volume/volume.h"
 
 // How long a failed and drained worker may take to wind down. It may be waiting for the kernel,

@@ -6,9 +6,9 @@
 
 #include <stdbool.h>
 
-#include "fs/base/environment.h"
-#include "fs/daemon/supervisor_link.h"
+#include "base/runtime/environment.h"
 #include "fs/fuse/fuse_state.h"
+#include "fs/protocol/supervisor_link.h"
 
 struct cluster;
 struct dlm_service;

@@ -11,10 +11,10 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/lun_map.h"
-#include "fs/base/memory.h"
+#include "base/block/lun_map.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/runtime/environment_event.h"
 #include "fs/volume/gate.h"
 
 enum {

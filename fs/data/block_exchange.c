@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/block_exchange.h"
+#include "fs/data/block_exchange.h"
 
-#include "fs/base/sabotage.h"
-#include "fs/volume/transaction.h"
+#include "base/sabotage.h"
+#include "fs/structures/transaction.h"
 #include "journal/journal.h"
 
 struct exchange_change {

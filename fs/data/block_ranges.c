@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/block_ranges.h"
+#include "fs/data/block_ranges.h"
 
 #include <stdbool.h>
 

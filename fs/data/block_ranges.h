@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 
 // On its holder's stack while it is held.
 struct block_range {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/data_io.h"
+#include "fs/data/data_io.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
 #include "fs/volume/volume.h"
 
 struct transfer {

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 
 struct volume;
 

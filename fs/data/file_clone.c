@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/file_clone.h"
+#include "fs/data/file_clone.h"
 
 #include <errno.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
 #include "fs/structures/extent_map.h"
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 

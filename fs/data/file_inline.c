@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/file_inline.h"
+#include "fs/data/file_inline.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
 #include "fs/structures/extent_map.h"
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 

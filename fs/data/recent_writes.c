@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/recent_writes.h"
+#include "fs/data/recent_writes.h"
 
 #include <string.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 
 void recent_writes_add(struct recent_writes *writes, struct recent_write *write, uint64_t offset,
                        const uint8_t *data, uint64_t length)

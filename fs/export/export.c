@@ -9,20 +9,20 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/daemon/run_lock.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_device.h"
-#include "fs/export/export_queue.h"
 #include "fs/export/export_state.h"
-#include "fs/export/guest_fault.h"
-#include "fs/export/vhost_handover.h"
-#include "fs/export/vhost_server.h"
+#include "fs/export/queue/export_queue.h"
+#include "fs/export/vhost/guest_fault.h"
+#include "fs/export/vhost/vhost_handover.h"
+#include "fs/export/vhost/vhost_server.h"
 #include "fs/files/open_file.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/operations/operation.h"
+#include "fs/protocol/run_lock.h"
 #include "fs/volume/volume.h"
 
 enum { BURST_MS_DEFAULT = 1000 };

@@ -15,9 +15,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/local_socket.h"
+#include "base/host/local_socket.h"
 #include "fs/export/export_format.h"
-#include "fs/export/virtio_block.h"
+#include "fs/export/queue/virtio_block.h"
 
 struct exports;
 struct range_locks;

@@ -5,9 +5,9 @@
 #include <linux/falloc.h>
 #include <sys/statvfs.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/log.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/log.h"
 #include "fs/export/export_image.h"
 #include "fs/lanes/pass.h"
 #include "fs/operations/operation.h"

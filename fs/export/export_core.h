@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/export/export_queue.h"
+#include "fs/export/queue/export_queue.h"
 
 struct export_image;
 struct open_file;

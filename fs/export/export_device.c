@@ -10,12 +10,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/errand.h"
-#include "fs/base/error.h"
-#include "fs/base/log.h"
-#include "fs/base/lun_map.h"
-#include "fs/base/memory.h"
+#include "base/block/block_device_file.h"
+#include "base/block/lun_map.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/runtime/errand.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_foreign.h"
 #include "fs/format/format_find.h"

@@ -7,16 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/path_owners.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/host/path_owners.h"
+#include "base/memory.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/lane.h"
 #include "fs/locks/range_locks.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
-#include "vhd/file_locks.h"
+#include "vhd/host/file_locks.h"
 
 struct image_file {
     struct vhd_file file; // first

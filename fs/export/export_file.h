@@ -3,10 +3,10 @@
 // parents that it names. All on the core's thread, in coroutines.
 //
 // Programs of the mount, on any node, keep off by the bytes that QEMU and lunvhd lock
-// (vhd/file_locks.h): nobody changes a parent under its child.
+// (vhd/host/file_locks.h): nobody changes a parent under its child.
 #pragma once
 
-#include "vhd/chain.h"
+#include "vhd/host/chain.h"
 
 struct io_buffers;
 struct open_file;

@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/change_map.h"
-#include "fs/base/memory.h"
+#include "base/block/change_map.h"
+#include "base/memory.h"
 #include "fs/export/export_device.h"
-#include "fs/export/export_queue.h"
-#include "vhd/file_posix.h"
+#include "fs/export/queue/export_queue.h"
+#include "vhd/host/file_posix.h"
 
 struct export_foreign {
     struct vhd_image *image;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A disk of any format on other storage, which a machine runs from until it is moved in: a file of
 // another file system, or a block device. All goes through the image library and the host's page
-// cache, and changes are tracked for whoever copies it meanwhile (fs/base/change_map.h).
+// cache, and changes are tracked for whoever copies it meanwhile (base/block/change_map.h).
 //
 // Every call blocks, and there is one at a time: export_device.h has the thread for that.
 #pragma once

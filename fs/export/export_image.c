@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
-#include "fs/export/export_queue.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "fs/export/queue/export_queue.h"
 #include "fs/volume/volume.h"
 
 struct export_image {

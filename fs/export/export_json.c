@@ -4,9 +4,9 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/text.h"
-#include "fs/control/status_json.h"
+#include "base/text.h"
 #include "fs/export/export.h"
+#include "fs/protocol/status_json.h"
 
 void status_export_add_options(struct json_object *object, const struct export_options *options)
 {

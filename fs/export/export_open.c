@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/text.h"
 #include "fs/export/export_device.h"
 #include "fs/export/export_image.h"
 #include "fs/export/export_state.h"

@@ -4,7 +4,7 @@
 
 #include <sys/queue.h>
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 #include "fs/export/export.h"
 #include "fs/export/export_core.h"
 #include "fs/operations/operation.h"

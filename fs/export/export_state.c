@@ -12,11 +12,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/control/status_json.h"
-#include "fs/daemon/run_lock.h"
+#include "base/cleanup.h"
 #include "fs/export/export_json.h"
 #include "fs/files/receipts.h"
+#include "fs/protocol/run_lock.h"
+#include "fs/protocol/status_json.h"
 
 enum { STATE_BYTES_MAX = 8192 };
 

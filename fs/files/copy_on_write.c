@@ -5,11 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/sabotage.h"
-#include "fs/files/block_exchange.h"
-#include "fs/files/data_io.h"
+#include "base/block/block_device.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
+#include "fs/allocator/allocator.h"
+#include "fs/data/block_exchange.h"
+#include "fs/data/data_io.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/open_inode.h"
@@ -17,8 +18,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/allocator.h"
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 
 enum {

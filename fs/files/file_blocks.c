@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/files/file_blocks.h"
 
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
 #include "fs/files/file_map.h"
 #include "fs/volume/volume.h"
 

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "fs/structures/extent_map.h"
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 
 // Gives [file_block, ...), a hole of at least `block_count` blocks, up to so many unwritten blocks
 // in one run, in a transaction of its own; `*allocated` says how many (1 at least). 0; -ENOSPC.

@@ -4,15 +4,15 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/files/block_exchange.h"
-#include "fs/files/data_io.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "fs/allocator/allocator.h"
+#include "fs/data/block_exchange.h"
+#include "fs/data/data_io.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
-#include "fs/structures/allocator.h"
 #include "fs/volume/volume.h"
 
 enum {

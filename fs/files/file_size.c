@@ -13,12 +13,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/data/file_inline.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
-#include "fs/files/file_inline.h"
 #include "fs/files/file_map.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/lock_set.h"

@@ -3,18 +3,18 @@
 
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/room_file.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
 #include "fs/structures/orphans.h"
+#include "fs/structures/transaction.h"
 #include "fs/structures/xattr.h"
-#include "fs/volume/transaction.h"
 #include "fs/volume/volume.h"
 
 // --- lists -----------------------------------------------------------------------------------

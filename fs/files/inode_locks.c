@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/memory.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 static int compare(const void *a, const void *b)

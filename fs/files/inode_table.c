@@ -3,13 +3,13 @@
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
-#include "fs/base/hash_limit.h"
-#include "fs/base/log.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/hash_limit.h"
+#include "base/log.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
+#include "base/sabotage.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/live_inode.h"
@@ -17,9 +17,9 @@
 #include "fs/files/open_inode.h"
 #include "fs/files/reaper.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 // What was written but not synced is lost by a crash if it is younger than this.

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "fs/cache/cache.h"
 #include "fs/files/inode_table.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "fs/structures/orphans.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"

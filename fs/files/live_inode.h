@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 #include "fs/locks/lock_set.h"
 #include "fs/structures/inode.h"
 

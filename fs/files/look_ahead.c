@@ -3,13 +3,13 @@
 
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "fs/cache/cache.h"
 #include "fs/files/inode_table.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "fs/volume/volume.h"
 
 enum {

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/files/open_inode.h"
 
 struct open_file *open_file_new(struct open_inode *inode, int flags)

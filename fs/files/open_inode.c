@@ -10,24 +10,24 @@
 
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
+#include "base/sabotage.h"
+#include "fs/cache/cache.h"
+#include "fs/data/relatime.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/reaper.h"
 #include "fs/files/receipts.h"
-#include "fs/files/relatime.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/attributes.h"
-#include "fs/structures/cache.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 enum {

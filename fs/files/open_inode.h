@@ -17,10 +17,10 @@
 #include <stdint.h>
 #include <uthash.h>
 
-#include "fs/files/block_ranges.h"
+#include "fs/data/block_ranges.h"
+#include "fs/data/recent_writes.h"
+#include "fs/data/written_ranges.h"
 #include "fs/files/page_loans.h"
-#include "fs/files/recent_writes.h"
-#include "fs/files/written_ranges.h"
 #include "fs/lanes/pass.h"
 
 struct attributes;

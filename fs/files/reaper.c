@@ -12,13 +12,13 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
-#include "fs/base/hash_limit.h"
-#include "fs/base/log.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/hash_limit.h"
+#include "base/log.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
+#include "base/sabotage.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/live_inode.h"

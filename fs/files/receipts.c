@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/crc32c.h"
-#include "fs/base/sabotage.h"
-#include "fs/files/data_io.h"
+#include "base/crc32c.h"
+#include "base/sabotage.h"
+#include "fs/data/data_io.h"
 #include "fs/files/file_map.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"

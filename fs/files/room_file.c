@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/files/room_file.h"
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 #include "fs/files/live_inode.h"
 #include "fs/format/format_find.h"
 #include "fs/locks/lock_set.h"
 #include "fs/structures/extent_map.h"
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 
 struct taking {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A file without a name that has space until the superblock says whose it is: that of added slots
-// (fs/volume/volume_slots.h), or of an indirect LUN (fs/volume/lun_room.h). So nothing is lost if a
+// (fs/admin/volume_slots.h), or of an indirect LUN (fs/admin/lun_room.h). So nothing is lost if a
 // node dies in between. When the file ends, the allocator leaves out what is theirs by then.
 //
 // It is root's, and known by its mode. Who takes another file for one reads a block in vain.
@@ -8,7 +8,7 @@
 
 #include <sys/stat.h>
 
-#include "fs/structures/allocator.h"
+#include "fs/allocator/allocator.h"
 
 struct inode;
 

@@ -4,7 +4,7 @@
 #include <errno.h>
 
 #include "fs/files/file_blocks.h"
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 
 static int find_from(struct inode *inode, uint64_t file_block, struct extent *spare)
 {

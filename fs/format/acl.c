@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/endian.h"
+#include "base/check.h"
+#include "base/endian.h"
 
 enum { VERSION = 2, PERMISSIONS = 07, OWNER_SHIFT = 6, GROUP_SHIFT = 3 };
 

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 #include "fs/format/format_ticket.h"
 
 enum { PARTED_BLOCK = 0, HEADER_BLOCK = 2, AREA_BYTES = FORMAT_TICKET_BLOCK * BLOCK_BYTES };

@@ -9,7 +9,7 @@
 // lunfs never relies on either of them. The superblock alone says which volume this is.
 #pragma once
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 #include "fs/format/format.h"
 
 // What libblkid reports as MOUNT, which tells these signatures from a real OCFS volume.

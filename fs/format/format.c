@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/error.h"
+#include "base/memory.h"
 
 // --- the header of a block -------------------------------------------------------------------
 

@@ -26,16 +26,16 @@
 // changed; the UUID, which may change, stands in the superblock only (rule 7).
 //
 // Objects (inodes, allocation groups, slot states) carry the root node of a B+tree inside their own
-// block; a small object is that block alone. See fs/structures/tree.h for the nodes.
+// block; a small object is that block alone. See fs/tree/tree.h for the nodes.
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/endian.h"
-#include "fs/base/stripes.h"
+#include "base/block/block_device.h"
+#include "base/block/stripes.h"
+#include "base/endian.h"
 
 enum {
     FORMAT_VERSION = 1,
@@ -202,8 +202,8 @@ struct lun_label_disk {
 };
 _Static_assert(sizeof(struct lun_label_disk) == 4096, "LUN label");
 
-// An indirect LUN (fs/base/lun_table.h) has this bit in the superblock's word with its first block,
-// and in the low bits of its id the address of its table. The others are random.
+// An indirect LUN (base/block/lun_table.h) has this bit in the superblock's word with its first
+// block, and in the low bits of its id the address of its table. The others are random.
 #define FORMAT_LUN_INDIRECT   ((uint64_t)1 << 63)
 #define FORMAT_LUN_TABLE_MASK (((uint64_t)1 << 40) - 1)
 
@@ -526,7 +526,7 @@ struct geometry {
     uint16_t moving_lun;    // number, from 1, of the one whose data moves to the last one; 0: none
     uint16_t lun_epoch;     // how often that was done
     uint64_t indirect_luns; // a bit for each of further_luns that is indirect
-    uint32_t stripe_lun_count, stripe_row_count; // fs/base/stripes.h; 0: not striped
+    uint32_t stripe_lun_count, stripe_row_count; // base/block/stripes.h; 0: not striped
     struct geometry_lun further_luns[FORMAT_FURTHER_LUNS_MAX];
 };
 

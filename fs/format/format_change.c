@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 
 // --- label -----------------------------------------------------------------------------------
 

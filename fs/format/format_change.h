@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/format.h"
 
 // Puts `text` in as a label, padded with zeros. 0, or -EINVAL with the reason in `why`: it is too
@@ -42,7 +42,7 @@ void geometry_forget_lun(struct geometry *geometry);
 // The data of the LUN with this id moves to the one that was just named. Its number, from 1; or
 // -EINVAL with the reason in `why`.
 int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *why);
-// ... which is no device, but a table (fs/base/lun_table.h). 0, or -EINVAL with the reason in
+// ... which is no device, but a table (base/block/lun_table.h). 0, or -EINVAL with the reason in
 // `why`.
 int geometry_make_target_indirect(struct geometry *geometry, struct text *why);
 // All of it has: they change places, and the old one holds nothing.

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/error.h"
-#include "fs/base/siphash.h"
+#include "base/error.h"
+#include "base/siphash.h"
 #include "fs/format/format_fields.h"
 
 static int fail(int error, const char **reason, const char *sentence)

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/format/format_quota.h"
 
 #define WIDTH(type, member) sizeof(((struct type *)0)->member)

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "fs/format/lun_label.h"
 
 static void look_at(struct block_device *device, struct scheduler *scheduler, uint64_t block,

@@ -7,7 +7,7 @@
 // for that block. Else the copy of the highest version decides.
 #pragma once
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 #include "fs/format/format.h"
 
 struct format_superblock_place {

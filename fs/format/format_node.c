@@ -3,8 +3,8 @@
 // accessors need not check again.
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/format/format_decode.h"
 
 int format_key_compare(const struct format_key *a, const struct format_key *b)

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/format/format_fields.h"
 
 uint32_t geometry_quota_bucket_of(const struct geometry *g, enum quota_kind kind, uint32_t id)

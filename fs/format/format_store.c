@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "fs/format/boot_signature.h"
 
 int format_ag_map_extend(struct block_device *device, struct scheduler *scheduler,

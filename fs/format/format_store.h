@@ -10,7 +10,7 @@
 // new geometry speaks of is durable before the first of them is written.
 #pragma once
 
-#include "fs/base/lamport.h"
+#include "base/lamport.h"
 #include "fs/format/format_find.h"
 
 // Writes the blocks of the map of groups from number `known` on, which a larger volume has more, as

@@ -3,7 +3,7 @@
 // given.
 #pragma once
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/format.h"
 #include "fs/format/format_decode.h"
 

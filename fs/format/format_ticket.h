@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The ticket and the notice, which a program writes while it takes the claim of a clean volume
-// (dlm/claim.h). Neither has a meaning after that attempt. Pure.
+// (fs/cluster/fencing/claim.h). Neither has a meaning after that attempt. Pure.
 #pragma once
 
 #include <stdbool.h>

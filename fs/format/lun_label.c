@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "fs/format/boot_signature.h"
 
 enum { COPIES = 2 };

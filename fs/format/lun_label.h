@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 #include "fs/format/format.h"
 
 struct lun_label {

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "fs/format/format_change.h"
 
 static struct block_expectation expectation(const struct lun_table_store *store, uint64_t lun_id,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// The tables of indirect LUNs (fs/base/lun_table.h) on the volume. Each is written before a
+// The tables of indirect LUNs (base/block/lun_table.h) on the volume. Each is written before a
 // superblock names it, past the journal, and is needed before any journal can be replayed.
 #pragma once
 
-#include "fs/base/lun_table.h"
-#include "fs/base/text.h"
+#include "base/block/lun_table.h"
+#include "base/text.h"
 #include "fs/format/format.h"
 
 struct lun_table_store {

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 #include "fs/format/format_find.h"
 
 // --- places ----------------------------------------------------------------------------------

@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 #include "fs/format/format.h"
 
 // In the header of a copy. Journal replay compares the versions of blocks that have the same owner,

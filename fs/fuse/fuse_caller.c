@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 
 enum { MAP_BYTES = 512 };
 

@@ -5,10 +5,10 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/memory.h"
-#include "fs/control/clone_request.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
 #include "fs/fuse/fuse_server_request.h"
+#include "fs/protocol/clone_request.h"
 #include "fs/volume/volume.h"
 
 enum { MOUNT_PAIRS_MAX = 2 * LUNFS_CLONE_FILES_MAX };

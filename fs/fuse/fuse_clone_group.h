@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The files that a program has named for clones of one moment (fs/control/clone_request.h). A group
-// keeps its files open, so the program needs no descriptor for each, and a file that is removed
-// meanwhile is still cloned. For the metadata thread only.
+// The files that a program has named for clones of one moment (fs/protocol/clone_request.h). A
+// group keeps its files open, so the program needs no descriptor for each, and a file that is
+// removed meanwhile is still cloned. For the metadata thread only.
 #pragma once
 
 #include "fs/operations/clone_group.h"

@@ -5,7 +5,7 @@
 #include <sys/queue.h>
 #include <uthash.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 #include "fs/fuse/fuse_state.h"
 
 struct entry {

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "fs/base/hash_limit.h"
-#include "fs/base/memory.h"
+#include "base/hash_limit.h"
+#include "base/memory.h"
 #include "fs/structures/attributes.h"
 
 struct fuse_remnant {

@@ -15,9 +15,9 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/text.h"
 #include "fs/files/inode_table.h"
 #include "fs/fuse/fuse_held_locks.h"
 #include "fs/fuse/fuse_server_request.h"

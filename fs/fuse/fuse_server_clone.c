@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Clones that programs ask for, and who shares a file's blocks (fs/control/clone_request.h).
+// Clones that programs ask for, and who shares a file's blocks (fs/protocol/clone_request.h).
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
@@ -7,9 +7,9 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "fs/base/block_device.h"
-#include "fs/control/clone_request.h"
+#include "base/block/block_device.h"
 #include "fs/fuse/fuse_clone_group.h"
+#include "fs/protocol/clone_request.h"
 #include "fs/volume/volume.h"
 
 // --- run: in a coroutine of the core -------------------------------------------------------------

@@ -7,7 +7,7 @@
 // for each.
 #include "fs/fuse/fuse_server_request.h"
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t commit_gap_ns = 100000000;

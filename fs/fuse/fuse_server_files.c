@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
 #include "fs/files/open_file.h"
 #include "fs/volume/volume.h"
 

@@ -13,8 +13,8 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "fs/files/open_file.h"
 #include "fs/fuse/fuse_clone_group.h"
 #include "fs/fuse/fuse_held_locks.h"

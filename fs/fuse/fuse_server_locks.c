@@ -16,8 +16,8 @@
 #include <stdlib.h>
 #include <sys/file.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "fs/fuse/fuse_held_locks.h"
 #include "fs/volume/volume.h"
 

@@ -11,7 +11,7 @@
 // So a page read that gets no data is answered after the reads in front of it.
 #include "fs/fuse/fuse_server_request.h"
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t poll_period_ns = 1000000;

@@ -26,9 +26,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/base/environment_event.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/runtime/environment_event.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/volume.h"

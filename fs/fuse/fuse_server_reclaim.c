@@ -7,7 +7,7 @@
 //            rm ─► UNLINK: still open    create ─► ENOSPC
 #include "fs/fuse/fuse_server_request.h"
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 

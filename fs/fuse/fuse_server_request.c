@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/fuse/fuse_caller.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/volume/volume.h"

@@ -16,9 +16,9 @@
 #include <stdbool.h>
 #include <sys/queue.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/environment_event.h"
-#include "fs/files/file_usage.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment_event.h"
+#include "fs/data/file_usage.h"
 #include "fs/files/live_inode.h"
 #include "fs/fuse/fuse_dialect.h"
 #include "fs/fuse/fuse_remains.h"

@@ -8,8 +8,8 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "fs/fuse/fuse_held_locks.h"
 #include "fs/volume/volume.h"
 

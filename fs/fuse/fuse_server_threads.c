@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 #include "fs/volume/volume.h"
 
 enum {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The guard's loop: looks, asks guard_rules what to do, does it. One thread, no LUN I/O, nothing
 // that blocks: it must get its turn before the worker's lease ends.
-#include "fs/daemon/guard.h"
+#include "fs/guard/guard.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -15,20 +15,20 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dlm/fence.h"
-#include "dlm/membership_corosync.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
-#include "fs/daemon/guard_commands.h"
-#include "fs/daemon/guard_processes.h"
-#include "fs/daemon/guard_rules.h"
-#include "fs/daemon/guard_watchdog.h"
-#include "fs/daemon/log_daemon.h"
-#include "fs/daemon/sandbox.h"
-#include "fs/daemon/startup.h"
-#include "fs/daemon/supervisor_link.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/cluster/fencing/fence.h"
+#include "fs/cluster/membership/membership_corosync.h"
 #include "fs/fuse/fuse_state.h"
+#include "fs/guard/guard_commands.h"
+#include "fs/guard/guard_processes.h"
+#include "fs/guard/guard_rules.h"
+#include "fs/guard/guard_watchdog.h"
+#include "fs/guard/sandbox.h"
+#include "fs/protocol/log_daemon.h"
+#include "fs/protocol/startup.h"
+#include "fs/protocol/supervisor_link.h"
 
 enum {
     COROSYNC_RETRY_MS = 1000,
@@ -88,7 +88,7 @@ static void confine(struct guard *guard)
 }
 
 // What a process asked the kernel for and may not: either an intruder is at work, or a library does
-// what none did when fs/daemon/sandbox_calls.def was written.
+// what none did when fs/guard/sandbox_calls.def was written.
 static void tell_refused(struct guard *guard)
 {
     static const char *const names[] = {[SANDBOX_GUARD] = "guard", [SANDBOX_WORKER] = "worker"};

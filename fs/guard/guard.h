@@ -15,11 +15,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/device_timeouts.h"
-#include "fs/base/lun_map.h"
-#include "fs/daemon/guard_luns.h"
-#include "fs/daemon/mount_options.h"
-#include "fs/daemon/sandbox.h"
+#include "base/block/device_timeouts.h"
+#include "base/block/lun_map.h"
+#include "fs/guard/guard_luns.h"
+#include "fs/guard/sandbox.h"
+#include "fs/protocol/mount_options.h"
 #include "fs/volume/gate.h"
 
 struct log_daemon;
@@ -55,9 +55,9 @@ struct worker_context {
     const char *directory; // absolute
     struct guard_page *page;
     struct log_daemon *log; // to be started by the worker (log_daemon_start)
-    // To the guard, SOCK_SEQPACKET, non-blocking: the messages of dlm/fence.h. The worker says
-    // GUARD_IDENTITY once it has a slot, before its first write, and GUARD_LEFT after a clean
-    // leave.
+    // To the guard, SOCK_SEQPACKET, non-blocking: the messages of fs/cluster/fencing/fence.h. The
+    // worker says GUARD_IDENTITY once it has a slot, before its first write, and GUARD_LEFT after a
+    // clean leave.
     int guard_socket;
     int helper_socket; // for guard_helper_mount
     int lun_socket;    // for guard_lun_find

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/guard_commands.h"
+#include "fs/guard/guard_commands.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <time.h>
 
-#include "fs/base/log.h"
+#include "base/log.h"
 
 void guard_commands_init(struct guard_commands *commands, struct log *log)
 {

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "dlm/fence.h"
+#include "fs/cluster/fencing/fence.h"
 
 struct log;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/guard_helper.h"
+#include "fs/guard/guard_helper.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,15 +13,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dlm/fence.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/log.h"
-#include "fs/base/reservation_device.h"
-#include "fs/daemon/guard_commands.h"
-#include "fs/daemon/guard_luns.h"
-#include "fs/daemon/mount_options.h"
-#include "fs/fuse/fuse_mount.h"
+#include "base/block/reservation_device.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "fs/cluster/fencing/fence.h"
+#include "fs/guard/guard_commands.h"
+#include "fs/guard/guard_luns.h"
+#include "fs/protocol/fuse_mount.h"
+#include "fs/protocol/mount_options.h"
 
 enum { LOOK_AGAIN_MS = 60000 };
 

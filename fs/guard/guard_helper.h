@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The third process of lunfsd, the only one that keeps root's rights: it mounts, unmounts, aborts a
 // FUSE connection, asks for the LUN's reservations, and runs fence commands, which may need any
-// right. Guard and worker do without (fs/daemon/sandbox.h), so what reads packets and disks cannot
+// right. Guard and worker do without (fs/guard/sandbox.h), so what reads packets and disks cannot
 // do these things, only ask for them: what is mounted where, and which command is run, was fixed
 // when lunfsd started.
 //
@@ -24,10 +24,10 @@ struct guard_helper_config {
     const char *device;                  // the LUN, as /proc/mounts is to show it
     const char *directory;               // absolute
     struct log *log;
-    int guard_socket, worker_socket; // SOCK_SEQPACKET, the messages of dlm/fence.h
-    int run_lock;                    // fs/daemon/run_lock.h; -1: none
+    int guard_socket, worker_socket; // SOCK_SEQPACKET, the messages of fs/cluster/fencing/fence.h
+    int run_lock;                    // fs/protocol/run_lock.h; -1: none
     bool is_mounted;                 // by an earlier incarnation
-    int lun_socket;                  // where the worker asks for LUNs (fs/daemon/guard_luns.h)
+    int lun_socket;                  // where the worker asks for LUNs (fs/guard/guard_luns.h)
     const struct guard_luns *luns;   // that it has open
     const uint8_t *format_id;        // of the volume
 };

@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "fs/daemon/guard.h"
 #include "fs/format/format.h"
+#include "fs/guard/guard.h"
 
 // Far behind the end of any LUN, where nothing else locks.
 static const off_t slot_lock_base = (off_t)1 << 62;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/guard_luns.h"
+#include "fs/guard/guard_luns.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,13 +9,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/reservation_device.h"
-#include "fs/base/text.h"
-#include "fs/daemon/guard.h"
-#include "fs/format/lun_find.h"
+#include "base/block/block_device_file.h"
+#include "base/block/reservation_device.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/guard/guard.h"
+#include "fs/probe/lun_find.h"
 
 enum { FIND_MS = 30000 };
 

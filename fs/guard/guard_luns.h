@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/device_timeouts.h"
+#include "base/block/device_timeouts.h"
 #include "fs/format/format.h"
 
 struct guard_lun {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/guard_processes.h"
+#include "fs/guard/guard_processes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,14 +14,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/descriptors.h"
-#include "fs/base/log.h"
-#include "fs/base/sanitizer.h"
-#include "fs/daemon/guard.h"
-#include "fs/daemon/guard_helper.h"
-#include "fs/daemon/log_daemon.h"
-#include "fs/daemon/startup.h"
-#include "fs/daemon/supervisor_link.h"
+#include "base/host/descriptors.h"
+#include "base/log.h"
+#include "base/sanitizer.h"
+#include "fs/guard/guard.h"
+#include "fs/guard/guard_helper.h"
+#include "fs/protocol/log_daemon.h"
+#include "fs/protocol/startup.h"
+#include "fs/protocol/supervisor_link.h"
 
 // The ends that the children get, and what of the guard's they must let go of.
 struct ends {

@@ -12,7 +12,7 @@ struct guard_processes {
     struct guard_page *page;
     pid_t worker, helper;
     int worker_descriptor; // pidfd
-    // SOCK_SEQPACKET, non-blocking: the messages of dlm/fence.h.
+    // SOCK_SEQPACKET, non-blocking: the messages of fs/cluster/fencing/fence.h.
     int worker_socket, helper_socket;
     int report;  // pipe: the worker's struct startup_report
     int signals; // signalfd: SIGTERM, SIGINT, SIGHUP, SIGCHLD, which are blocked

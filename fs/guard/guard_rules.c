@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/guard_rules.h"
+#include "fs/guard/guard_rules.h"
 
 void guard_rules_init(struct guard_rules *rules)
 {

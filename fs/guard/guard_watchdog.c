@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/guard_watchdog.h"
+#include "fs/guard/guard_watchdog.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,9 +16,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/local_socket.h"
-#include "fs/daemon/run_lock.h"
+#include "base/cleanup.h"
+#include "base/host/local_socket.h"
+#include "fs/protocol/run_lock.h"
 
 #define MULTIPLEXER_SOCKET "/run/watchdog-mux.sock"
 

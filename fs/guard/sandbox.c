@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Why a trap and not an error from the filter itself: the handler is what can say which call it
 // was.
-#include "fs/daemon/sandbox.h"
+#include "fs/guard/sandbox.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,8 +23,8 @@
 #include <ucontext.h>
 #include <unistd.h>
 
-#include "fs/base/capabilities.h"
-#include "fs/base/text.h"
+#include "base/host/capabilities.h"
+#include "base/text.h"
 
 #ifndef PR_SET_VMA
 #define PR_SET_VMA 0x53564d41
@@ -107,7 +107,7 @@ struct call {
 
 #define SANDBOX_CALL(name, who, condition, why) {SCMP_SYS(name), who, &(condition)},
 static const struct call calls[] = {
-#include "fs/daemon/sandbox_calls.def"
+#include "fs/guard/sandbox_calls.def"
 };
 #undef SANDBOX_CALL
 

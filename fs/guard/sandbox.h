@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What guard and worker give up once they are started: capabilities, the way back to them (no new
-// privileges), and all system calls but those of fs/daemon/sandbox_calls.def (seccomp). A call that
+// privileges), and all system calls but those of fs/guard/sandbox_calls.def (seccomp). A call that
 // is not in the list does not happen: its caller gets EPERM, or ENOSYS if it is younger than the
 // list, so that a library that tries what a newer kernel has does what it did before; and the
 // process that the `refused` words are shared with is told once which call it was. Nobody is

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
 
 // Sizes of data, and how many idle buffers of each are kept: about 20 MiB in all.
 static const struct size_class {

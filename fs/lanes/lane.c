@@ -6,8 +6,8 @@
 #include <sys/mman.h>
 #include <time.h>
 
-#include "fs/base/block_device_open.h"
-#include "fs/base/lun_map.h"
+#include "base/block/block_device_open.h"
+#include "base/block/lun_map.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/io_retry.h"

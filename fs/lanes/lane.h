@@ -21,7 +21,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/base/write_log.h"
+#include "base/block/write_log.h"
 
 struct gate;
 struct lun_map;
@@ -73,7 +73,7 @@ bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_acce
 bool lane_write(struct lane *lane, struct pass *pass, uint64_t offset, const void *data,
                 size_t length, ssize_t *result);
 
-// --- for lanes whose I/O is asynchronous (fs/export/export_queue.c)
+// --- for lanes whose I/O is asynchronous (fs/export/queue/export_queue.c)
 // ------------------------------------
 
 // On true the caller is counted in the pass, until pass_leave, and the lease was good after that.

@@ -7,9 +7,9 @@
 //
 #include "fs/lanes/pass.h"
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 #include "fs/lanes/pass_map.h"
 
 #define COUNT_MASK  UINT64_C(0xffffffff)

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 enum { CHUNK_EXTENTS = 64 };
 

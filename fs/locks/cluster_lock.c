@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/interruptible.h"
 

@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/lock_name.h"
+#include "base/lock_name.h"
 
 struct cluster_lock;
 struct coroutine;

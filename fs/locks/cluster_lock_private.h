@@ -9,7 +9,7 @@
 #include <sys/queue.h>
 #include <uthash.h>
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 #include "fs/locks/lock_service.h"
 #include "fs/locks/lock_types.h"
 #include "fs/locks/lock_waits.h"

@@ -5,14 +5,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment.h"
-#include "fs/base/hash_limit.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/hash_limit.h"
+#include "base/runtime/environment.h"
+#include "base/text.h"
+#include "fs/cache/cache.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/interruptible.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 
 // Idle rights kept before the oldest are given back: so many more than the cache has blocks, for
 // a right that goes takes its blocks along.

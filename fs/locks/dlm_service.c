@@ -7,9 +7,9 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/runtime/environment.h"
 
 enum { LEISURE_NS = 5000000 };
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/freeze.h"
+#include "fs/locks/freeze.h"
 
 #include <errno.h>
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/environment.h"
+#include "base/sabotage.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_types.h"

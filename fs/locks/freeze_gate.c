@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/locks/freeze_gate.h"
 
-#include "fs/base/check.h"
-#include "fs/base/environment.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/runtime/environment.h"
+#include "base/sabotage.h"
 #include "fs/locks/cluster_lock.h"
 
 // Else a process that has pages written back again and again would never let the settling come to

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// LOCK_FREEZE as those take it who change something; what freezes is fs/volume/freeze.h. Core.
+// LOCK_FREEZE as those take it who change something; what freezes is fs/locks/freeze.h. Core.
 //
 // An operation may wait for an inode's lock that is being given up, which waits for the kernel to
 // drop pages, which waits for dirty ones to be written back. If that waited for a freeze, which
@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 
 struct cluster_lock;
 struct environment;

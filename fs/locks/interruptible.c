@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/locks/interruptible.h"
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
+#include "base/check.h"
+#include "base/runtime/coroutine.h"
 #include "fs/volume/volume.h"
 
 struct interruptible {

@@ -12,11 +12,11 @@
 //
 // A round is open until all coroutines that were ready when it was opened have run. Rounds overlap;
 // a lock is in one of them at most (is_demoting), and nobody changes what it protects meanwhile.
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
+#include "fs/cache/cache.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "journal/journal.h"
 
 enum { ROUND_LOCKS_MAX = 64 };

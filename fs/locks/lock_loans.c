@@ -8,8 +8,8 @@
 // A loan outlives the answer that carries it: the answer may still be on its way to the process
 // that asked when the recall has already ended. That is harmless only where the kernel dates
 // what it is told by the moment of the question, which decides what may be lent in which answer.
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/lock_types.h"
 

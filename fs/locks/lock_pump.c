@@ -8,8 +8,8 @@
 //   each gives up what blocks the other; the master's queue decides who is first.
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/lock_types.h"
 

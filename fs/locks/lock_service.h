@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/lock_name.h"
-#include "fs/base/sabotage.h"
+#include "base/lock_name.h"
+#include "base/sabotage.h"
 
 // What a node may do with what a lock protects. TOGETHER (VMS: concurrent write) is for the data of
 // a file that several nodes overwrite in place at the same time: it covers what SHARED does, but

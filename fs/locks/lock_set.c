@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/locks/lock_set.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_types.h"
 #include "fs/volume/volume.h"

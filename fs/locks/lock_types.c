@@ -3,7 +3,7 @@
 
 #include <stddef.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 static const struct lock_type lock_types[LOCK_TYPE_COUNT] = {
 #define LOCK_TYPE(id, name, rank, yields, is_held_long, ...)                                       \

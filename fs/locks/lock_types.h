@@ -4,7 +4,7 @@
 // lock that we would wait for may itself wait for a commit of ours).
 #pragma once
 
-#include "fs/base/lock_name.h"
+#include "base/lock_name.h"
 #include "fs/locks/lock_service.h"
 
 struct volume;
@@ -20,7 +20,7 @@ enum lock_type_id {
     LOCK_OWNER = 7,      // id inode: held for a VM's life; no callback makes it yield (rule 13)
     LOCK_SUPERBLOCK = 8, // id 0: label, state, feature words
     LOCK_RANGES = 9,     // id inode: its byte-range locks; never taken as a lock itself
-    LOCK_FREEZE = 10,    // id 0: SHARED to change anything; EXCLUSIVE: frozen (fs/volume/freeze.h)
+    LOCK_FREEZE = 10,    // id 0: SHARED to change anything; EXCLUSIVE: frozen (fs/locks/freeze.h)
     LOCK_THAW = 11,      // id 0: who has frozen the volume keeps it; whoever asks wants a thaw
     LOCK_QUOTA = 12,     // id slot: the records in its quota bucket (fs/quota/quota.h)
     LOCK_LEDGER = 13, // id slot: its quota ledger, its node's; EXCLUSIVE to settle what another has

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/locks/lock_waits.h"
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/lock_types.h"
 

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/lock_name.h"
+#include "base/lock_name.h"
 
 struct coroutine;
 struct lock_table;

@@ -18,18 +18,18 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
-#include "fs/control/control_client.h"
-#include "fs/daemon/mount_options.h"
-#include "fs/daemon/run_lock.h"
-#include "fs/daemon/startup.h"
-#include "fs/fuse/fuse_mount.h"
-#include "fs/fuse/mount_source.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "fs/mount/mount_source.h"
+#include "fs/protocol/control_client.h"
+#include "fs/protocol/fuse_mount.h"
+#include "fs/protocol/mount_options.h"
+#include "fs/protocol/run_lock.h"
+#include "fs/protocol/startup.h"
 
 enum {
     LEAVE_PATIENCE_MS = 60000,
-    REMOUNT_TRIES = 60, // of about a second each (fs/control/control_protocol.h)
+    REMOUNT_TRIES = 60, // of about a second each (fs/protocol/control_protocol.h)
     OPTIONS_BYTES_MAX = 4096,
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/fuse/mount_source.h"
+#include "fs/mount/mount_source.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,8 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/daemon/volume_probe.h"
+#include "base/cleanup.h"
+#include "fs/probe/volume_probe.h"
 
 enum { DEVICE_WAIT_S = 90, COMMAND_BYTES = 16384, TAG_BYTES = 300 };
 

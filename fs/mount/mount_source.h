@@ -12,7 +12,7 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 // `what` and `directory` are the helper's arguments. False with a sentence in `why`.
 bool mount_source_resolve(const char *what, const char *directory, char device[PATH_MAX],

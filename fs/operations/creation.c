@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // An inode's number is its block, so its locks have names only once the block is chosen, in the
 // handle; and in a handle no lock is waited for. So a block is chosen whose locks are here already
-// (fs/structures/allocator_numbers.c asks for them ahead); a create waits only if there is none:
+// (fs/allocator/allocator_numbers.c asks for them ahead); a create waits only if there is none:
 //
 //   parent EX ─► groups ─► handle ─┬─ a free number with its locks ─► all of it
 //                 ▲                └─ abort; groups let go ─► wait for an answer ─┐
@@ -17,8 +17,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/environment.h"
-#include "fs/base/sabotage.h"
+#include "base/runtime/environment.h"
+#include "base/sabotage.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/cluster_lock.h"

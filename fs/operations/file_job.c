@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
+#include "base/check.h"
+#include "base/runtime/coroutine.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 

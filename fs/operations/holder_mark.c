@@ -3,11 +3,11 @@
 
 #include <string.h>
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/locks/freeze.h"
 #include "fs/operations/operation_private.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 

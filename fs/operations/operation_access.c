@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Times of access of what is read without being open: directories and symbolic links. As for files
 // (fs/files/open_inode.c) no other node's right is taken for that, but with strictatime.
-#include "fs/files/relatime.h"
+#include "fs/data/relatime.h"
+#include "fs/locks/freeze.h"
 #include "fs/operations/operation_private.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 static bool is_own(struct volume *volume, uint64_t number)

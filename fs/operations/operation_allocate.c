@@ -7,19 +7,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
+#include "fs/data/file_inline.h"
+#include "fs/data/written_ranges.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
-#include "fs/files/file_inline.h"
 #include "fs/files/file_map.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
-#include "fs/files/written_ranges.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 

@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 #include <sys/stat.h>
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"

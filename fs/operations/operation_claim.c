@@ -19,8 +19,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"

@@ -3,8 +3,8 @@
 // that the data does not travel through the kernel and back, and no page of it is kept there.
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
 #include "fs/operations/operation.h"
 
 enum { PIECE_BYTES = 1 << 20 };

@@ -3,9 +3,9 @@
 // lock goes after each MiB, so that whoever waits for it gets his turn.
 #include <errno.h>
 
+#include "fs/data/file_inline.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_defragment.h"
-#include "fs/files/file_inline.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"

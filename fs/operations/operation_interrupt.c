@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"

@@ -3,8 +3,8 @@
 // slot's orphan list in the same transaction.
 #include <errno.h>
 
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/look_ahead.h"
 #include "fs/operations/operation_private.h"

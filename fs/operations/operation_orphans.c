@@ -4,8 +4,8 @@
 // list first, so that our death would not leave them to a slot that nobody looks at (rule 14).
 #include <errno.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/sabotage.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"

@@ -7,9 +7,9 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation_private.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 // The lanes write no more when the first page is read: what the kernel keeps they could not tell it

@@ -13,7 +13,7 @@
 #include "fs/operations/operation.h"
 #include "fs/structures/directory.h"
 #include "fs/structures/inode.h"
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 
 struct open_file;
 struct open_inode;

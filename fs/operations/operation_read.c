@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/files/data_io.h"
-#include "fs/files/file_inline.h"
+#include "base/block/block_device.h"
+#include "fs/data/data_io.h"
+#include "fs/data/file_inline.h"
 #include "fs/files/file_map.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"

@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 #include "fs/files/look_ahead.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/operations/operation_private.h"

@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/reaper.h"

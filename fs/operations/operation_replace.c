@@ -9,10 +9,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_locks.h"
 #include "fs/files/inode_table.h"

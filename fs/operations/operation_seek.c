@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/sabotage.h"
-#include "fs/files/file_inline.h"
+#include "base/block/block_device.h"
+#include "base/sabotage.h"
+#include "fs/data/file_inline.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <string.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
+#include "fs/allocator/allocator.h"
 #include "fs/format/format.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
-#include "fs/structures/allocator.h"
 #include "fs/volume/volume.h"
 
 int operation_statfs(struct volume *volume, struct statvfs *out)

@@ -3,8 +3,8 @@
 // cache to the medium.
 #include <stdatomic.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/sabotage.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"

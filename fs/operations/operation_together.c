@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"

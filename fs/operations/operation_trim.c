@@ -2,10 +2,10 @@
 // A trim that its caller waits for.
 #include <errno.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/environment.h"
+#include "base/block/block_device.h"
+#include "base/runtime/environment.h"
+#include "fs/allocator/allocator_discard.h"
 #include "fs/operations/operation_private.h"
-#include "fs/structures/allocator_discard.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t poll_period_ns = 10000000;

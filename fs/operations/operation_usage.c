@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/file_usage.h"
+#include "fs/data/file_usage.h"
 
+#include "fs/allocator/allocator_usage.h"
 #include "fs/operations/operation_private.h"
-#include "fs/structures/allocator_usage.h"
 #include "fs/structures/extent_map.h"
 #include "fs/volume/volume.h"
 

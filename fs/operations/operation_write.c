@@ -15,13 +15,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/sabotage.h"
+#include "fs/data/data_io.h"
+#include "fs/data/file_inline.h"
 #include "fs/files/copy_on_write.h"
-#include "fs/files/data_io.h"
 #include "fs/files/file_blocks.h"
-#include "fs/files/file_inline.h"
 #include "fs/files/file_map.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"

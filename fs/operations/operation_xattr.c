@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/operations/operation_private.h"
 #include "fs/structures/xattr.h"
 #include "fs/volume/volume.h"

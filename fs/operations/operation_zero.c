@@ -9,8 +9,8 @@
 // write there first wait for the lock, some 10 ms; lanes go on.
 #include <errno.h>
 
-#include "fs/base/sabotage.h"
-#include "fs/files/data_io.h"
+#include "base/sabotage.h"
+#include "fs/data/data_io.h"
 #include "fs/files/file_map.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"

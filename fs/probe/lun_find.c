@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/format/lun_find.h"
+#include "fs/probe/lun_find.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -7,10 +7,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/error.h"
+#include "base/block/block_device_file.h"
+#include "base/error.h"
 #include "fs/format/format_find.h"
-#include "fs/format/lun_stack.h"
+#include "fs/probe/lun_stack.h"
 
 bool lun_is_same_device(const struct stat *a, const struct stat *b)
 {

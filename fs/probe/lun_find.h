@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/lun_label.h"
 
 struct lun_search {

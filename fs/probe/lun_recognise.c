@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/format/lun_recognise.h"
+#include "fs/probe/lun_recognise.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "fs/format/format_find.h"
-#include "fs/format/signatures.h"
+#include "fs/probe/signatures.h"
 
 struct content_search {
     struct lun_search search; // first

@@ -3,7 +3,7 @@
 // they belong. For fsck.lunfs, which then writes the label again.
 #pragma once
 
-#include "fs/format/lun_find.h"
+#include "fs/probe/lun_find.h"
 
 // The device that has no label, nothing that libblkid knows, is large enough, and has headers of
 // groups, or the last copy of the superblock, where LUN `number` of the volume has them (0: the

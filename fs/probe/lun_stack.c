@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/format/lun_stack.h"
+#include "fs/probe/lun_stack.h"
 
 #include <dirent.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 enum { LUN_NAME_BYTES = 128 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "mkfs/occupied.h"
+#include "fs/probe/occupied.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -7,12 +7,12 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/device_timeouts.h"
-#include "fs/base/error.h"
+#include "base/block/block_device_file.h"
+#include "base/block/device_timeouts.h"
+#include "base/error.h"
 #include "fs/format/format_find.h"
-#include "fs/format/lun_find.h"
-#include "fs/format/signatures.h"
+#include "fs/probe/lun_find.h"
+#include "fs/probe/signatures.h"
 
 #define SILENT_WAIT_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 

@@ -8,10 +8,10 @@
 
 #include <stdbool.h>
 
-#include "dlm/claim.h"
-#include "fs/base/block_device.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/host/stop_request.h"
+#include "base/text.h"
+#include "fs/cluster/fencing/claim.h"
 
 struct occupied {
     struct claim claim;

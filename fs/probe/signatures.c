@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/format/signatures.h"
+#include "fs/probe/signatures.h"
 
 #include <blkid/blkid.h>
 #include <errno.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 #include "fs/format/boot_signature.h"
 
 static void free_probe(blkid_probe *probe)

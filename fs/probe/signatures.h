@@ -3,7 +3,7 @@
 // tables. Whoever uses it links -lblkid.
 #pragma once
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 // 0: nothing; 1, and its name in `what`; -errno, -EIO if libblkid fails.
 int signatures_find(const char *path, struct text *what);

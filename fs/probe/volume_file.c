@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/format/volume_file.h"
+#include "fs/probe/volume_file.h"
 
 #include <string.h>
 
-#include "fs/base/block_device_luns.h"
-#include "fs/base/error.h"
+#include "base/block/block_device_luns.h"
+#include "base/error.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_find.h"
-#include "fs/format/lun_find.h"
 #include "fs/format/lun_table_store.h"
+#include "fs/probe/lun_find.h"
 
 struct lun_label volume_file_label(const struct geometry *geometry, uint32_t number)
 {

@@ -5,8 +5,8 @@
 
 #include <limits.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/text.h"
+#include "base/block/block_device_file.h"
+#include "base/text.h"
 #include "fs/format/lun_label.h"
 
 // How further LUNs are found, for who can do more than look for labels.

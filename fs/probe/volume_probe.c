@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/volume_probe.h"
+#include "fs/probe/volume_probe.h"
 
 #include <errno.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/error.h"
+#include "base/block/block_device_file.h"
+#include "base/error.h"
 #include "fs/format/format_find.h"
 
 int volume_probe(const char *path, struct geometry *geometry)

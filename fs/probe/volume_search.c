@@ -13,13 +13,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
-#include "fs/daemon/volume_probe.h"
+#include "base/block/block_device_file.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/text.h"
 #include "fs/format/format_find.h"
-#include "fs/format/lun_stack.h"
+#include "fs/probe/lun_stack.h"
+#include "fs/probe/volume_probe.h"
 
 enum { SILENCE_MS = 5000, NAMED_MAX = 3 };
 

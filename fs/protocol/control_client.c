@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/control/control_client.h"
+#include "fs/protocol/control_client.h"
 
 #include <errno.h>
 #include <json-c/json.h>
@@ -10,9 +10,9 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/local_socket.h"
+#include "base/text.h"
 
 enum { ANSWER_SECONDS_MAX = 5, CHUNK_BYTES = 65536 };
 

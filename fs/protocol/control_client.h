@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "fs/control/control_protocol.h"
+#include "fs/protocol/control_protocol.h"
 
 struct json_object;
 struct text;

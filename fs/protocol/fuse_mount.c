@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/fuse/fuse_mount.h"
+#include "fs/protocol/fuse_mount.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 
 // The mount's device number, without asking the file system, which does not answer yet.
 static int read_connection(const char *directory, uint32_t *connection)

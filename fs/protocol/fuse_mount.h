@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/mount_type.h"
+#include "base/host/mount_type.h"
 
 // Opens /dev/fuse and mounts it at `directory` (absolute). `flags` are MS_*. On success *descriptor
 // is the connection, closed on exec, and *connection its number. 0 or -errno; -ENODEV when the

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/log_daemon.h"
+#include "fs/protocol/log_daemon.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 enum { RING_LINES = 512, LINE_BYTES = 512 };
 

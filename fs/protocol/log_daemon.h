@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/log.h"
+#include "base/log.h"
 
 struct log_daemon;
 

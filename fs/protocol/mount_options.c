@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/mount_options.h"
+#include "fs/protocol/mount_options.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 enum { OPTION_BYTES_MAX = 512 };
 

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/reservation.h"
+#include "base/block/reservation.h"
 
 struct text;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/run_lock.h"
+#include "fs/protocol/run_lock.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,8 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/fuse/fuse_mount.h"
+#include "base/cleanup.h"
+#include "fs/protocol/fuse_mount.h"
 
 enum { POLL_MS = 20 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/startup.h"
+#include "fs/protocol/startup.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/control/status_json.h"
+#include "fs/protocol/status_json.h"
 
 #include <json-c/json.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/daemon/supervisor_link.h"
+#include "fs/protocol/supervisor_link.h"
 
 #include <errno.h>
 #include <string.h>

@@ -13,7 +13,7 @@ struct supervision {
     const struct fuse_state_map *state;
     int socket;                     // the worker's end; all other processes close it
     bool is_mounted;                // an earlier incarnation made the mount
-    int depot_entrance, depot_exit; // of fs/export/vhost_handover.h
+    int depot_entrance, depot_exit; // of fs/export/vhost/vhost_handover.h
 };
 
 enum supervisor_message_type {

@@ -9,18 +9,18 @@
 //
 // Nobody who holds a ledger waits for a bucket, and nobody in a callback for either.
 #include "fs/quota/quota.h"
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/cache/cache.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/quota/quota_private.h"
-#include "fs/structures/cache.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 // --- life ----------------------------------------------------------------------------------------

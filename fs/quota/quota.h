@@ -20,7 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/quota/quota_charge.h"
+#include "fs/structures/quota_charge.h"
 
 struct cluster_lock;
 struct journal_handle;
@@ -99,8 +99,8 @@ int quota_set(struct quota *quota, struct quota_owner owner, unsigned fields,
 
 // --- for the operations --------------------------------------------------------------------------
 
-// Around a transaction (fs/volume/transaction.c), with no lock of rank LOCK_LEDGER or higher: holds
-// the ledger if quotas are on, which charge->is_counting then says. 0 or the mount's failure.
+// Around a transaction (fs/structures/transaction.c), with no lock of rank LOCK_LEDGER or higher:
+// holds the ledger if quotas are on, which charge->is_counting then says. 0 or the mount's failure.
 // Waits.
 int quota_charge_begin(struct quota *quota, struct quota_charge *charge);
 void quota_charge_end(struct quota *quota, struct quota_charge *charge);

@@ -7,12 +7,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
+#include "fs/cache/cache.h"
 #include "fs/format/format_decode.h"
-#include "fs/structures/cache.h"
 #include "fs/volume/volume.h"
 
 enum { PAUSE_INODES = 64, READERS = 16 };

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <uthash.h>
 
-#include "fs/quota/quota_charge.h"
+#include "fs/structures/quota_charge.h"
 
 struct quota_counted {
     uint64_t key; // quota_key

@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "fs/volume/freeze.h"
+#include "fs/locks/freeze.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t idle_ns = UINT64_C(10000000000);

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Ledgers in memory, and the charge: what stands between it and the end of its handle waits for
 // nothing, so no two handles have a ledger block open, though many transactions hold the ledger.
-#include "fs/base/memory.h"
+#include "base/memory.h"
 #include "fs/quota/quota_private.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/cache/cache.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "fs/volume/volume.h"
 
 // How long errors of a path are waited out.

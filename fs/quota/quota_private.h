@@ -2,12 +2,12 @@
 // Between the files of this folder alone.
 #pragma once
 
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/quota/quota.h"
 #include "fs/structures/slot_tree.h"
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 
 enum { LEDGER_ENTRIES_ALL = QUOTA_LEDGER_ENTRIES * QUOTA_LEDGER_BLOCKS };
 

@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <stddef.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/cache/cache.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "fs/volume/volume.h"
 
 static int check_block(struct volume *volume, const struct cache_block *block)

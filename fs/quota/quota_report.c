@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/quota/quota.h"
 #include "fs/quota/quota_private.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 
 // --- rows ----------------------------------------------------------------------------------------

@@ -11,14 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/base/lamport.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/lamport.h"
+#include "fs/allocator/allocator.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
 #include "fs/quota/quota_count.h"
 #include "fs/quota/quota_private.h"
-#include "fs/structures/allocator.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"

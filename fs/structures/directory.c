@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/format/format_decode.h"
 #include "fs/volume/volume.h"
 

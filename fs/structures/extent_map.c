@@ -6,9 +6,9 @@
 
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
 #include "fs/format/format_decode.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"

@@ -4,14 +4,14 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/allocator/allocator.h"
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_types.h"
-#include "fs/quota/quota_charge.h"
-#include "fs/structures/allocator.h"
 #include "fs/structures/attributes.h"
-#include "fs/structures/tree_node.h"
+#include "fs/structures/quota_charge.h"
+#include "fs/tree/tree_node.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 

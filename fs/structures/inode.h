@@ -16,9 +16,9 @@
 #include <sys/types.h>
 #include <time.h>
 
-#include "fs/base/endian.h"
+#include "base/endian.h"
 #include "fs/format/format.h"
-#include "fs/structures/tree.h"
+#include "fs/tree/tree.h"
 
 struct allocator_reservation;
 struct attributes;

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/structures/inode.h"
 #include "fs/structures/xattr.h"
 #include "fs/volume/volume.h"

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "fs/format/acl.h"
-#include "fs/structures/tree.h"
+#include "fs/tree/tree.h"
 
 struct inode;
 struct journal_handle;

@@ -4,10 +4,10 @@
 #include <errno.h>
 #include <stddef.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/cache/cache.h"
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "fs/volume/volume.h"
 
 int orphan_list_load(struct orphan_list *list, struct volume *volume, uint32_t slot)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/quota/quota_charge.h"
+#include "fs/structures/quota_charge.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 static void add(struct quota_charge *charge, enum quota_kind kind, uint32_t id, int64_t blocks,
                 int64_t inodes)

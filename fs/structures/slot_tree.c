@@ -3,9 +3,9 @@
 
 #include <stddef.h>
 
-#include "fs/base/check.h"
-#include "fs/structures/allocator.h"
-#include "fs/structures/cache.h"
+#include "base/check.h"
+#include "fs/allocator/allocator.h"
+#include "fs/cache/cache.h"
 #include "fs/volume/volume.h"
 
 static struct allocator_reservation *space_of(struct tree_nodes *nodes)

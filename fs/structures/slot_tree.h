@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "fs/structures/tree.h"
+#include "fs/tree/tree.h"
 
 struct allocator_reservation;
 struct cache_identity;

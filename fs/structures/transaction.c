@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/volume/transaction.h"
+#include "fs/structures/transaction.h"
 
 #include <errno.h>
 
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/error.h"
+#include "base/runtime/environment.h"
+#include "base/sabotage.h"
 #include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"

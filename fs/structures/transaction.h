@@ -19,9 +19,9 @@
 #include <stdint.h>
 #include <time.h>
 
-#include "fs/quota/quota_charge.h"
-#include "fs/structures/allocator.h"
-#include "fs/structures/tree.h"
+#include "fs/allocator/allocator.h"
+#include "fs/structures/quota_charge.h"
+#include "fs/tree/tree.h"
 
 struct inode;
 struct journal_handle;

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/format/format_decode.h"
 #include "fs/structures/directory.h"
 #include "fs/volume/volume.h"

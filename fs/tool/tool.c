@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/escape.h"
+#include "base/escape.h"
 
 static const struct tool_verb verbs[] = {
     {"info", "MOUNT|DEVICE [--json]", "shows the volume and the state of its mount",

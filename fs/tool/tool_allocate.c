@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_file_job.h"
 

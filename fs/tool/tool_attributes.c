@@ -12,8 +12,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 #include "fs/tool/tool_path.h"
 
 #define WRITE_BITS_NAME "user.lunfs.write_bits" // in octal

@@ -7,13 +7,13 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "dlm/claim.h"
-#include "fs/base/device_timeouts.h"
-#include "fs/base/environment_tool.h"
-#include "fs/base/error.h"
+#include "base/block/device_timeouts.h"
+#include "base/error.h"
+#include "base/runtime/environment_tool.h"
+#include "fs/cluster/fencing/claim.h"
 #include "fs/format/format_store.h"
 #include "fs/format/spread_copies.h"
-#include "fs/format/volume_file.h"
+#include "fs/probe/volume_file.h"
 #include "fs/tool/tool.h"
 
 static int refuse(const char *path, int error)

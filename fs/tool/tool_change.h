@@ -6,7 +6,7 @@
 //   ─► changed ─► written ─► claim given back
 #pragma once
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/format.h"
 
 struct block_device;

@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/descriptors.h"
-#include "fs/base/text.h"
-#include "fs/control/clone_request.h"
+#include "base/cleanup.h"
+#include "base/host/descriptors.h"
+#include "base/text.h"
+#include "fs/protocol/clone_request.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_attributes.h"
 #include "fs/tool/tool_clone_tree.h"

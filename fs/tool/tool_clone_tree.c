@@ -11,10 +11,10 @@
 #include <sys/statfs.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/path_beneath.h"
-#include "fs/control/clone_request.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "fs/protocol/clone_request.h"
 #include "fs/tool/tool_attributes.h"
 
 // --- names and checks ----------------------------------------------------------------------------

@@ -65,5 +65,5 @@ bool tool_clone_is_left_out(const char *name);
 bool tool_clone_check_free(const struct tool_directory *parent, const char *name, struct text *why);
 // True if the directory may be on a lunfs mount.
 bool tool_clone_check_mount(const struct tool_directory *directory, struct text *why);
-// What errno means after one of the ioctls of fs/control/clone_request.h.
+// What errno means after one of the ioctls of fs/protocol/clone_request.h.
 const char *tool_clone_error_text(void);

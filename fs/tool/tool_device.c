@@ -8,12 +8,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/error.h"
+#include "base/block/block_device_file.h"
+#include "base/error.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_store.h"
-#include "fs/format/lun_find.h"
+#include "fs/probe/lun_find.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_change.h"
 #include "fs/tool/tool_lun.h"

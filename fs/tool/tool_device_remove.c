@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs device remove: what a LUN holds moves to the others, or to a new one, while the volume is
-// in use. The daemon does it (fs/volume/lun_move.h); this shows how far it is. Whoever asks again
+// in use. The daemon does it (fs/admin/lun_move.h); this shows how far it is. Whoever asks again
 // after a node died in the middle has only that copied which differs.
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/progress.h"
-#include "fs/base/stop_request.h"
+#include "base/block/block_device_file.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_lun.h"
 

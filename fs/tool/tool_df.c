@@ -4,10 +4,10 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_decode.h"
 #include "fs/tool/tool.h"

@@ -10,11 +10,11 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
-#include "fs/control/clone_request.h"
+#include "base/escape.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
+#include "fs/protocol/clone_request.h"
 #include "fs/tool/tool.h"
 
 static int ask(const char *file, struct lunfs_usage *usage)

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/text.h"
 #include "fs/format/format_find.h"
 #include "fs/format/format_quota.h"
 #include "fs/format/format_text.h"

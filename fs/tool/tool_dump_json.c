@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_fields.h"
 #include "fs/format/format_text.h"

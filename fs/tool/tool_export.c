@@ -12,11 +12,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/escape.h"
-#include "fs/base/mount_type.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_export_names.h"

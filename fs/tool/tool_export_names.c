@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_tree.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_fence_test.h"

@@ -11,14 +11,14 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/reservation_device.h"
+#include "base/block/block_device.h"
+#include "base/block/reservation_device.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "fs/control/status_volume.h"
-#include "fs/daemon/guard_commands.h"
-#include "fs/daemon/volume_probe.h"
 #include "fs/format/format_decode.h"
+#include "fs/guard/guard_commands.h"
+#include "fs/probe/volume_probe.h"
 #include "fs/tool/tool.h"
 
 enum { STEP_MS = 250, BEATS_WATCHED = 3, PATIENCE_MS = 120000 };

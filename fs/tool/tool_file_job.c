@@ -8,10 +8,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/path_beneath.h"
-#include "fs/base/progress.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/host/path_beneath.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 

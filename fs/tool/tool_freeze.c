@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 

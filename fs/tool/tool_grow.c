@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_store.h"
 #include "fs/tool/tool.h"

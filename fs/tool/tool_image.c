@@ -5,12 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/base/path_beneath.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/host/path_beneath.h"
+#include "fs/check/dump/image.h"
 #include "fs/format/format_find.h"
 #include "fs/tool/tool.h"
-#include "fsck/image.h"
 
 static int save_to(struct image_request *request, const char *path)
 {

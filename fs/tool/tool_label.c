@@ -3,7 +3,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
-#include "fs/base/escape.h"
+#include "base/escape.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
 #include "fs/tool/tool.h"

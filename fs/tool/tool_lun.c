@@ -7,14 +7,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/environment_tool.h"
-#include "fs/base/error.h"
-#include "fs/base/mount_type.h"
+#include "base/block/block_device_file.h"
+#include "base/error.h"
+#include "base/host/mount_type.h"
+#include "base/runtime/environment_tool.h"
 #include "fs/format/format_find.h"
-#include "fs/format/lun_find.h"
-#include "fs/format/signatures.h"
-#include "mkfs/occupied.h"
+#include "fs/probe/lun_find.h"
+#include "fs/probe/occupied.h"
+#include "fs/probe/signatures.h"
 
 static int open_lun(struct tool_lun *lun, struct text *why)
 {

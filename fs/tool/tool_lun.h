@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/lun_label.h"
 #include "fs/tool/tool_target.h"
 

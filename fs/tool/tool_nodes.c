@@ -7,17 +7,17 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
-#include "fs/control/control_client.h"
-#include "fs/control/control_protocol.h"
+#include "base/block/block_device.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/escape.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/daemon/supervisor_link.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_text.h"
+#include "fs/protocol/control_client.h"
+#include "fs/protocol/control_protocol.h"
+#include "fs/protocol/supervisor_link.h"
 #include "fs/tool/tool.h"
 
 enum { BEAT_MS_DEFAULT = 1000, BEAT_MS_LONGEST = 10000 };

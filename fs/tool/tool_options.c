@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/text.h"
 #include "fs/tool/tool.h"
 
 int tool_parse(const struct tool_verb *verb, int argc, char **argv, int least, int most,

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_walk.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_walk.h"
+#include "base/text.h"
 
 int tool_path_open(const char *path, struct text *why)
 {

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
-#include "fs/daemon/volume_probe.h"
+#include "base/error.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "fs/probe/volume_probe.h"
 #include "fs/tool/tool.h"
 
 // As udev encodes what becomes part of a link's name (udev_device_new.. ID_FS_*_ENC): anything but

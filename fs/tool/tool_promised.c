@@ -9,9 +9,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "vhd/file_posix.h"
+#include "vhd/host/file_posix.h"
 
 struct promised {
     uint64_t bytes, vm_bytes, file_bytes, files;

@@ -5,12 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/block/block_device_file.h"
+#include "base/error.h"
+#include "base/text.h"
 #include "fs/format/boot_signature.h"
 #include "fs/format/format_find.h"
-#include "fs/format/signatures.h"
+#include "fs/probe/signatures.h"
 #include "fs/tool/tool.h"
 
 static int protect(struct block_device *device, const char *path)

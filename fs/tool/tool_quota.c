@@ -10,12 +10,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
-#include "fs/control/control_client.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/escape.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
+#include "fs/protocol/control_client.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_quota_request.h"
 

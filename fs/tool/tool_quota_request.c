@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 static const char *const actions[TOOL_QUOTA_ACTION_COUNT] = {"report", "show", "set", "on", "off"};
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/tool/tool_quota_request.h"
 
 void tool_quota_time_to_text(uint64_t seconds, struct text *text)

@@ -7,11 +7,11 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/text.h"
-#include "fs/control/control_protocol.h"
-#include "fs/daemon/supervisor_link.h"
+#include "base/cleanup.h"
+#include "base/host/local_socket.h"
+#include "base/text.h"
+#include "fs/protocol/control_protocol.h"
+#include "fs/protocol/supervisor_link.h"
 #include "fs/tool/tool.h"
 
 enum { SILENCE_MS = 3000 };

@@ -7,16 +7,16 @@
 #include <linux/fs.h>
 #include <stdio.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
-#include "fs/control/control_client.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
+#include "fs/protocol/control_client.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_clone_tree.h"
 #include "fs/tool/tool_path.h"
 #include "fs/tool/tool_revert_chains.h"
-#include "vhd/file_locks.h"
+#include "vhd/host/file_locks.h"
 
 #define STAGED    ".revert" TOOL_CLONE_PARTIAL
 #define COMMITTED ".reverting"

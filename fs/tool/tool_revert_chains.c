@@ -7,13 +7,13 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
 #include "fs/tool/tool_tree_lock.h"
-#include "vhd/chain.h"
-#include "vhd/name.h"
+#include "vhd/host/chain.h"
+#include "vhd/host/name.h"
 
 bool tool_revert_chains_is_image(const char *name)
 {
@@ -110,7 +110,7 @@ static bool locate(const char *child, const char *relative, struct text *path)
     return relative[0] != '/' && path->length > 0 && !path->truncated;
 }
 
-// As vhd/chain.h looks for it: where the child says, else beside the child. False if it may be
+// As vhd/host/chain.h looks for it: where the child says, else beside the child. False if it may be
 // outside the tree.
 static bool locate_parent(const struct chains *chains, const char *named, struct text *path)
 {

@@ -7,8 +7,8 @@
 #include <fcntl.h>
 #include <linux/fs.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 #include "fs/tool/tool_attributes.h"
 #include "fs/tool/tool_clone_tree.h"
 #include "fs/tool/tool_revert_chains.h"

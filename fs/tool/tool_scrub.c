@@ -6,11 +6,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/escape.h"
-#include "fs/base/progress.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/escape.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
 #include "fs/tool/tool.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
 #include "fs/tool/tool.h"

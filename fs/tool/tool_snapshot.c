@@ -12,11 +12,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/descriptors.h"
-#include "fs/base/escape.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/host/descriptors.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_attributes.h"
 #include "fs/tool/tool_clone_tree.h"

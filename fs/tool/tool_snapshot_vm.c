@@ -8,9 +8,9 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "fs/tool/tool_path.h"
 
 #define DESCRIPTION "vm.json"

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/text.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_change.h"
 

@@ -10,14 +10,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
-#include "fs/control/control_client.h"
-#include "fs/daemon/run_lock.h"
-#include "fs/daemon/volume_probe.h"
-#include "fs/format/volume_file.h"
-#include "fs/fuse/fuse_mount.h"
+#include "base/block/block_device_file.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/probe/volume_file.h"
+#include "fs/probe/volume_probe.h"
+#include "fs/protocol/control_client.h"
+#include "fs/protocol/fuse_mount.h"
+#include "fs/protocol/run_lock.h"
 #include "fs/tool/tool.h"
 
 static bool is_served(const uint8_t volume_id[16])

@@ -9,9 +9,9 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_path.h"
 

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "fs/base/progress.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 

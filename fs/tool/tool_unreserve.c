@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Takes all keys and the reservation off a LUN (fs/base/reservation.h). They stay when a cluster
+// Takes all keys and the reservation off a LUN (base/block/reservation.h). They stay when a cluster
 // has left it; this is for a host that is to format, check or mount it without that cluster.
 #include <errno.h>
 #include <fcntl.h>
@@ -8,15 +8,15 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "dlm/claim.h"
-#include "fs/base/block_device_file.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/device_timeouts.h"
-#include "fs/base/error.h"
-#include "fs/base/reservation_device.h"
-#include "fs/base/text.h"
-#include "fs/daemon/volume_probe.h"
-#include "fs/format/lun_find.h"
+#include "base/block/block_device_file.h"
+#include "base/block/device_timeouts.h"
+#include "base/block/reservation_device.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/cluster/fencing/claim.h"
+#include "fs/probe/lun_find.h"
+#include "fs/probe/volume_probe.h"
 #include "fs/tool/tool.h"
 
 static bool is_sure(const char *device)

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
-#include "fs/daemon/volume_probe.h"
+#include "base/error.h"
+#include "base/runtime/environment.h"
 #include "fs/format/format_change.h"
+#include "fs/probe/volume_probe.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_change.h"
 

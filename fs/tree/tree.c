@@ -2,14 +2,14 @@
 // Reading: the way down, and cursors. A node is verified whole when its block came in from the
 // disk, and what follows from its place in the tree (level, bounds of its keys) at each step down.
 // So keys ascend over the whole of a walk, whatever the disk says, and every walk ends.
-#include "fs/structures/tree.h"
+#include "fs/tree/tree.h"
 
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/format/format_decode.h"
-#include "fs/structures/tree_path.h"
+#include "fs/tree/tree_path.h"
 
 struct tree_node tree_block_node(const struct tree *tree, const struct cache_block *block)
 {

@@ -25,8 +25,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/cache/cache.h"
 #include "fs/format/format.h"
-#include "fs/structures/cache.h"
 
 enum { TREE_LEVELS_MAX = 16 }; // FORMAT_TREE_LEVEL_MAX and the leaves
 

@@ -14,10 +14,10 @@
 // On an error the tree may be left half changed: the caller aborts its handle.
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/structures/tree.h"
-#include "fs/structures/tree_path.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/tree/tree.h"
+#include "fs/tree/tree_path.h"
 
 // Lower than any key in use, a valid key on disk: the key of a tree's leftmost slots.
 static const struct tree_key KEY_LEAST = {.kind = ITEM_INLINE};

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/structures/tree_node.h"
+#include "fs/tree/tree_node.h"
 
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 uint64_t tree_node_child(struct tree_node node, unsigned index)
 {

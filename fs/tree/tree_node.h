@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "fs/format/format.h"
-#include "fs/structures/tree.h"
+#include "fs/tree/tree.h"
 
 struct tree_node {
     uint8_t *area;

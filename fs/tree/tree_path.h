@@ -3,8 +3,8 @@
 // cursor: the nodes from the root to a leaf and the slot taken in each.
 #pragma once
 
-#include "fs/structures/tree.h"
-#include "fs/structures/tree_node.h"
+#include "fs/tree/tree.h"
+#include "fs/tree/tree_node.h"
 
 enum { TREE_VERIFIED = 1u << 0 }; // in cache_block.verified
 

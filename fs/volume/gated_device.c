@@ -6,9 +6,9 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
-#include "fs/base/write_log.h"
+#include "base/block/write_log.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "fs/volume/io_retry.h"
 
 // The lease can be renewed without anybody telling the device.

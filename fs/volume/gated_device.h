@@ -5,8 +5,8 @@
 // failed, and holds back the result of a read until the lease is valid (rules 47 and 49).
 #pragma once
 
-#include "fs/base/block_device.h"
-#include "fs/base/environment.h"
+#include "base/block/block_device.h"
+#include "base/runtime/environment.h"
 #include "fs/volume/gate.h"
 
 struct io_retry;

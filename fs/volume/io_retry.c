@@ -3,11 +3,11 @@
 
 #include <errno.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/base/log.h"
-#include "fs/base/lun_map.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/block/lun_map.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "base/sabotage.h"
 #include "fs/volume/gate.h"
 
 enum { BAD_BLOCK_TRIES = 3 };

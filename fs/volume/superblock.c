@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/base/lamport.h"
-#include "fs/base/sabotage.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/lamport.h"
+#include "base/sabotage.h"
 #include "fs/volume/volume.h"
 
 bool superblock_is_ours(const struct volume *volume, const struct format_superblock_place *place)

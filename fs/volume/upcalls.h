@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every call from a lower layer of a mounted volume to a higher one. Each member has the name and
-// the contract of the function that it stands for; fs/volume/volume_start.c fills the table.
+// the contract of the function that it stands for; fs/admin/volume_start.c fills the table.
 //
 // A caller reaches the table through volume->upcalls, which is set when the volume starts. Tests
 // of a lower layer supply a table with only the members that they need.

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/format/format_find.h"
 #include "journal/journal.h"
 

@@ -8,12 +8,12 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
-#include "fs/base/lamport.h"
-#include "fs/base/log.h"
-#include "fs/base/lun_table.h"
+#include "base/block/block_device.h"
+#include "base/block/lun_table.h"
+#include "base/error.h"
+#include "base/lamport.h"
+#include "base/log.h"
+#include "base/runtime/environment.h"
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
 
@@ -53,7 +53,7 @@ struct volume_options {
 // Where the data of the LUN that leaves stands, and where it is copied to. In struct volume; all 0:
 // no LUN leaves.
 struct lun_move_range {
-    uint64_t first_block, end_block; // of the LUN; linear addresses (fs/base/stripes.h)
+    uint64_t first_block, end_block; // of the LUN; linear addresses (base/block/stripes.h)
     uint64_t span_first, span_end;   // the volume's addresses among which its are: more, if striped
     uint64_t target_block, target_id; // behind the volume's end
 };

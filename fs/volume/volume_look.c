@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/log.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/log.h"
+#include "base/sabotage.h"
+#include "base/text.h"
 #include "fs/format/format_find.h"
 #include "fs/volume/volume.h"
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/commit.h"
+#include "fsck/repair/commit.h"
 
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "fs/check/check.h"
 #include "fs/format/boot_signature.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_ticket.h"
 #include "fs/format/lun_table_store.h"
-#include "fsck/check.h"
-#include "fsck/superblocks.h"
-#include "fsck/undo.h"
+#include "fsck/repair/superblocks.h"
+#include "fsck/repair/undo.h"
 
 typedef unsigned long long ull;
 

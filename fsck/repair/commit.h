@@ -4,7 +4,8 @@
 //   undo file ──► mark NEEDS_FSCK ──► replay, empty bad journals ──► changes ──► unmark
 //
 // Between the marks the volume cannot be mounted. What is cut off is run again: the journals are
-// replayed as often as it takes, and each object is as it was or as it will be (fsck/repair.c).
+// replayed as often as it takes, and each object is as it was or as it will be
+// (fsck/repair/repair.c).
 #pragma once
 
 struct check;

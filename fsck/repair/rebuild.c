@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/rebuild.h"
+#include "fsck/repair/rebuild.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -7,18 +7,18 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/inode_items.h"
-#include "fsck/rebuild_access_lists.h"
-#include "fsck/rebuild_entries.h"
-#include "fsck/rebuild_xattrs.h"
-#include "fsck/repair.h"
-#include "fsck/tree_build.h"
-#include "fsck/tree_walk.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/inode_items.h"
+#include "fs/check/tree_walk.h"
+#include "fsck/repair/rebuild_access_lists.h"
+#include "fsck/repair/rebuild_entries.h"
+#include "fsck/repair/rebuild_xattrs.h"
+#include "fsck/repair/repair.h"
+#include "fsck/repair/tree_build.h"
 
 struct rebuild {
     const struct rebuild_request *request;

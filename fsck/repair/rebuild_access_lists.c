@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/rebuild_access_lists.h"
+#include "fsck/repair/rebuild_access_lists.h"
 
 #include <string.h>
 
-#include "fsck/access_list.h"
+#include "fs/check/passes/access_list.h"
 
 static struct format_item item_at(const struct tree_build_items *items, size_t index)
 {

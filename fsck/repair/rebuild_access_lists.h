@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fsck/tree_build.h"
+#include "fsck/repair/tree_build.h"
 
 // Whole attributes: none of their chunks is missing. Takes out lists that are not valid, which
 // `xattr_count` follows; an access list and `mode` that differ keep what both of them grant.

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/rebuild_entries.h"
+#include "fsck/repair/rebuild_entries.h"
 
 #include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
-#include "fsck/check.h"
-#include "fsck/tree_build.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "fs/check/check.h"
+#include "fsck/repair/tree_build.h"
 
 void rebuild_entries_deinit(struct rebuild_entries *entries)
 {

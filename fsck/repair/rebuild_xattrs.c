@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/rebuild_xattrs.h"
+#include "fsck/repair/rebuild_xattrs.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fsck/tree_build.h"
+#include "fsck/repair/tree_build.h"
 
 // `items` are ascending, before and afterwards, and each attribute in them is whole. True if one
 // was moved.

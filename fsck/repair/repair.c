@@ -4,11 +4,11 @@
 // is as it was or as it will be. What a repair that was cut off has done by then shows as leaked or
 // as both used and free, as a count of links, or as an inode without a name: all of that is put
 // right by the next run.
-#include "fsck/repair.h"
+#include "fsck/repair/repair.h"
 
-#include "fs/base/check.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
+#include "base/check.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
 
 void repair_write(struct check *check, uint64_t block, void *bytes)
 {

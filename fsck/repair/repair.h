@@ -12,12 +12,12 @@
 //   SPACE    free space, slots of dead nodes
 //
 // All of it goes to check->changes; the disk is written when a check of the result has found
-// nothing wrong (fsck/commit.h).
+// nothing wrong (fsck/repair/commit.h).
 #pragma once
 
 #include <stdint.h>
 
-#include "fsck/problem.h"
+#include "fs/check/problem.h"
 
 struct check;
 

@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
 #include "fs/format/spread_copies.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/repair.h"
-#include "fsck/tree_build.h"
+#include "fsck/repair/repair.h"
+#include "fsck/repair/tree_build.h"
 
 // Blocks held back for the growth of the group's trees; room for a few more that turn out not to be
 // needed as nodes.

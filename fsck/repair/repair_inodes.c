@@ -6,13 +6,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/tree_walk.h"
 #include "fs/format/format_fields.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/repair.h"
-#include "fsck/tree_walk.h"
+#include "fsck/repair/repair.h"
 
 // --- what the items say ----------------------------------------------------------------------
 

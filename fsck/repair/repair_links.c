@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/repair.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fsck/repair/repair.h"
 
 // One that was to be deleted and has a name after all stays as it is: it leaves the orphans.
 static void keep(struct inode_disk *disk)

@@ -8,12 +8,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/rebuild.h"
-#include "fsck/repair.h"
-#include "fsck/tree_walk.h"
+#include "base/check.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/tree_walk.h"
+#include "fsck/repair/rebuild.h"
+#include "fsck/repair/repair.h"
 
 typedef unsigned long long ull;
 

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/rebuild.h"
-#include "fsck/repair.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fsck/repair/rebuild.h"
+#include "fsck/repair/repair.h"
 
 // --- finishing a truncate --------------------------------------------------------------------
 

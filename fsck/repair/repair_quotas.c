@@ -5,14 +5,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/quota_blocks.h"
-#include "fsck/repair.h"
-#include "fsck/tree_build.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/quota_blocks.h"
+#include "fsck/repair/repair.h"
+#include "fsck/repair/tree_build.h"
 
 // --- records -------------------------------------------------------------------------------------
 

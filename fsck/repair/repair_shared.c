@@ -5,14 +5,14 @@
 // the bytes of the winner.
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/rebuild.h"
-#include "fsck/repair.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fsck/repair/rebuild.h"
+#include "fsck/repair/repair.h"
 
 // --- who loses -------------------------------------------------------------------------------
 

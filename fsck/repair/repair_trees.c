@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Inodes whose items are damaged, and directories that hold entries which cannot stay.
-#include "fsck/check.h"
-#include "fsck/rebuild.h"
-#include "fsck/repair.h"
+#include "fs/check/check.h"
+#include "fsck/repair/rebuild.h"
+#include "fsck/repair/repair.h"
 
 // Any of these may have entries in any directory: all of those are looked at.
 static bool entries_are_suspect(const struct check *check)

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Single wrong bits in any block; and what stands outside of the groups: slots' blocks and the map
 // of groups. The claim was written anew when it was taken; damaged journals are emptied when all is
-// written (fsck/commit.h).
+// written (fsck/repair/commit.h).
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/flipped_bit.h"
-#include "fsck/repair.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/flipped_bit.h"
+#include "fsck/repair/repair.h"
 
 static void init_block(const struct check *check, void *bytes, enum block_type type, uint64_t block,
                        uint64_t owner)

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/superblocks.h"
+#include "fsck/repair/superblocks.h"
 
 #include <stdlib.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
+#include "fs/check/check.h"
 #include "fs/format/spread_copies.h"
-#include "fsck/check.h"
 
 static int write_superblock(struct check *check, uint64_t block, uint64_t version)
 {

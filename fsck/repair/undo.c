@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/undo.h"
+#include "fsck/repair/undo.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/crc32c.h"
+#include "base/error.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/passes.h"
 #include "fs/format/spread_copies.h"
-#include "fsck/check.h"
-#include "fsck/passes.h"
-#include "fsck/superblocks.h"
-#include "fsck/undo_file.h"
+#include "fsck/repair/superblocks.h"
+#include "fsck/repair/undo_file.h"
 
 typedef unsigned long long ull;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/undo_file.h"
+#include "fsck/repair/undo_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,10 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/error.h"
 
 enum { UNDO_FORMAT_VERSION = 1 };
 

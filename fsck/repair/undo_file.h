@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/endian.h"
+#include "base/endian.h"
 
 #define UNDO_MAGIC "lunfs undo file"
 

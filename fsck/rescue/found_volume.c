@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/found_volume.h"
+#include "fsck/rescue/found_volume.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/padded_device.h"
+#include "fsck/rescue/padded_device.h"
 
 #include <errno.h>
 #include <string.h>

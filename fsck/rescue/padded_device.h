@@ -3,7 +3,7 @@
 // writes. Journals may hold blocks from there, and their replay must not fail over them.
 #pragma once
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 
 struct padded_device {
     struct block_device device; // first

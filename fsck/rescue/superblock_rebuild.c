@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/superblock_rebuild.h"
+#include "fsck/rescue/superblock_rebuild.h"
 
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "fs/check/check.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_quota.h"
-#include "fsck/check.h"
-#include "fsck/volume_scan.h"
+#include "fsck/rescue/volume_scan.h"
 
 enum { PROTOCOL_VERSION = 1 };
 

@@ -2,8 +2,8 @@
 // Turns what a scan has found of a volume into a complete geometry. Reads only.
 #pragma once
 
-#include "fs/base/text.h"
-#include "fsck/found_volume.h"
+#include "base/text.h"
+#include "fsck/rescue/found_volume.h"
 
 struct check;
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/volume_scan.h"
+#include "fsck/rescue/volume_scan.h"
 
 #include <string.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
+#include "fs/check/check.h"
 #include "fs/format/format_change.h"
-#include "fs/format/lun_find.h"
 #include "fs/format/spread_copies.h"
-#include "fsck/check.h"
+#include "fs/probe/lun_find.h"
 #include "journal/header.h"
 
 enum {

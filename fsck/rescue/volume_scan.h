@@ -4,13 +4,13 @@
 // mkfs.lunfs starts every allocation group at a multiple of 1 MiB, so the scan reads two blocks of
 // each MiB: a group's header and its spread copy of the superblock. A block counts only if it is
 // stored at the address in its own header. That rules out the blocks of an image in a file, unless
-// the file happens to be placed, or was crafted, to match (see fsck/found_volume.h).
+// the file happens to be placed, or was crafted, to match (see fsck/rescue/found_volume.h).
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fsck/found_volume.h"
+#include "fsck/rescue/found_volume.h"
 
 struct check;
 

@@ -3,12 +3,12 @@
 
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/endian.h"
+#include "base/check.h"
+#include "base/endian.h"
 #include "hypervisor/boot/acpi_devices.h"
 #include "hypervisor/boot/aml.h"
-#include "hypervisor/devices/pc_power.h"
-#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/legacy/pc_power.h"
+#include "hypervisor/devices/pci/pci.h"
 
 // --- the structures, as the standard numbers their bytes ---------------------------------------
 

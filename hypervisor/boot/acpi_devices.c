@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/boot/acpi_devices.h"
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/boot/aml.h"
-#include "hypervisor/devices/pci.h"
-#include "hypervisor/devices/pvpanic.h"
+#include "hypervisor/devices/legacy/pvpanic.h"
+#include "hypervisor/devices/pci/pci.h"
 
 // What the kernel is told of a device (ACPI 6.4, 5.6.6).
 enum { LOOK_AGAIN = 0, LET_GO = 3, PRESSED = 0x80, CHANGED = 0x80 };
@@ -48,7 +48,7 @@ static void name_slot(struct text *name, unsigned slot)
     text_add(name, "S%02u_", slot);
 }
 
-// Whose devices come and go (hypervisor/devices/pci_slots.h). Its number is the slot's for the
+// Whose devices come and go (hypervisor/devices/pci/pci_slots.h). Its number is the slot's for the
 // user, too: Debian calls a network card after it, ens24.
 static void describe_slots(struct aml *aml)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/boot/boot_file.h"
 #include "hypervisor/devices/guest_ram.h"

@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/boot/boot.h"
 #include "hypervisor/boot/boot_file.h"

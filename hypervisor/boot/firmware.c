@@ -7,10 +7,10 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/boot/boot_file.h"
+#include "hypervisor/devices/legacy/rtc.h"
 #include "hypervisor/devices/port_bus.h"
-#include "hypervisor/devices/rtc.h"
 
 enum {
     SHADOW_BYTES_MAX = 0x40000,

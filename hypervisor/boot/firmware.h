@@ -9,12 +9,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/endian.h"
+#include "base/endian.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/boot/fw_cfg.h"
 #include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/pc_bridges.h"
-#include "hypervisor/devices/pc_power.h"
+#include "hypervisor/devices/legacy/pc_power.h"
+#include "hypervisor/devices/pci/pc_bridges.h"
 
 struct port_bus;
 struct power;

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 
 void fw_cfg_init(struct fw_cfg *config)
 {

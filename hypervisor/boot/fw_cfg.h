@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-#include "fs/base/endian.h"
+#include "base/endian.h"
 #include "hypervisor/devices/device_state.h"
 
 enum {

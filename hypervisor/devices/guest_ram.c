@@ -12,7 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 
 enum { READ_WRITE = PROT_READ | PROT_WRITE, PRIVATE = MAP_PRIVATE | MAP_NORESERVE };
 enum { BASE_PIECES = 512 }; // of 2 MiB they are whole pages

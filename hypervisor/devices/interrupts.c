@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <sys/ioctl.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 enum { IOAPIC_PINS = 24, PIC_PINS = 8, PICS = 2, ROUTES_MAX = 4096 };
 

@@ -3,7 +3,7 @@
 
 #include <stddef.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 void port_bus_init(struct port_bus *bus)
 {

@@ -7,8 +7,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/local_socket.h"
+#include "base/check.h"
+#include "base/host/local_socket.h"
 
 static void drop_client(struct console_line *line)
 {

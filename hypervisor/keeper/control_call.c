@@ -10,9 +10,9 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/text.h"
 
 enum { AGENT_MARK = 0xff, AGENT_SYNC_SECONDS = 5, AGENT_WORK_SECONDS = 60 };
 

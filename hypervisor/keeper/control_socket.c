@@ -10,12 +10,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/escape.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/host/local_socket.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 struct client {
     struct control_socket *control;

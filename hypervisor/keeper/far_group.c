@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 enum { TRIES = 5000, REST_US = 2000 };
 

@@ -11,8 +11,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "hypervisor/keeper/far_group.h"
 
 enum { PATIENCE_MS = 10000 };

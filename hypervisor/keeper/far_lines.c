@@ -9,10 +9,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/host/local_socket.h"
+#include "base/memory.h"
+#include "base/text.h"
 #include "hypervisor/keeper/far_group.h"
 
 enum { TYPED_BYTES_MAX = 1 << 20 };

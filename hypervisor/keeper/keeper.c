@@ -13,9 +13,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/escape.h"
+#include "base/text.h"
 #include "hypervisor/keeper/far_line.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"

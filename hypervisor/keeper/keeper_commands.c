@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/machine/host_clock.h"

@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm_parts.h"

@@ -14,9 +14,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/escape.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/moving/arrival.h"

@@ -11,7 +11,7 @@
 #include "hypervisor/machine/orders.h"
 #include "hypervisor/vm/disk_exports.h"
 
-#include "hypervisor/devices/virtio_mem.h"
+#include "hypervisor/devices/virtio/virtio_mem.h"
 #include "hypervisor/keeper/keeper_move.h"
 
 enum keeper_state { KEEPER_STARTS, KEEPER_RUNS, KEEPER_PAUSED };

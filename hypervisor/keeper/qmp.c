@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // --- requests ------------------------------------------------------------------------------------
 

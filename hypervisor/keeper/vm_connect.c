@@ -3,9 +3,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/local_socket.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/host/local_socket.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/keeper/far_line.h"
 #include "hypervisor/vm/vm.h"
 

@@ -9,7 +9,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 
-#include "fs/base/capabilities.h"
+#include "base/host/capabilities.h"
 
 // Allowed if what `mask` leaves of argument `argument` is `value`; always if `mask` is 0. A call
 // may have several rows: one is enough.

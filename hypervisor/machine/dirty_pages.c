@@ -7,8 +7,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 
 enum { WORD_BITS = 64, WORD_COVERS = WORD_BITS * GUEST_RAM_PAGE_BYTES };
 

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/text.h"
 #include "hypervisor/devices/device_state.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/vcpus.h"

@@ -9,9 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/descriptors.h"
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/host/descriptors.h"
+#include "base/text.h"
 #include "hypervisor/machine/machine.h"
 
 enum { WHY_BYTES = 1024, DESCRIPTORS = 2048 };

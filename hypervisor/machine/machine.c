@@ -8,10 +8,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "hypervisor/boot/acpi.h"
-#include "hypervisor/devices/vmgenid.h"
+#include "hypervisor/devices/legacy/vmgenid.h"
 #include "hypervisor/machine/confinement.h"
 #include "hypervisor/machine/kvm_machine.h"
 #include "hypervisor/machine/machine_state.h"

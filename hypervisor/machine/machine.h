@@ -12,10 +12,10 @@
 #include <stdint.h>
 
 #include "hypervisor/boot/boot.h"
-#include "hypervisor/devices/card.h"
 #include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/pci.h"
-#include "hypervisor/devices/virtio_console.h"
+#include "hypervisor/devices/pci/pci.h"
+#include "hypervisor/devices/virtio/card.h"
+#include "hypervisor/devices/virtio/virtio_console.h"
 
 struct text;
 
@@ -50,7 +50,8 @@ struct machine_options {
     unsigned disk_count;
     struct card_options cards[MACHINE_CARDS_MAX];
     unsigned card_count;
-    uint32_t vsock_cid; // of the guest's sockets (hypervisor/devices/vhost_vsock.h); 0: it has none
+    uint32_t vsock_cid; // of the guest's sockets (hypervisor/devices/vhost/vhost_vsock.h); 0: it
+                        // has none
     struct virtio_console_options ports[VIRTIO_CONSOLE_PORTS_MAX];
     // Not NULL: it does not boot, it arrives (hypervisor/machine/machine_move.h), and its disks are
     // at the sockets of their slots.

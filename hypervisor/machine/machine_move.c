@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "hypervisor/devices/socket_files.h"
+#include "hypervisor/devices/vhost/socket_files.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/kvm_machine.h"
 #include "hypervisor/machine/machine_state.h"

@@ -17,7 +17,7 @@
 // For the machine's own thread, without the lock of the devices.
 #pragma once
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/machine/dirty_pages.h"
 #include "hypervisor/machine/section.h"
 

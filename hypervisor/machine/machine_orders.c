@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/text.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/machine/kvm_machine.h"
 #include "hypervisor/machine/machine_state.h"

@@ -2,7 +2,7 @@
 // All that a machine is besides its memory, a section a part, in one list for both directions.
 #include <stdio.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/devices/device_state.h"
 #include "hypervisor/machine/kvm_state.h"
 #include "hypervisor/machine/machine_state.h"

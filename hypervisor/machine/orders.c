@@ -3,7 +3,7 @@
 
 #include <sys/socket.h>
 
-#include "hypervisor/devices/socket_files.h"
+#include "hypervisor/devices/vhost/socket_files.h"
 
 bool message_send(int channel, const struct message *message)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/devices/device_state.h"
 
 enum {

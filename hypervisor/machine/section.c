@@ -7,10 +7,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 enum { HEAD_BYTES = sizeof(struct section_head_wire) };
 

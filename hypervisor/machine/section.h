@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/base/endian.h"
+#include "base/endian.h"
 
 struct text;
 

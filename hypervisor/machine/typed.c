@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "hypervisor/devices/serial.h"
+#include "hypervisor/devices/legacy/serial.h"
 #include "hypervisor/machine/terminal.h"
 
 bool typed_read(struct typed *typed)

@@ -9,9 +9,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/boot/boot.h"
-#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/pci/pci.h"
 #include "hypervisor/devices/port_bus.h"
 #include "hypervisor/machine/vcpus.h"
 

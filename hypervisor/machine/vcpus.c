@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 void vcpus_init(struct vcpus *vcpus)
 {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/machine/virtio_devices.h"
 
-#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/pci/pci.h"
 
 _Static_assert((int)MACHINE_SLOTS_END == (int)PCI_DEVICES_MAX, "each slot is a disk's or a card's");
 

@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/text.h"
 
 #define POOL VM_RUN "/pool"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/path_beneath.h"
+#include "base/host/path_beneath.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/shared_base.h"

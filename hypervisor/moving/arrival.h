@@ -5,7 +5,7 @@
 //   arrival_accept or _open ─► a keeper begins ─► arrival_receive ─► the disks ─► arrival_end
 #pragma once
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/moving/lazy_load.h"
 #include "hypervisor/moving/manifest.h"
 

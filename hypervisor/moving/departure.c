@@ -6,8 +6,8 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/hand_over.h"
 #include "hypervisor/moving/link.h"

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
-#include "fs/control/control_client.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "fs/protocol/control_client.h"
 #include "hypervisor/moving/step.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/program.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/moving/hand_over_rule.h"
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 
 enum hand_over_outcome hand_over_combine(enum hand_over_outcome a, enum hand_over_outcome b)
 {

@@ -16,9 +16,9 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/memory.h"
+#include "base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/orders.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/moving/hand_over.h"
 
 bool linked_original_open(struct linked_original *original, const struct vm *vm, struct text *why)

@@ -4,7 +4,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 // Each member is named once, for both directions.
 struct passing {

@@ -5,9 +5,9 @@
 #include <openssl/hmac.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/corosync_map.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/host/corosync_map.h"
+#include "base/text.h"
 
 #define NOT_RUNNING "corosync, which knows the nodes, does not run here"
 

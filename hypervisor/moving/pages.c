@@ -7,8 +7,8 @@
 #include <unistd.h>
 #include <zstd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES, DATA_BYTES_MAX = PAGES_MAX * PAGE, IS_ZSTD = 1 };
 

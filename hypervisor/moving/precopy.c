@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/convergence.h"
 #include "hypervisor/moving/link.h"

@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/moving/departure.h"
 #include "hypervisor/moving/pages.h"
 #include "hypervisor/moving/state_file.h"

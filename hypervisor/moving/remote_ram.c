@@ -7,8 +7,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "hypervisor/devices/socket_files.h"
+#include "base/cleanup.h"
+#include "hypervisor/devices/vhost/socket_files.h"
 #include "hypervisor/machine/machine_move.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES };

@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/text.h"
 #include "hypervisor/moving/state_file.h"
 
 #define LINK "base"

@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 enum { RUNS_A_SECTION = SECTION_BYTES_MAX / sizeof(struct state_run) };
 

@@ -7,9 +7,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/local_socket.h"
-#include "hypervisor/devices/socket_files.h"
+#include "base/cleanup.h"
+#include "base/host/local_socket.h"
+#include "hypervisor/devices/vhost/socket_files.h"
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/pages.h"
 #include "hypervisor/vm/vm.h"

@@ -7,12 +7,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/vm/snapshot.h"
-#include "vhd/file_posix.h"
-#include "vhd/name.h"
+#include "vhd/host/file_posix.h"
+#include "vhd/host/name.h"
 
 bool backup_includes(const char *name)
 {

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
 

@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/progress.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/host/progress.h"
+#include "base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"

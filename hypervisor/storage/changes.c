@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/memory.h"
+#include "base/text.h"
 #include "hypervisor/vm/program.h"
 
 enum { INODE_BYTES = 4096 };

@@ -3,7 +3,7 @@
 
 #include <sys/stat.h>
 
-#include "vhd/file_posix.h"
+#include "vhd/host/file_posix.h"
 
 bool disk_is_image(const char *path)
 {

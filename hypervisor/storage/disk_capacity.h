@@ -7,5 +7,5 @@
 
 // Whether an export serves the file as a VHD or VHDX. Its name decides.
 bool disk_is_image(const char *path);
-// Of a file or block device, which may be in use. Returns 0 or a negative error (fs/base/error.h).
+// Of a file or block device, which may be in use. Returns 0 or a negative error (base/error.h).
 int disk_capacity(const char *path, uint64_t *bytes);

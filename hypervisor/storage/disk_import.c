@@ -9,14 +9,14 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/storage/disk_store.h"
 #include "hypervisor/storage/qemu_convert.h"
 #include "hypervisor/vm/machine_files.h"
-#include "vhd/source.h"
+#include "vhd/edit/source.h"
 
 struct job {
     const struct disk_import *import;

@@ -8,11 +8,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/control/clone_request.h"
-#include "vhd/copy.h"
-#include "vhd/file_posix.h"
-#include "vhd/name.h"
-#include "vhd/source.h"
+#include "fs/protocol/clone_request.h"
+#include "vhd/edit/copy.h"
+#include "vhd/edit/source.h"
+#include "vhd/host/file_posix.h"
+#include "vhd/host/name.h"
 
 enum { STEM_BYTES_MAX = 200, DESCRIPTOR_PATH_BYTES = 32 };
 

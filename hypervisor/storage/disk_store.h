@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // New disk files in a VM's directory, with mode 0600. Each is named after `source`, a path, with
 // the ending of its format and a number in front if that name is taken. All return 0 or a negative
-// error, and the file's name in `name`. Images are ones of vhd/file_posix.h.
+// error, and the file's name in `name`. Images are ones of vhd/host/file_posix.h.
 #pragma once
 
 #include <limits.h>

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/mount_type.h"
-#include "fs/base/path_beneath.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
 #include "hypervisor/storage/mirror.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"

@@ -4,9 +4,9 @@
 #include <fcntl.h>
 #include <stddef.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 #include "hypervisor/vm/vm.h"
-#include "vhd/file_locks.h"
+#include "vhd/host/file_locks.h"
 
 static bool is_written(const struct vm *vm, const char *name)
 {

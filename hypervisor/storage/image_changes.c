@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/image_changes.h"
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 struct place {
     enum { NOWHERE, IN_IMAGE, IN_PARENT } kind; // parents do not change

@@ -3,7 +3,7 @@
 // clones of one image, so what its guest has written in between is found without reading the rest.
 #pragma once
 
-#include "fs/base/change_map.h"
+#include "base/block/change_map.h"
 #include "hypervisor/storage/changes.h"
 #include "vhd/vhd.h"
 

@@ -12,16 +12,16 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/endian.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/path_beneath.h"
+#include "base/cleanup.h"
+#include "base/endian.h"
+#include "base/error.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
 #include "hypervisor/storage/image_changes.h"
 #include "hypervisor/vm/program.h"
-#include "vhd/create.h"
-#include "vhd/file_posix.h"
-#include "vhd/name.h"
+#include "vhd/edit/create.h"
+#include "vhd/host/file_posix.h"
+#include "vhd/host/name.h"
 
 #define MARK "user.lunvm.mirror"
 

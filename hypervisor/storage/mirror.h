@@ -14,7 +14,7 @@
 // What returns false has put one sentence into `why`.
 #pragma once
 
-#include "vhd/copy.h"
+#include "vhd/edit/copy.h"
 
 struct mirror {
     const char *source, *target;   // absolute; their names say what format they have

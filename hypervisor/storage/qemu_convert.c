@@ -16,8 +16,8 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/cleanup.h"
+#include "base/error.h"
 #include "hypervisor/vm/program.h"
 
 enum {

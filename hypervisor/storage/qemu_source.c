@@ -8,12 +8,12 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/endian.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/endian.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "hypervisor/storage/vmdk_descriptor.h"
-#include "vhd/source.h"
+#include "vhd/edit/source.h"
 
 enum {
     QCOW2_V2_HEADER_BYTES = 72,

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // A qcow2, QED, VMDK or VDI image with every file that it names: backing files, a data file,
 // extents. qemu-img would open whatever path an image holds, so the paths are read here and opened
-// through a confined opener (vhd/file_posix.h). qemu-img gets descriptors only.
+// through a confined opener (vhd/host/file_posix.h). qemu-img gets descriptors only.
 #pragma once
 
 #include <limits.h>
 #include <time.h>
 
-#include "vhd/file_posix.h"
+#include "vhd/host/file_posix.h"
 
 struct json_object;
 

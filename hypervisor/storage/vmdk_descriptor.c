@@ -7,10 +7,10 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/endian.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/endian.h"
+#include "base/error.h"
+#include "base/memory.h"
 
 enum { SECTOR_BYTES = 512, TEXT_BYTES_MAX = 1 << 20 };
 #define NO_PARENT   UINT32_MAX

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/tool/tool.h"
 
 #define MACHINE_SETTINGS                                                                           \

@@ -5,7 +5,7 @@
 //   [DIRECTORY]   may be left out              DISK...   disks; the machine is called as the first
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm_names.h"
 

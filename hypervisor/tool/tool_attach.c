@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/tool/tool.h"
 

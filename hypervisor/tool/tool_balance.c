@@ -9,10 +9,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/local_socket.h"
+#include "base/memory.h"
+#include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/memory/shares.h"

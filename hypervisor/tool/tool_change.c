@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verbs that change what a machine is, while it is off: nobody can start it meanwhile.
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/moving/linked_clone.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/machine/terminal.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verbs that ask the keeper of a running machine.
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"

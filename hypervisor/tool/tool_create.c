@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/storage/disk_import.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"

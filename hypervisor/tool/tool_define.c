@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm.h"

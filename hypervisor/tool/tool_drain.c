@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/host/stop_request.h"
+#include "base/memory.h"
+#include "base/text.h"
 #include "hypervisor/moving/nodes.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_names.h"

@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/escape.h"
+#include "base/escape.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/link.h"

@@ -5,10 +5,10 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/progress.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/tool/tool.h"

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/mount_type.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/progress.h"
-#include "fs/base/stop_request.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/disk_switch.h"

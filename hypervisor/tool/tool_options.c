@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "fs/base/text.h"
-#include "hypervisor/devices/vhost_vsock.h"
+#include "base/text.h"
+#include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/moving/departure.h"
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"

@@ -4,9 +4,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/escape.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
 #include "hypervisor/tool/tool.h"
 
 static struct json_object *outcome; // NULL: people read it

@@ -3,9 +3,9 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
-#include "fs/base/error.h"
-#include "fs/base/escape.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/escape.h"
+#include "base/text.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"

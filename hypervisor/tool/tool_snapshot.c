@@ -4,10 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/escape.h"
-#include "fs/base/stop_request.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/host/stop_request.h"
+#include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/program.h"

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/keeper/keeper.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"

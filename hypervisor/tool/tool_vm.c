@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <json-c/json.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"

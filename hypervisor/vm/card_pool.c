@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/vm/vm.h"
 
 struct pool {

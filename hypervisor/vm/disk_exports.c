@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/escape.h"
-#include "fs/base/mount_type.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/escape.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/program.h"

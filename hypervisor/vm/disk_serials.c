@@ -9,12 +9,12 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/mount_type.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/program.h"
 

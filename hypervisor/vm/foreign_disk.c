@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/crc32c.h"
-#include "fs/base/path_beneath.h"
+#include "base/crc32c.h"
+#include "base/host/path_beneath.h"
 
 void foreign_disk_name(struct foreign_disk *foreign, const struct vm *vm, const char *disk)
 {

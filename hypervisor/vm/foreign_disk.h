@@ -3,7 +3,7 @@
 // (docs/machine-storage.md). Two files go with it, named by a checksum of its path:
 //
 //   DIRECTORY/.foreign-SUM              its stand-in: empty, but for the claim
-//   /run/lunvm/NAME-INODE/changed-SUM   what the guest has written (fs/base/change_map.h)
+//   /run/lunvm/NAME-INODE/changed-SUM   what the guest has written (base/block/change_map.h)
 #pragma once
 
 #include "hypervisor/vm/vm.h"

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 
 // The last holder may have removed the file between the open and the lock.
 static bool has_name(const struct name_lock *lock, int file)

@@ -11,10 +11,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/escape.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 // Ours, and the request for the exact bytes of names. The caller frees the array.
 static char **environment_for_answer(void)

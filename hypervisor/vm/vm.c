@@ -10,12 +10,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
-#include "hypervisor/devices/vhost_vsock.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/vm/machine_files.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };

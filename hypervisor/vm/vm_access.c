@@ -8,11 +8,11 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/memory.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/crc32c.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 // Followed by a checksum of the path. The value is the path.
 #define GRANT "trusted.lunvm.grant."

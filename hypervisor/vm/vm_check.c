@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/vm/machine_files.h"
 
 bool vm_check_tap_name(const char *name, struct text *why)

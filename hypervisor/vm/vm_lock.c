@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/vm/vm.h"
 
 enum { SETTLE_TRIES = 300, SETTLE_REST_US = 10000 };

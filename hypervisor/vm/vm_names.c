@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/mount_type.h"
-#include "fs/base/text.h"
+#include "base/host/mount_type.h"
+#include "base/text.h"
 #include "hypervisor/vm/vm.h"
 
 #define MACHINES "/vms"

@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#include "fs/base/paths.h"
+#include "base/host/paths.h"
 
 struct text;
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/machine_files.h"

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 

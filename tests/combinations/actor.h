@@ -9,7 +9,7 @@
 #include <pthread.h>
 #include <stddef.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
 #include "tests/combinations/model.h"
 
 enum {

@@ -4,4 +4,3 @@
 TEST_PROGRAMS += tests/combinations-exerciser
 tests/combinations-exerciser_SOURCES   := $(wildcard tests/combinations/*.c) tests/vhost/front.c
 tests/combinations-exerciser_LIBRARIES := base
-tests/combinations-exerciser_LDLIBS    := -laio

@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 
 static int map_file(struct block_log *log, const char *path)
 {

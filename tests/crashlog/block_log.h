@@ -17,7 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/endian.h"
+#include "base/endian.h"
 
 struct block_log_super_disk {
     le64_t magic;        // 00

@@ -21,7 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
 #include "tests/crashlog/history.h"
 
 enum {

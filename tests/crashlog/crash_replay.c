@@ -20,13 +20,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "tests/crashlog/block_log.h"
 #include "tests/crashlog/look.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring2_fsck.h"
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/node/ring2_fsck.h"
+#include "tests/sim/node/ring2_node.h"
 
 enum { FAILURES_MAX = 5, CLIENTS_MAX = 8, FSCK_BYTES = 1500 };
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 
 int history_load(struct history *history, const char *path)
 {

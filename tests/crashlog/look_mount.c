@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 #include "tests/crashlog/look.h"
 
 static int look_at_content(int folder, const char *path, struct history_found *found)

@@ -8,7 +8,7 @@
 
 #include "fs/operations/operation.h"
 #include "tests/crashlog/look.h"
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/node/ring2_node.h"
 
 struct node_look {
     struct ring2_node *node;

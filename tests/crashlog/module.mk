@@ -6,12 +6,11 @@ tests/crash-client_LIBRARIES := base
 tests/crash-replay_SOURCES   := tests/crashlog/crash_replay.c tests/crashlog/block_log.c \
                                 tests/crashlog/history.c tests/crashlog/history_check.c \
                                 tests/crashlog/look_mount.c tests/crashlog/look_node.c \
-                                tests/crashlog/view.c tests/sim/ring2_fsck.c \
-                                tests/sim/ring2_interrupt.c tests/sim/ring2_node.c \
-                                tests/sim/disk.c tests/sim/disk_pages.c tests/sim/world.c \
-                                $(if $(SABOTAGE),tests/sim/sabotage_switch.c)
-tests/crash-replay_LIBRARIES := fsck_check fs_core fs_operations fs_core fs_structures journal dlm \
-                                mkfs_layout format base
+                                tests/crashlog/view.c tests/sim/node/ring2_fsck.c \
+                                tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_node.c \
+                                tests/sim/lib/disk.c tests/sim/lib/disk_pages.c tests/sim/lib/world.c \
+                                $(if $(SABOTAGE),tests/sim/mutation/sabotage_switch.c)
+tests/crash-replay_LIBRARIES := mkfs fsck fs dlm journal base
 tests/crash-replay_LDLIBS    := -lz
 
 # tests/lib/run-sabotage builds this in a folder of its own, with SABOTAGE=1.

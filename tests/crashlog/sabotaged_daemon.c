@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 
 static const char *const names[SABOTAGE_count] = {
 #define SABOTAGE_SWITCH(name, rule, sentence) [SABOTAGE_##name] = #name,
-#include "fs/base/sabotage.def"
+#include "base/sabotage.def"
 #undef SABOTAGE_SWITCH
 };
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
 #include "tests/crashlog/look.h"
 
 struct history_view *history_view_new(void)

@@ -11,13 +11,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/heartbeat_block.h"
-#include "fs/base/check.h"
+#include "base/check.h"
+#include "fs/cluster/fencing/heartbeat_block.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_fields.h"
 #include "fs/format/format_quota.h"
 #include "fs/format/format_text.h"
-#include "fs/structures/tree_node.h"
+#include "fs/tree/tree_node.h"
 #include "journal/header.h"
 #include "mkfs/geometry.h"
 #include "tests/fuzz/fuzz.h"

@@ -4,9 +4,9 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/control/control_protocol.h"
+#include "base/check.h"
 #include "fs/control/control_request.h"
+#include "fs/protocol/control_protocol.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { MARK_TAKEN, MARK_ARGUMENTS, MARK_NO_JSON, MARK_NO_VERB, MARK_NO_OBJECT };

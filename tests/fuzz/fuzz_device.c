@@ -11,14 +11,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "hypervisor/devices/guest_ram.h"
 #include "hypervisor/devices/interrupts.h"
-#include "hypervisor/devices/virtio_balloon.h"
-#include "hypervisor/devices/virtio_console.h"
-#include "hypervisor/devices/virtio_mem.h"
-#include "hypervisor/devices/virtio_rng.h"
+#include "hypervisor/devices/virtio/virtio_balloon.h"
+#include "hypervisor/devices/virtio/virtio_console.h"
+#include "hypervisor/devices/virtio/virtio_mem.h"
+#include "hypervisor/devices/virtio/virtio_rng.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { RING_SIZE = 4, QUEUES = 8, MEMORY_BYTES = 4096, NOTIFY_AT = 0x3000, STEPS_MAX = 64 };

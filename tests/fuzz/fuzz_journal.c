@@ -11,9 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/environment_tool.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/runtime/environment_tool.h"
 #include "fs/format/format.h"
 #include "fs/format/journal_format.h"
 #include "journal/header.h"

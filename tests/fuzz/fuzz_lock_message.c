@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "dlm/message.h"
 #include "dlm/session.h"
-#include "fs/base/check.h"
 #include "tests/fuzz/fuzz.h"
 
 enum step_kind {

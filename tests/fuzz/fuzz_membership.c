@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/membership_guard_message.h"
-#include "dlm/membership_message.h"
-#include "fs/base/check.h"
+#include "base/check.h"
+#include "fs/cluster/membership/membership_guard_message.h"
+#include "fs/cluster/membership/membership_message.h"
 #include "tests/fuzz/fuzz.h"
 
 enum step_kind {

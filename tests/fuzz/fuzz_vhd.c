@@ -7,17 +7,17 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/image_states.h"
-#include "tests/sim/cut_file.h"
-#include "vhd/check.h"
-#include "vhd/compact.h"
-#include "vhd/create.h"
+#include "tests/sim/image/cut_file.h"
+#include "vhd/edit/check.h"
+#include "vhd/edit/compact.h"
+#include "vhd/edit/create.h"
+#include "vhd/edit/resize.h"
+#include "vhd/format/vhdx_log_format.h"
 #include "vhd/image_private.h"
-#include "vhd/resize.h"
-#include "vhd/vhdx_log_format.h"
 
 enum {
     MARK_VHD,

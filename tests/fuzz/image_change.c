@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_fields.h"
 #include "fs/format/format_text.h"

@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/random.h"
-#include "tests/sim/disk.h"
+#include "base/random.h"
+#include "tests/sim/lib/disk.h"
 
 // The blocks of a volume that say they are metadata.
 struct image_blocks {

@@ -21,12 +21,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/format/format_text.h"
 #include "tests/fuzz/image_change.h"
 #include "tests/fuzz/image_use.h"
-#include "tests/sim/ring2_fsck.h"
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/node/ring2_fsck.h"
+#include "tests/sim/node/ring2_node.h"
 
 enum { VOLUME_BYTES = 36 << 20, JOURNAL_BYTES = 8 << 20, SLOT_COUNT = 2, SECONDS_MAX = 20 };
 enum { OUTPUT_BYTES = 4000, FAILURES_MAX = 20 };

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/random.h"
+#include "base/check.h"
+#include "base/random.h"
 #include "fs/operations/operation.h"
 
 enum { FILES = 60, LARGE_PIECES = 90, DEPTH_MAX = 6, VISITS_MAX = 120, NAMES_MAX = 80 };

@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/node/ring2_node.h"
 
 // One of everything, durable in the journal and partly in place; all must succeed.
 void image_fill(struct ring2_node *node);

@@ -4,32 +4,29 @@
 # see fuzz-build. They name their sources, not libraries, so that it builds no more than they need.
 FUZZ_TARGETS := block journal lock_message membership control ring vhd device
 
-FUZZ_BASE    := fs/base/crc32c.c fs/base/text.c fs/base/error.c fs/base/check.c fs/base/memory.c
-FUZZ_FORMAT  := fs/base/siphash.c fs/format/format.c fs/format/format_decode.c fs/format/format_node.c fs/format/format_fields.c fs/format/format_quota.c
-FUZZ_block   := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/format_text.c fs/structures/tree_node.c \
-                dlm/heartbeat_block.c journal/header.c mkfs/geometry.c
+FUZZ_BASE    := base/crc32c.c base/text.c base/error.c base/check.c base/memory.c
+FUZZ_FORMAT  := base/siphash.c fs/format/format.c fs/format/format_decode.c fs/format/format_node.c fs/format/format_fields.c fs/format/format_quota.c
+FUZZ_block   := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/format_text.c fs/tree/tree_node.c \
+                fs/cluster/fencing/heartbeat_block.c journal/header.c mkfs/geometry.c
 FUZZ_journal := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/journal_format.c journal/ring.c journal/header.c \
                 journal/record.c journal/plan.c journal/io.c journal/header_store.c journal/scan.c \
-                journal/replay.c fs/base/block_device.c fs/base/coroutine.c fs/base/environment.c \
-                fs/base/environment_tool.c fs/base/log.c fs/base/escape.c
-FUZZ_lock_message := $(FUZZ_BASE) fs/base/siphash.c $(filter dlm/core% dlm/mode.c dlm/message.c \
-                     dlm/session.c,$(dlm_PURE))
-FUZZ_membership   := $(FUZZ_BASE) $(filter dlm/membership%,$(dlm_PURE)) dlm/membership_guard.c
+                journal/replay.c base/block/block_device.c base/runtime/coroutine.c base/runtime/environment.c \
+                base/runtime/environment_tool.c base/log.c base/escape.c
+FUZZ_lock_message := $(FUZZ_BASE) base/siphash.c $(wildcard dlm/*.c)
+FUZZ_membership   := $(FUZZ_BASE) $(filter fs/cluster/membership/%,$(PURE)) \
+                     fs/cluster/membership/membership_guard.c
 FUZZ_control      := $(FUZZ_BASE) fs/control/control_request.c
-FUZZ_vhd          := $(FUZZ_BASE) $(filter-out vhd/file_posix.c,$(vhd_PURE) $(vhd_SHELL)) \
-                     fs/base/random.c tests/lib/image_states.c tests/sim/cut_file.c tests/sim/disk_pages.c
-FUZZ_ring         := $(FUZZ_BASE) fs/export/virtio_ring.c fs/export/virtio_block.c fs/export/guest_memory.c
-FUZZ_device       := $(FUZZ_BASE) fs/export/virtio_ring.c fs/export/guest_memory.c \
-                     $(addprefix hypervisor/devices/,device_state.c guest_ram.c interrupts.c msix.c pci.c vhost_ring.c \
-                     virtio_balloon.c virtio_common.c virtio_console.c virtio_mem.c virtio_pci.c virtio_rng.c virtio_served.c)
-FUZZ_LDLIBS_membership := -lcpg
-FUZZ_LDLIBS_control    := -ljson-c
+FUZZ_vhd          := $(FUZZ_BASE) $(filter-out %/file_posix.c vhd/tool/%,$(wildcard vhd/*.c vhd/*/*.c)) \
+                     base/random.c tests/lib/image_states.c tests/sim/image/cut_file.c tests/sim/lib/disk_pages.c
+FUZZ_ring         := $(FUZZ_BASE) base/virtio/virtio_ring.c fs/export/queue/virtio_block.c base/virtio/guest_memory.c
+FUZZ_device       := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/guest_memory.c \
+                     $(addprefix hypervisor/devices/,device_state.c guest_ram.c interrupts.c pci/msix.c pci/pci.c) \
+                     $(filter-out %/card.c %/served_devices.c %/virtio_net.c,$(wildcard hypervisor/devices/virtio/*.c))
 
 define fuzz_program
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
-tests/fuzz-$(1)_LDLIBS  := $(FUZZ_LDLIBS_$(1))
 tests/libfuzzer-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_libfuzzer.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
-tests/libfuzzer-$(1)_LDLIBS  := -fsanitize=fuzzer $(FUZZ_LDLIBS_$(1))
+tests/libfuzzer-$(1)_LDLIBS  := -fsanitize=fuzzer
 endef
 $(foreach target,$(FUZZ_TARGETS),$(eval $(call fuzz_program,$(target))))
 

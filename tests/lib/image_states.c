@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "vhd/format/vhdx_log_format.h"
 #include "vhd/image_private.h"
 #include "vhd/vhdx_header.h"
-#include "vhd/vhdx_log_format.h"
 
 enum { SECTOR = VHDX_LOG_SECTOR_BYTES };
 

@@ -3,7 +3,7 @@
 // some sectors, and logs that wait for their replay.
 #pragma once
 
-#include "fs/base/random.h"
+#include "base/random.h"
 #include "vhd/vhd.h"
 
 // Turns a block that is in the file into one that has half of its sectors only; what stands there

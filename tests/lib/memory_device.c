@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 static void submit(struct block_device *device, struct block_request *request)
 {

@@ -7,8 +7,8 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/random.h"
+#include "base/block/block_device.h"
+#include "base/random.h"
 
 enum { MEMORY_DEVICE_QUEUE_MAX = 4096 };
 

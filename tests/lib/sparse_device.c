@@ -6,7 +6,7 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 struct sparse_block {
     uint64_t number;

@@ -3,7 +3,7 @@
 // be cut off after a number of writes.
 #pragma once
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 
 struct sparse_block;
 

@@ -7,11 +7,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
-#include "fs/volume/freeze.h"
 
 // --- time ------------------------------------------------------------------------------------
 

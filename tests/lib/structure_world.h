@@ -10,10 +10,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
+#include "fs/allocator/allocator.h"
+#include "fs/cache/cache.h"
 #include "fs/locks/lock_service.h"
-#include "fs/structures/allocator.h"
-#include "fs/structures/cache.h"
 #include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"

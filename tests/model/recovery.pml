@@ -8,7 +8,7 @@
 //   `recovered` are in one order for all, and each node hears of them when it likes
 //
 // Names are those of the code (tests/model/run-model looks them up there): messages of dlm/message.h,
-// states and fields of dlm/core.h, phases of dlm/membership.h. What is left out: shadows (they only make the
+// states and fields of dlm/core.h, phases of fs/cluster/membership/membership.h. What is left out: shadows (they only make the
 // assumption of rule 1 weaker), the other modes, value blocks, quorum, joins, sessions.
 //
 // What must hold:

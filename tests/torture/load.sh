@@ -3,7 +3,7 @@
 # What runs on each node while it is tortured, and how it is judged: source this file after
 # tests/cluster/prologue.sh.
 #
-#     witness        fsynced records and files (tests/cluster/witness.c)
+#     witness        fsynced records and files (tests/cluster/programs/witness.c)
 #     crash-client   operations of all kinds in a folder of its own, with a history of what may be lost
 #     fio-loop       fio --verify on a file of the node, and on its part of one that all share
 #     lock_load      byte-range locks on a file that all nodes share

@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
 
 enum { RECORDS = 12, RECORD_BYTES = 4096, RUN_MAX = 3, HOLD_US = 10000, STRANGER = 3 };
 

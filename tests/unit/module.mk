@@ -2,595 +2,594 @@
 # One cmocka program a subject; UNIT_TESTS is what `make check` runs.
 
 UNIT_TESTS += tests/unit/test_base
-tests/unit/test_base_SOURCES   := tests/unit/test_base.c
+tests/unit/test_base_SOURCES   := tests/unit/base/test_base.c
 tests/unit/test_base_LIBRARIES := base
 tests/unit/test_base_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_path_owners
-tests/unit/test_path_owners_SOURCES   := tests/unit/test_path_owners.c
+tests/unit/test_path_owners_SOURCES   := tests/unit/base/test_path_owners.c
 tests/unit/test_path_owners_LIBRARIES := base
 tests/unit/test_path_owners_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_path_beneath
-tests/unit/test_path_beneath_SOURCES   := tests/unit/test_path_beneath.c
+tests/unit/test_path_beneath_SOURCES   := tests/unit/base/test_path_beneath.c
 tests/unit/test_path_beneath_LIBRARIES := base
 tests/unit/test_path_beneath_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_escape
-tests/unit/test_escape_SOURCES   := tests/unit/test_escape.c
+tests/unit/test_escape_SOURCES   := tests/unit/base/test_escape.c
 tests/unit/test_escape_LIBRARIES := base
 tests/unit/test_escape_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_cli
-tests/unit/test_cli_SOURCES   := tests/unit/test_cli.c
+tests/unit/test_cli_SOURCES   := tests/unit/base/test_cli.c
 tests/unit/test_cli_LIBRARIES := base
-tests/unit/test_cli_LDLIBS    := -lcmocka -ljson-c
+tests/unit/test_cli_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_format
-tests/unit/test_format_SOURCES   := tests/unit/test_format.c
-tests/unit/test_format_LIBRARIES := format base
+tests/unit/test_format_SOURCES   := tests/unit/fs/format/test_format.c
+tests/unit/test_format_LIBRARIES := fs/probe fs/format base
 tests/unit/test_format_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_cli_value
-tests/unit/test_cli_value_SOURCES   := tests/unit/test_cli_value.c
+tests/unit/test_cli_value_SOURCES   := tests/unit/base/test_cli_value.c
 tests/unit/test_cli_value_LIBRARIES := base
 tests/unit/test_cli_value_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_time_slices
-tests/unit/test_time_slices_SOURCES   := tests/unit/test_time_slices.c
+tests/unit/test_time_slices_SOURCES   := tests/unit/base/test_time_slices.c
 tests/unit/test_time_slices_LIBRARIES := base
-tests/unit/test_time_slices_LDLIBS    := -lcmocka -levent_core
+tests/unit/test_time_slices_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_tool_access
-tests/unit/test_tool_access_SOURCES   := tests/unit/test_tool_access.c fs/tool/tool_access.c
-tests/unit/test_tool_access_LIBRARIES := format base
+tests/unit/test_tool_access_SOURCES   := tests/unit/fs/tool/test_tool_access.c fs/tool/tool_access.c
+tests/unit/test_tool_access_LIBRARIES := fs/probe fs/format base
 tests/unit/test_tool_access_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_block_device
-tests/unit/test_block_device_SOURCES   := tests/unit/test_block_device.c
+tests/unit/test_block_device_SOURCES   := tests/unit/base/test_block_device.c
 tests/unit/test_block_device_LIBRARIES := base
-tests/unit/test_block_device_LDLIBS    := -lcmocka -laio
+tests/unit/test_block_device_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_luns
-tests/unit/test_luns_SOURCES   := tests/unit/test_luns.c
-tests/unit/test_luns_LIBRARIES := format base
-tests/unit/test_luns_LDLIBS    := -lcmocka -laio
+tests/unit/test_luns_SOURCES   := tests/unit/base/test_luns.c
+tests/unit/test_luns_LIBRARIES := fs/probe fs/format base
+tests/unit/test_luns_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_mkfs_geometry
-tests/unit/test_mkfs_geometry_SOURCES   := tests/unit/test_mkfs_geometry.c
-tests/unit/test_mkfs_geometry_LIBRARIES := mkfs_layout format base
+tests/unit/test_mkfs_geometry_SOURCES   := tests/unit/mkfs/test_mkfs_geometry.c
+tests/unit/test_mkfs_geometry_LIBRARIES := mkfs fs/probe fs/format base
 tests/unit/test_mkfs_geometry_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_format_change
-tests/unit/test_format_change_SOURCES   := tests/unit/test_format_change.c
-tests/unit/test_format_change_LIBRARIES := mkfs_layout format base
+tests/unit/test_format_change_SOURCES   := tests/unit/fs/format/test_format_change.c
+tests/unit/test_format_change_LIBRARIES := mkfs fs/probe fs/format base
 tests/unit/test_format_change_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_cluster_lock
-tests/unit/test_cluster_lock_SOURCES   := tests/unit/test_cluster_lock.c $(LOCK_TABLE) fs/locks/dlm_service.c
-tests/unit/test_cluster_lock_LIBRARIES := dlm base
+tests/unit/test_cluster_lock_SOURCES   := tests/unit/fs/locks/test_cluster_lock.c
+tests/unit/test_cluster_lock_LIBRARIES := fs/locks dlm base
 tests/unit/test_cluster_lock_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_mkfs_layout
-tests/unit/test_mkfs_layout_SOURCES   := tests/unit/test_mkfs_layout.c tests/lib/sparse_device.c
-tests/unit/test_mkfs_layout_LIBRARIES := mkfs_layout fs_structures journal format base
+tests/unit/test_mkfs_layout_SOURCES   := tests/unit/mkfs/test_mkfs_layout.c tests/lib/sparse_device.c
+tests/unit/test_mkfs_layout_LIBRARIES := mkfs fs journal base
 tests/unit/test_mkfs_layout_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_journal_pure
-tests/unit/test_journal_pure_SOURCES   := tests/unit/test_journal_pure.c
+tests/unit/test_journal_pure_SOURCES   := tests/unit/journal/test_journal_pure.c
 tests/unit/test_journal_pure_LIBRARIES := journal base
 tests/unit/test_journal_pure_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_journal
-tests/unit/test_journal_SOURCES   := tests/unit/test_journal.c tests/sim/world.c tests/sim/disk.c \
-                                     tests/sim/disk_pages.c tests/sim/journal_format.c
+tests/unit/test_journal_SOURCES   := tests/unit/journal/test_journal.c tests/sim/lib/world.c tests/sim/lib/disk.c \
+                                     tests/sim/lib/disk_pages.c tests/sim/journal/journal_format.c
 tests/unit/test_journal_LIBRARIES := journal base
 tests/unit/test_journal_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_lease
-tests/unit/test_lease_SOURCES   := tests/unit/test_lease.c
-tests/unit/test_lease_LIBRARIES := dlm base
+tests/unit/test_lease_SOURCES   := tests/unit/fs/cluster/test_lease.c
+tests/unit/test_lease_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_lease_LDLIBS    := -lcmocka
 
 # The FUSE front end on a real mount, over a fake volume.
 FUSE_TESTS := data names gate locks loans resume
 UNIT_TESTS += $(addprefix tests/unit/test_fuse_,$(FUSE_TESTS))
 define fuse_test
-tests/unit/test_fuse_$(1)_SOURCES   := tests/unit/test_fuse_$(1).c tests/unit/fuse_world.c tests/unit/fake_volume.c fs/lanes/pass.c fs/lanes/pass_map.c
-tests/unit/test_fuse_$(1)_LIBRARIES := frontend base
-tests/unit/test_fuse_$(1)_LDLIBS    := -lcmocka -lfuse3 -levent_core
+tests/unit/test_fuse_$(1)_SOURCES   := tests/unit/fs/fuse/test_fuse_$(1).c tests/unit/fs/fuse/fuse_world.c tests/unit/fs/fake_volume.c
+tests/unit/test_fuse_$(1)_LIBRARIES := fs base
+tests/unit/test_fuse_$(1)_LDLIBS    := -lcmocka
 endef
 $(foreach test,$(FUSE_TESTS),$(eval $(call fuse_test,$(test))))
 
 UNIT_TESTS += tests/unit/test_membership_merge
-tests/unit/test_membership_merge_SOURCES   := tests/unit/test_membership_merge.c tests/sim/merge_rivals.c
-tests/unit/test_membership_merge_LIBRARIES := dlm format base
+tests/unit/test_membership_merge_SOURCES   := tests/unit/fs/cluster/test_membership_merge.c tests/sim/membership/merge_rivals.c
+tests/unit/test_membership_merge_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_membership_merge_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_fuse_dialect
-tests/unit/test_fuse_dialect_SOURCES   := tests/unit/test_fuse_dialect.c
-tests/unit/test_fuse_dialect_LIBRARIES := frontend base
+tests/unit/test_fuse_dialect_SOURCES   := tests/unit/fs/fuse/test_fuse_dialect.c
+tests/unit/test_fuse_dialect_LIBRARIES := fs base
 tests/unit/test_fuse_dialect_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_device_timeouts
-tests/unit/test_device_timeouts_SOURCES   := tests/unit/test_device_timeouts.c
+tests/unit/test_device_timeouts_SOURCES   := tests/unit/base/test_device_timeouts.c
 tests/unit/test_device_timeouts_LIBRARIES := base
 tests/unit/test_device_timeouts_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_io_retry
-tests/unit/test_io_retry_SOURCES   := tests/unit/test_io_retry.c fs/volume/io_retry.c
+tests/unit/test_io_retry_SOURCES   := tests/unit/fs/volume/test_io_retry.c fs/volume/io_retry.c
 tests/unit/test_io_retry_LIBRARIES := base
 tests/unit/test_io_retry_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_write_barrier
-tests/unit/test_write_barrier_SOURCES   := tests/unit/test_write_barrier.c fs/daemon/write_barrier.c
+tests/unit/test_write_barrier_SOURCES   := tests/unit/fs/daemon/test_write_barrier.c fs/daemon/write_barrier.c
 tests/unit/test_write_barrier_LIBRARIES := base
-tests/unit/test_write_barrier_LDLIBS    := -lcmocka -levent_core
+tests/unit/test_write_barrier_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_gated_device
-tests/unit/test_gated_device_SOURCES   := tests/unit/test_gated_device.c
-tests/unit/test_gated_device_LIBRARIES := fs_core base
-tests/unit/test_gated_device_LDLIBS    := -lcmocka -levent_core
+tests/unit/test_gated_device_SOURCES   := tests/unit/fs/volume/test_gated_device.c
+tests/unit/test_gated_device_LIBRARIES := fs base
+tests/unit/test_gated_device_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_guard_helpers
-tests/unit/test_guard_helpers_SOURCES   := tests/unit/test_guard_helpers.c
-tests/unit/test_guard_helpers_LIBRARIES := frontend dlm base
+tests/unit/test_guard_helpers_SOURCES   := tests/unit/fs/guard/test_guard_helpers.c
+tests/unit/test_guard_helpers_LIBRARIES := fs dlm base
 tests/unit/test_guard_helpers_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_guard_rules
-tests/unit/test_guard_rules_SOURCES   := tests/unit/test_guard_rules.c
-tests/unit/test_guard_rules_LIBRARIES := frontend base
+tests/unit/test_guard_rules_SOURCES   := tests/unit/fs/guard/test_guard_rules.c
+tests/unit/test_guard_rules_LIBRARIES := fs base
 tests/unit/test_guard_rules_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_mount_options
-tests/unit/test_mount_options_SOURCES   := tests/unit/test_mount_options.c
-tests/unit/test_mount_options_LIBRARIES := frontend base
+tests/unit/test_mount_options_SOURCES   := tests/unit/fs/protocol/test_mount_options.c
+tests/unit/test_mount_options_LIBRARIES := fs base
 tests/unit/test_mount_options_LDLIBS    := -lcmocka
 
 # The lock core and its sessions.
 UNIT_TESTS += tests/unit/test_dlm_core
-tests/unit/test_dlm_core_SOURCES   := tests/unit/test_dlm_core.c tests/unit/test_dlm_cluster.c
-tests/unit/test_dlm_core_LIBRARIES := dlm base
+tests/unit/test_dlm_core_SOURCES   := tests/unit/dlm/test_dlm_core.c tests/unit/dlm/test_dlm_cluster.c
+tests/unit/test_dlm_core_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_core_LDLIBS    := -lcmocka -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 
 UNIT_TESTS += tests/unit/test_dlm_recovery
-tests/unit/test_dlm_recovery_SOURCES   := tests/unit/test_dlm_recovery.c tests/unit/test_dlm_cluster.c
-tests/unit/test_dlm_recovery_LIBRARIES := dlm base
+tests/unit/test_dlm_recovery_SOURCES   := tests/unit/dlm/test_dlm_recovery.c tests/unit/dlm/test_dlm_cluster.c
+tests/unit/test_dlm_recovery_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_recovery_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_dlm_traces
-tests/unit/test_dlm_traces_SOURCES   := tests/unit/test_dlm_traces.c tests/unit/test_dlm_cluster.c
-tests/unit/test_dlm_traces_LIBRARIES := dlm base
+tests/unit/test_dlm_traces_SOURCES   := tests/unit/dlm/test_dlm_traces.c tests/unit/dlm/test_dlm_cluster.c
+tests/unit/test_dlm_traces_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_traces_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_dlm_table
-tests/unit/test_dlm_table_SOURCES   := tests/unit/test_dlm_table.c
-tests/unit/test_dlm_table_LIBRARIES := dlm base
+tests/unit/test_dlm_table_SOURCES   := tests/unit/dlm/test_dlm_table.c
+tests/unit/test_dlm_table_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_table_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_dlm_service
-tests/unit/test_dlm_service_SOURCES   := tests/unit/test_dlm_service.c fs/locks/dlm_service.c
-tests/unit/test_dlm_service_LIBRARIES := dlm base
+tests/unit/test_dlm_service_SOURCES   := tests/unit/fs/locks/test_dlm_service.c fs/locks/dlm_service.c
+tests/unit/test_dlm_service_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_service_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_dlm_shadow
-tests/unit/test_dlm_shadow_SOURCES   := tests/unit/test_dlm_shadow.c tests/unit/test_dlm_cluster.c
-tests/unit/test_dlm_shadow_LIBRARIES := dlm base
+tests/unit/test_dlm_shadow_SOURCES   := tests/unit/dlm/test_dlm_shadow.c tests/unit/dlm/test_dlm_cluster.c
+tests/unit/test_dlm_shadow_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_shadow_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_dlm_ranges
-tests/unit/test_dlm_ranges_SOURCES   := tests/unit/test_dlm_ranges.c tests/unit/test_dlm_cluster.c
-tests/unit/test_dlm_ranges_LIBRARIES := dlm base
+tests/unit/test_dlm_ranges_SOURCES   := tests/unit/dlm/test_dlm_ranges.c tests/unit/dlm/test_dlm_cluster.c
+tests/unit/test_dlm_ranges_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_ranges_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_dlm_message
-tests/unit/test_dlm_message_SOURCES   := tests/unit/test_dlm_message.c tests/unit/test_dlm_cluster.c
-tests/unit/test_dlm_message_LIBRARIES := dlm base
+tests/unit/test_dlm_message_SOURCES   := tests/unit/dlm/test_dlm_message.c tests/unit/dlm/test_dlm_cluster.c
+tests/unit/test_dlm_message_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_message_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_dlm_session
-tests/unit/test_dlm_session_SOURCES   := tests/unit/test_dlm_session.c
-tests/unit/test_dlm_session_LIBRARIES := dlm base
+tests/unit/test_dlm_session_SOURCES   := tests/unit/dlm/test_dlm_session.c
+tests/unit/test_dlm_session_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
 tests/unit/test_dlm_session_LDLIBS    := -lcmocka
 
 # What stands in metadata blocks, on a LUN in memory (tests/lib/structure_world.h).
-STRUCTURE_WORLD := tests/lib/structure_world.c tests/lib/memory_device.c $(LOCK_TABLE)
-STRUCTURE_LIBRARIES := fs_structures journal format base
+STRUCTURE_WORLD := tests/lib/structure_world.c tests/lib/memory_device.c
+STRUCTURE_LIBRARIES := fs journal base
 
 UNIT_TESTS += tests/unit/test_tree
-tests/unit/test_tree_SOURCES   := tests/unit/test_tree.c $(STRUCTURE_WORLD)
+tests/unit/test_tree_SOURCES   := tests/unit/fs/tree/test_tree.c $(STRUCTURE_WORLD)
 tests/unit/test_tree_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_tree_LDLIBS    := -lcmocka
 
-ALLOCATOR_MODEL := tests/unit/allocator_model.c $(STRUCTURE_WORLD)
+ALLOCATOR_MODEL := tests/unit/fs/allocator/allocator_model.c $(STRUCTURE_WORLD)
 
 UNIT_TESTS += tests/unit/test_allocator
-tests/unit/test_allocator_SOURCES   := tests/unit/test_allocator.c $(ALLOCATOR_MODEL)
+tests/unit/test_allocator_SOURCES   := tests/unit/fs/allocator/test_allocator.c $(ALLOCATOR_MODEL)
 tests/unit/test_allocator_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_allocator_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_acl
-tests/unit/test_acl_SOURCES   := tests/unit/test_acl.c
-tests/unit/test_acl_LIBRARIES := format base
+tests/unit/test_acl_SOURCES   := tests/unit/fs/format/test_acl.c
+tests/unit/test_acl_LIBRARIES := fs/probe fs/format base
 tests/unit/test_acl_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_allocator_full
-tests/unit/test_allocator_full_SOURCES   := tests/unit/test_allocator_full.c $(ALLOCATOR_MODEL)
+tests/unit/test_allocator_full_SOURCES   := tests/unit/fs/allocator/test_allocator_full.c $(ALLOCATOR_MODEL)
 tests/unit/test_allocator_full_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_allocator_full_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_allocator_locks
-tests/unit/test_allocator_locks_SOURCES   := tests/unit/test_allocator_locks.c $(ALLOCATOR_MODEL)
+tests/unit/test_allocator_locks_SOURCES   := tests/unit/fs/allocator/test_allocator_locks.c $(ALLOCATOR_MODEL)
 tests/unit/test_allocator_locks_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_allocator_locks_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_allocator_bad_input
-tests/unit/test_allocator_bad_input_SOURCES   := tests/unit/test_allocator_bad_input.c $(ALLOCATOR_MODEL)
+tests/unit/test_allocator_bad_input_SOURCES   := tests/unit/fs/allocator/test_allocator_bad_input.c $(ALLOCATOR_MODEL)
 tests/unit/test_allocator_bad_input_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_allocator_bad_input_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_extent_map
-tests/unit/test_extent_map_SOURCES   := tests/unit/test_extent_map.c $(STRUCTURE_WORLD)
+tests/unit/test_extent_map_SOURCES   := tests/unit/fs/structures/test_extent_map.c $(STRUCTURE_WORLD)
 tests/unit/test_extent_map_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_extent_map_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_control
-tests/unit/test_control_SOURCES   := tests/unit/test_control.c
-tests/unit/test_control_LIBRARIES := frontend base
-tests/unit/test_control_LDLIBS    := -lcmocka -ljson-c -levent_core
+tests/unit/test_control_SOURCES   := tests/unit/fs/control/test_control.c
+tests/unit/test_control_LIBRARIES := fs base
+tests/unit/test_control_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_daemon_files
-tests/unit/test_daemon_files_SOURCES   := tests/unit/test_daemon_files.c
-tests/unit/test_daemon_files_LIBRARIES := frontend format base
+tests/unit/test_daemon_files_SOURCES   := tests/unit/fs/protocol/test_daemon_files.c
+tests/unit/test_daemon_files_LIBRARIES := fs base
 tests/unit/test_daemon_files_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_directory
-tests/unit/test_directory_SOURCES   := tests/unit/test_directory.c $(STRUCTURE_WORLD)
+tests/unit/test_directory_SOURCES   := tests/unit/fs/structures/test_directory.c $(STRUCTURE_WORLD)
 tests/unit/test_directory_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_directory_LDLIBS    := -lcmocka -Wl,--wrap=siphash24
 
 UNIT_TESTS += tests/unit/test_xattr
-tests/unit/test_xattr_SOURCES   := tests/unit/test_xattr.c $(STRUCTURE_WORLD)
+tests/unit/test_xattr_SOURCES   := tests/unit/fs/structures/test_xattr.c $(STRUCTURE_WORLD)
 tests/unit/test_xattr_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_xattr_LDLIBS    := -lcmocka -Wl,--wrap=siphash24
 
 UNIT_TESTS += tests/unit/test_cache
-tests/unit/test_cache_SOURCES   := tests/unit/test_cache.c $(STRUCTURE_WORLD)
+tests/unit/test_cache_SOURCES   := tests/unit/fs/cache/test_cache.c $(STRUCTURE_WORLD)
 tests/unit/test_cache_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_cache_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_transport
-tests/unit/test_transport_SOURCES   := tests/unit/test_transport.c
-tests/unit/test_transport_LIBRARIES := dlm base
-tests/unit/test_transport_LDLIBS    := -lcmocka -levent_core -lssl -lcrypto
+tests/unit/test_transport_SOURCES   := tests/unit/dlm/test_transport.c
+tests/unit/test_transport_LIBRARIES := fs/cluster/membership fs/cluster/fencing dlm base
+tests/unit/test_transport_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_format_document
-tests/unit/test_format_document_SOURCES   := tests/unit/test_format_document.c
-tests/unit/test_format_document_LIBRARIES := format base
+tests/unit/test_format_document_SOURCES   := tests/unit/fs/format/test_format_document.c
+tests/unit/test_format_document_LIBRARIES := fs/probe fs/format base
 tests/unit/test_format_document_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_format_decode
-tests/unit/test_format_decode_SOURCES   := tests/unit/test_format_decode.c
-tests/unit/test_format_decode_LIBRARIES := format base
+tests/unit/test_format_decode_SOURCES   := tests/unit/fs/format/test_format_decode.c
+tests/unit/test_format_decode_LIBRARIES := fs/probe fs/format base
 tests/unit/test_format_decode_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_pass
-tests/unit/test_pass_SOURCES   := tests/unit/test_pass.c
-tests/unit/test_pass_LIBRARIES := fs_operations base
+tests/unit/test_pass_SOURCES   := tests/unit/fs/lanes/test_pass.c
+tests/unit/test_pass_LIBRARIES := fs base
 tests/unit/test_pass_LDLIBS    := -lcmocka
 
 # Operations of one node on a simulated disk.
-OPERATION_WORLD := tests/unit/operation_world.c tests/sim/ring2_fsck.c tests/sim/ring2_interrupt.c \
-                   tests/sim/ring2_node.c tests/sim/disk.c tests/sim/disk_pages.c tests/sim/world.c
-OPERATION_LIBRARIES := fsck_check fs_core fs_operations fs_core fs_structures journal dlm \
-                       mkfs_layout format base
+OPERATION_WORLD := tests/unit/fs/operation_world.c tests/sim/node/ring2_fsck.c tests/sim/node/ring2_interrupt.c \
+                   tests/sim/node/ring2_node.c tests/sim/lib/disk.c tests/sim/lib/disk_pages.c tests/sim/lib/world.c
+OPERATION_LIBRARIES := mkfs fsck fs dlm journal base
 
 UNIT_TESTS += tests/unit/test_operation_names
-tests/unit/test_operation_names_SOURCES   := tests/unit/test_operation_names.c $(OPERATION_WORLD)
+tests/unit/test_operation_names_SOURCES   := tests/unit/fs/operations/test_operation_names.c $(OPERATION_WORLD)
 tests/unit/test_operation_names_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_names_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_operation_damage
-tests/unit/test_operation_damage_SOURCES   := tests/unit/test_operation_damage.c $(OPERATION_WORLD)
+tests/unit/test_operation_damage_SOURCES   := tests/unit/fs/operations/test_operation_damage.c $(OPERATION_WORLD)
 tests/unit/test_operation_damage_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_damage_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_fsck_rounds
-tests/unit/test_fsck_rounds_SOURCES   := tests/unit/test_fsck_rounds.c $(OPERATION_WORLD)
+tests/unit/test_fsck_rounds_SOURCES   := tests/unit/fsck/test_fsck_rounds.c $(OPERATION_WORLD)
 tests/unit/test_fsck_rounds_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_fsck_rounds_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_chunk_cache
-tests/unit/test_chunk_cache_SOURCES   := tests/unit/test_chunk_cache.c
-tests/unit/test_chunk_cache_LIBRARIES := fsck_check format base
+tests/unit/test_chunk_cache_SOURCES   := tests/unit/fs/check/test_chunk_cache.c
+tests/unit/test_chunk_cache_LIBRARIES := fsck fs base
 tests/unit/test_chunk_cache_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_scrub
-tests/unit/test_scrub_SOURCES   := tests/unit/test_scrub.c tests/sim/scrub_races.c $(OPERATION_WORLD)
+tests/unit/test_scrub_SOURCES   := tests/unit/fs/check/test_scrub.c tests/sim/node/scrub_races.c $(OPERATION_WORLD)
 tests/unit/test_scrub_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_scrub_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_operation_unnamed
-tests/unit/test_operation_unnamed_SOURCES   := tests/unit/test_operation_unnamed.c $(OPERATION_WORLD)
+tests/unit/test_operation_unnamed_SOURCES   := tests/unit/fs/operations/test_operation_unnamed.c $(OPERATION_WORLD)
 tests/unit/test_operation_unnamed_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_unnamed_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_operation_clone
-tests/unit/test_operation_clone_SOURCES   := tests/unit/test_operation_clone.c $(OPERATION_WORLD)
+tests/unit/test_operation_clone_SOURCES   := tests/unit/fs/operations/test_operation_clone.c $(OPERATION_WORLD)
 tests/unit/test_operation_clone_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_clone_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_freeze
-tests/unit/test_freeze_SOURCES   := tests/unit/test_freeze.c $(OPERATION_WORLD)
+tests/unit/test_freeze_SOURCES   := tests/unit/fs/locks/test_freeze.c $(OPERATION_WORLD)
 tests/unit/test_freeze_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_freeze_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_new_lun
-tests/unit/test_new_lun_SOURCES   := tests/unit/test_new_lun.c $(OPERATION_WORLD)
+tests/unit/test_new_lun_SOURCES   := tests/unit/fs/admin/test_new_lun.c $(OPERATION_WORLD)
 tests/unit/test_new_lun_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_new_lun_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_operation_project
-tests/unit/test_operation_project_SOURCES   := tests/unit/test_operation_project.c $(OPERATION_WORLD)
+tests/unit/test_operation_project_SOURCES   := tests/unit/fs/operations/test_operation_project.c $(OPERATION_WORLD)
 tests/unit/test_operation_project_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_project_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_operation_protection
-tests/unit/test_operation_protection_SOURCES   := tests/unit/test_operation_protection.c $(OPERATION_WORLD)
+tests/unit/test_operation_protection_SOURCES   := tests/unit/fs/operations/test_operation_protection.c $(OPERATION_WORLD)
 tests/unit/test_operation_protection_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_protection_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_create_ahead
-tests/unit/test_create_ahead_SOURCES   := tests/unit/test_create_ahead.c tests/unit/silent_masters.c \
+tests/unit/test_create_ahead_SOURCES   := tests/unit/fs/operations/test_create_ahead.c tests/unit/fs/silent_masters.c \
                                           $(OPERATION_WORLD)
 tests/unit/test_create_ahead_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_create_ahead_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_interrupt
-tests/unit/test_interrupt_SOURCES   := tests/unit/test_interrupt.c tests/unit/silent_masters.c \
+tests/unit/test_interrupt_SOURCES   := tests/unit/fs/locks/test_interrupt.c tests/unit/fs/silent_masters.c \
                                        $(OPERATION_WORLD)
 tests/unit/test_interrupt_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_interrupt_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_operation_files
-tests/unit/test_operation_files_SOURCES   := tests/unit/test_operation_files.c $(OPERATION_WORLD)
+tests/unit/test_operation_files_SOURCES   := tests/unit/fs/operations/test_operation_files.c $(OPERATION_WORLD)
 tests/unit/test_operation_files_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_files_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_claim
-tests/unit/test_claim_SOURCES   := tests/unit/test_claim.c tests/lib/sparse_device.c
-tests/unit/test_claim_LIBRARIES := mkfs_layout dlm format base
+tests/unit/test_claim_SOURCES   := tests/unit/fs/cluster/test_claim.c tests/lib/sparse_device.c
+tests/unit/test_claim_LIBRARIES := mkfs fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_claim_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_slot_takeover
-tests/unit/test_slot_takeover_SOURCES   := tests/unit/test_slot_takeover.c fs/cluster/slot_takeover.c fs/volume/slots.c \
+tests/unit/test_slot_takeover_SOURCES   := tests/unit/fs/cluster/test_slot_takeover.c fs/cluster/slot_takeover.c fs/admin/slots.c \
                                            tests/lib/sparse_device.c
-tests/unit/test_slot_takeover_LIBRARIES := mkfs_layout dlm format base
+tests/unit/test_slot_takeover_LIBRARIES := mkfs fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_slot_takeover_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_claim_rivals
-tests/unit/test_claim_rivals_SOURCES   := tests/unit/test_claim_rivals.c $(CLAIM_RIVALS_SOURCES)
-tests/unit/test_claim_rivals_LIBRARIES := mkfs_layout dlm format base
+tests/unit/test_claim_rivals_SOURCES   := tests/unit/fs/cluster/test_claim_rivals.c $(CLAIM_RIVALS_SOURCES)
+tests/unit/test_claim_rivals_LIBRARIES := mkfs fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_claim_rivals_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_cluster_watch
-tests/unit/test_cluster_watch_SOURCES   := tests/unit/test_cluster_watch.c fs/cluster/cluster_watch.c fs/cluster/cluster_stall.c dlm/lease.c
+tests/unit/test_cluster_watch_SOURCES   := tests/unit/fs/cluster/test_cluster_watch.c fs/cluster/cluster_watch.c fs/cluster/cluster_stall.c fs/cluster/fencing/lease.c
 tests/unit/test_cluster_watch_LIBRARIES := base
 tests/unit/test_cluster_watch_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_cluster_strangers
-tests/unit/test_cluster_strangers_SOURCES   := tests/unit/test_cluster_strangers.c fs/cluster/cluster_strangers.c
+tests/unit/test_cluster_strangers_SOURCES   := tests/unit/fs/cluster/test_cluster_strangers.c fs/cluster/cluster_strangers.c
 tests/unit/test_cluster_strangers_LIBRARIES := base
 tests/unit/test_cluster_strangers_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_recovery
-tests/unit/test_recovery_SOURCES   := tests/unit/test_recovery.c fs/cluster/recovery.c tests/sim/world.c
+tests/unit/test_recovery_SOURCES   := tests/unit/fs/cluster/test_recovery.c fs/cluster/recovery.c tests/sim/lib/world.c
 tests/unit/test_recovery_LIBRARIES := base
 tests/unit/test_recovery_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_io_buffers
-tests/unit/test_io_buffers_SOURCES   := tests/unit/test_io_buffers.c fs/lanes/pass.c fs/lanes/pass_map.c
-tests/unit/test_io_buffers_LIBRARIES := frontend base
+tests/unit/test_io_buffers_SOURCES   := tests/unit/fs/lanes/test_io_buffers.c
+tests/unit/test_io_buffers_LIBRARIES := fs base
 tests/unit/test_io_buffers_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_reservation
-tests/unit/test_reservation_SOURCES   := tests/unit/test_reservation.c tests/sim/reservations.c
+tests/unit/test_reservation_SOURCES   := tests/unit/base/test_reservation.c tests/sim/lib/reservations.c
 tests/unit/test_reservation_LIBRARIES := base
 tests/unit/test_reservation_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
 UNIT_TESTS += tests/unit/test_cluster_keys
-tests/unit/test_cluster_keys_SOURCES   := tests/unit/test_cluster_keys.c fs/cluster/cluster_keys.c \
-                                         fs/cluster/cluster_reservation.c tests/sim/reservations.c
+tests/unit/test_cluster_keys_SOURCES   := tests/unit/fs/cluster/test_cluster_keys.c fs/cluster/cluster_keys.c \
+                                         fs/cluster/cluster_reservation.c tests/sim/lib/reservations.c
 tests/unit/test_cluster_keys_LIBRARIES := base
 tests/unit/test_cluster_keys_LDLIBS    := -lcmocka -Wl,--wrap=environment_sleep,--wrap=block_device_read
 
 UNIT_TESTS += tests/unit/test_fence
-tests/unit/test_fence_SOURCES   := tests/unit/test_fence.c dlm/fence.c dlm/fence_command.c dlm/fence_lease.c \
-                                  dlm/fence_reservation.c
+tests/unit/test_fence_SOURCES   := tests/unit/fs/cluster/test_fence.c fs/cluster/fencing/fence.c fs/cluster/fencing/fence_command.c fs/cluster/fencing/fence_lease.c \
+                                  fs/cluster/fencing/fence_reservation.c
 tests/unit/test_fence_LIBRARIES := base
 tests/unit/test_fence_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_membership
-tests/unit/test_membership_SOURCES   := tests/unit/test_membership.c
-tests/unit/test_membership_LIBRARIES := dlm format base
+tests/unit/test_membership_SOURCES   := tests/unit/fs/cluster/test_membership.c
+tests/unit/test_membership_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_membership_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_heartbeat_machine
-tests/unit/test_heartbeat_machine_SOURCES   := tests/unit/test_heartbeat_machine.c
-tests/unit/test_heartbeat_machine_LIBRARIES := dlm format base
+tests/unit/test_heartbeat_machine_SOURCES   := tests/unit/fs/cluster/test_heartbeat_machine.c
+tests/unit/test_heartbeat_machine_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_heartbeat_machine_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_fsck_progress
-tests/unit/test_fsck_progress_SOURCES   := tests/unit/test_fsck_progress.c
-tests/unit/test_fsck_progress_LIBRARIES := fsck_check base
+tests/unit/test_fsck_progress_SOURCES   := tests/unit/fs/check/test_fsck_progress.c
+tests/unit/test_fsck_progress_LIBRARIES := fsck fs base
 tests/unit/test_fsck_progress_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_fsck_access_lists
-tests/unit/test_fsck_access_lists_SOURCES   := tests/unit/test_fsck_access_lists.c
-tests/unit/test_fsck_access_lists_LIBRARIES := fsck_check format base
+tests/unit/test_fsck_access_lists_SOURCES   := tests/unit/fsck/test_fsck_access_lists.c
+tests/unit/test_fsck_access_lists_LIBRARIES := fsck fs base
 tests/unit/test_fsck_access_lists_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_image
-tests/unit/test_image_SOURCES   := tests/unit/test_image.c
-tests/unit/test_image_LIBRARIES := fsck_image format base
+tests/unit/test_image_SOURCES   := tests/unit/fs/check/test_image.c
+tests/unit/test_image_LIBRARIES := fs base
 tests/unit/test_image_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_found_volume
-tests/unit/test_found_volume_SOURCES   := tests/unit/test_found_volume.c
-tests/unit/test_found_volume_LIBRARIES := fsck_check format base
+tests/unit/test_found_volume_SOURCES   := tests/unit/fsck/test_found_volume.c
+tests/unit/test_found_volume_LIBRARIES := fsck fs base
 tests/unit/test_found_volume_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_flipped_bit
-tests/unit/test_flipped_bit_SOURCES   := tests/unit/test_flipped_bit.c
-tests/unit/test_flipped_bit_LIBRARIES := fsck_check format base
+tests/unit/test_flipped_bit_SOURCES   := tests/unit/fs/check/test_flipped_bit.c
+tests/unit/test_flipped_bit_LIBRARIES := fsck fs base
 tests/unit/test_flipped_bit_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_sandbox
-tests/unit/test_sandbox_SOURCES   := tests/unit/test_sandbox.c
-tests/unit/test_sandbox_LIBRARIES := frontend base
-tests/unit/test_sandbox_LDLIBS    := -lseccomp -laio -lcmocka
+tests/unit/test_sandbox_SOURCES   := tests/unit/fs/guard/test_sandbox.c
+tests/unit/test_sandbox_LIBRARIES := fs base
+tests/unit/test_sandbox_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_helper_process
-tests/unit/test_helper_process_SOURCES   := tests/unit/test_helper_process.c
-tests/unit/test_helper_process_LIBRARIES := frontend dlm format base
+tests/unit/test_helper_process_SOURCES   := tests/unit/fs/guard/test_helper_process.c
+tests/unit/test_helper_process_LIBRARIES := fs dlm base
 tests/unit/test_helper_process_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_format_quota
-tests/unit/test_format_quota_SOURCES   := tests/unit/test_format_quota.c
-tests/unit/test_format_quota_LIBRARIES := format base
+tests/unit/test_format_quota_SOURCES   := tests/unit/fs/format/test_format_quota.c
+tests/unit/test_format_quota_LIBRARIES := fs/probe fs/format base
 tests/unit/test_format_quota_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_space_watch
-tests/unit/test_space_watch_SOURCES   := tests/unit/test_space_watch.c $(OPERATION_WORLD)
+tests/unit/test_space_watch_SOURCES   := tests/unit/fs/admin/test_space_watch.c $(OPERATION_WORLD)
 tests/unit/test_space_watch_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_space_watch_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_quota
-tests/unit/test_quota_SOURCES   := tests/unit/test_quota.c $(OPERATION_WORLD)
+tests/unit/test_quota_SOURCES   := tests/unit/fs/quota/test_quota.c $(OPERATION_WORLD)
 tests/unit/test_quota_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_quota_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_tool_quota
-tests/unit/test_tool_quota_SOURCES   := tests/unit/test_tool_quota.c fs/tool/tool_quota_request.c fs/tool/tool_quota_text.c
+tests/unit/test_tool_quota_SOURCES   := tests/unit/fs/tool/test_tool_quota.c fs/tool/tool_quota_request.c fs/tool/tool_quota_text.c
 tests/unit/test_tool_quota_LIBRARIES := base
 tests/unit/test_tool_quota_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vhd_format
-tests/unit/test_vhd_format_SOURCES   := tests/unit/test_vhd_format.c
+tests/unit/test_vhd_format_SOURCES   := tests/unit/vhd/test_vhd_format.c
 tests/unit/test_vhd_format_LIBRARIES := vhd base
 tests/unit/test_vhd_format_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vhd_source
-tests/unit/test_vhd_source_SOURCES   := tests/unit/test_vhd_source.c
+tests/unit/test_vhd_source_SOURCES   := tests/unit/vhd/test_vhd_source.c
 tests/unit/test_vhd_source_LIBRARIES := vhd base
 tests/unit/test_vhd_source_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vhd_image
-tests/unit/test_vhd_image_SOURCES   := tests/unit/test_vhd_image.c tests/sim/cut_file.c tests/sim/disk_pages.c
+tests/unit/test_vhd_image_SOURCES   := tests/unit/vhd/test_vhd_image.c tests/sim/image/cut_file.c tests/sim/lib/disk_pages.c
 tests/unit/test_vhd_image_LIBRARIES := vhd base
 tests/unit/test_vhd_image_LDLIBS    := -lcmocka
 
 # Exported disks: the daemon's side over a fake volume, the front end of tests/vhost.
 UNIT_TESTS += tests/unit/test_export
-tests/unit/test_export_SOURCES   := tests/unit/test_export.c tests/unit/fake_volume.c tests/vhost/front.c fs/lanes/pass.c fs/lanes/pass_map.c
-tests/unit/test_export_LIBRARIES := frontend vhd format base
-tests/unit/test_export_LDLIBS    := -lcmocka -levent_core -laio -ljson-c
+tests/unit/test_export_SOURCES   := tests/unit/fs/export/test_export.c tests/unit/fs/fake_volume.c tests/vhost/front.c
+tests/unit/test_export_LIBRARIES := fs vhd base
+tests/unit/test_export_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_export_format
-tests/unit/test_export_format_SOURCES   := tests/unit/test_export_format.c
-tests/unit/test_export_format_LIBRARIES := frontend base
+tests/unit/test_export_format_SOURCES   := tests/unit/fs/export/test_export_format.c
+tests/unit/test_export_format_LIBRARIES := fs base
 tests/unit/test_export_format_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_virtio_ring
-tests/unit/test_virtio_ring_SOURCES   := tests/unit/test_virtio_ring.c tests/sim/ring_lives.c
-tests/unit/test_virtio_ring_LIBRARIES := frontend base
+tests/unit/test_virtio_ring_SOURCES   := tests/unit/base/test_virtio_ring.c tests/sim/export/ring_lives.c
+tests/unit/test_virtio_ring_LIBRARIES := fs base
 tests/unit/test_virtio_ring_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_operation_claim
-tests/unit/test_operation_claim_SOURCES   := tests/unit/test_operation_claim.c tests/sim/disk_owners.c tests/sim/guest_lives.c \
+tests/unit/test_operation_claim_SOURCES   := tests/unit/fs/operations/test_operation_claim.c tests/sim/export/disk_owners.c tests/sim/export/guest_lives.c \
                                              $(filter-out tests/unit/%,$(OPERATION_WORLD))
 tests/unit/test_operation_claim_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_claim_LDLIBS    := -lcmocka -lz
 
 UNIT_TESTS += tests/unit/test_reference_counts
-tests/unit/test_reference_counts_SOURCES   := tests/unit/test_reference_counts.c $(STRUCTURE_WORLD)
+tests/unit/test_reference_counts_SOURCES   := tests/unit/fs/allocator/test_reference_counts.c $(STRUCTURE_WORLD)
 tests/unit/test_reference_counts_LIBRARIES := $(STRUCTURE_LIBRARIES)
 tests/unit/test_reference_counts_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_devices
-tests/unit/test_machine_devices_SOURCES   := tests/unit/test_machine_devices.c
-tests/unit/test_machine_devices_LIBRARIES := machine base
+tests/unit/test_machine_devices_SOURCES   := tests/unit/hypervisor/test_machine_devices.c
+tests/unit/test_machine_devices_LIBRARIES := hypervisor base
 tests/unit/test_machine_devices_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_boot
-tests/unit/test_machine_boot_SOURCES   := tests/unit/test_machine_boot.c
-tests/unit/test_machine_boot_LIBRARIES := machine base
+tests/unit/test_machine_boot_SOURCES   := tests/unit/hypervisor/test_machine_boot.c
+tests/unit/test_machine_boot_LIBRARIES := hypervisor base
 tests/unit/test_machine_boot_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_pci
-tests/unit/test_machine_pci_SOURCES   := tests/unit/test_machine_pci.c
-tests/unit/test_machine_pci_LIBRARIES := machine base
+tests/unit/test_machine_pci_SOURCES   := tests/unit/hypervisor/test_machine_pci.c
+tests/unit/test_machine_pci_LIBRARIES := hypervisor base
 tests/unit/test_machine_pci_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_tables
-tests/unit/test_machine_tables_SOURCES   := tests/unit/test_machine_tables.c
-tests/unit/test_machine_tables_LIBRARIES := machine base
+tests/unit/test_machine_tables_SOURCES   := tests/unit/hypervisor/test_machine_tables.c
+tests/unit/test_machine_tables_LIBRARIES := hypervisor base
 tests/unit/test_machine_tables_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_served
-tests/unit/test_machine_served_SOURCES   := tests/unit/test_machine_served.c tests/unit/guest_driver.c
-tests/unit/test_machine_served_LIBRARIES := machine base
+tests/unit/test_machine_served_SOURCES   := tests/unit/hypervisor/test_machine_served.c tests/unit/hypervisor/guest_driver.c
+tests/unit/test_machine_served_LIBRARIES := hypervisor base
 tests/unit/test_machine_served_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_ports
-tests/unit/test_machine_ports_SOURCES   := tests/unit/test_machine_ports.c tests/unit/guest_driver.c
-tests/unit/test_machine_ports_LIBRARIES := machine base
+tests/unit/test_machine_ports_SOURCES   := tests/unit/hypervisor/test_machine_ports.c tests/unit/hypervisor/guest_driver.c
+tests/unit/test_machine_ports_LIBRARIES := hypervisor base
 tests/unit/test_machine_ports_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_slots
-tests/unit/test_machine_slots_SOURCES   := tests/unit/test_machine_slots.c tests/unit/guest_driver.c
-tests/unit/test_machine_slots_LIBRARIES := machine base
+tests/unit/test_machine_slots_SOURCES   := tests/unit/hypervisor/test_machine_slots.c tests/unit/hypervisor/guest_driver.c
+tests/unit/test_machine_slots_LIBRARIES := hypervisor base
 tests/unit/test_machine_slots_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_keeper_devices
-tests/unit/test_keeper_devices_SOURCES   := tests/unit/test_keeper_devices.c \
+tests/unit/test_keeper_devices_SOURCES   := tests/unit/hypervisor/test_keeper_devices.c \
     $(addprefix hypervisor/,vm/card_pool.c keeper/control_socket.c vm/disk_exports.c vm/foreign_disk.c keeper/keeper_devices.c vm/machine_files.c vm/program.c keeper/qmp.c vm/vm.c vm/vm_lock.c vm/vm_parts.c vm/vm_save.c \
       vm/vm_access.c vm/vm_check.c vm/disk_serials.c)
-tests/unit/test_keeper_devices_LIBRARIES := machine base
-tests/unit/test_keeper_devices_LDLIBS    := -lcmocka -levent_core -ljson-c
+tests/unit/test_keeper_devices_LIBRARIES := hypervisor base
+tests/unit/test_keeper_devices_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_bounce
-tests/unit/test_machine_bounce_SOURCES   := tests/unit/test_machine_bounce.c tests/unit/guest_driver.c
-tests/unit/test_machine_bounce_LIBRARIES := machine base
+tests/unit/test_machine_bounce_SOURCES   := tests/unit/hypervisor/test_machine_bounce.c tests/unit/hypervisor/guest_driver.c
+tests/unit/test_machine_bounce_LIBRARIES := hypervisor base
 tests/unit/test_machine_bounce_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vcpu_model
-tests/unit/test_vcpu_model_SOURCES   := tests/unit/test_vcpu_model.c
-tests/unit/test_vcpu_model_LIBRARIES := machine base
+tests/unit/test_vcpu_model_SOURCES   := tests/unit/hypervisor/test_vcpu_model.c
+tests/unit/test_vcpu_model_LIBRARIES := hypervisor base
 tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
 UNIT_TESTS += tests/unit/test_moving
-tests/unit/test_moving_SOURCES   := tests/unit/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_access.c vm/vm_save.c)
-tests/unit/test_moving_LIBRARIES := machine base
-tests/unit/test_moving_LDLIBS    := -lcmocka -ljson-c -lzstd
+tests/unit/test_moving_SOURCES   := tests/unit/hypervisor/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_access.c vm/vm_save.c)
+tests/unit/test_moving_LIBRARIES := hypervisor base
+tests/unit/test_moving_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_foreign_disk
-tests/unit/test_foreign_disk_SOURCES   := tests/unit/test_foreign_disk.c \
+tests/unit/test_foreign_disk_SOURCES   := tests/unit/hypervisor/test_foreign_disk.c \
     $(addprefix hypervisor/,storage/changes.c storage/image_changes.c storage/mirror.c vm/program.c)
-tests/unit/test_foreign_disk_LIBRARIES := frontend vhd base
-tests/unit/test_foreign_disk_LDLIBS    := -lcmocka -ljson-c
+tests/unit/test_foreign_disk_LIBRARIES := fs vhd base
+tests/unit/test_foreign_disk_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_control_socket
-tests/unit/test_control_socket_SOURCES   := tests/unit/test_control_socket.c hypervisor/keeper/control_socket.c hypervisor/keeper/qmp.c
+tests/unit/test_control_socket_SOURCES   := tests/unit/hypervisor/test_control_socket.c hypervisor/keeper/control_socket.c hypervisor/keeper/qmp.c
 tests/unit/test_control_socket_LIBRARIES := base
-tests/unit/test_control_socket_LDLIBS    := -lcmocka -levent_core -ljson-c
+tests/unit/test_control_socket_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_environment
-tests/unit/test_environment_SOURCES   := tests/unit/test_environment.c
+tests/unit/test_environment_SOURCES   := tests/unit/base/test_environment.c
 tests/unit/test_environment_LIBRARIES := base
-tests/unit/test_environment_LDLIBS    := -lcmocka -levent_core
+tests/unit/test_environment_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_lun_table
-tests/unit/test_lun_table_SOURCES   := tests/unit/test_lun_table.c
+tests/unit/test_lun_table_SOURCES   := tests/unit/base/test_lun_table.c
 tests/unit/test_lun_table_LIBRARIES := base
 tests/unit/test_lun_table_LDLIBS    := -lcmocka

@@ -8,10 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/error.h"
-#include "fs/base/random.h"
+#include "base/error.h"
+#include "base/random.h"
 #include "tests/lib/image_states.h"
-#include "vhd/file_posix.h"
+#include "vhd/host/file_posix.h"
 
 enum { BYTES_MAX = 600 << 10 };
 

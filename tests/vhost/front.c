@@ -13,7 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "fs/export/vhost_user.h"
+#include "base/virtio/vhost_user.h"
 
 enum { PAGE = 4096, MESSAGE_BYTES = sizeof(struct vhost_user_header) + VHOST_USER_PAYLOAD_MAX };
 

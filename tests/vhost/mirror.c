@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
 #include "tests/vhost/front.h"
 
 enum { SECTOR = 512, SLICES = 16, BYTES_MAX = 1 << 20 };

@@ -15,8 +15,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/crc32c.h"
-#include "fs/base/random.h"
+#include "base/crc32c.h"
+#include "base/random.h"
 #include "tests/vhost/front.h"
 
 enum { BLOCK = 4096, DEPTH = 32, GONE_MS = 20000, EXIT_GONE = 3 };

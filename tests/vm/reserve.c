@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/reservation_device.h"
+#include "base/block/reservation_device.h"
 
 static int show(const struct reservation_commands *commands)
 {

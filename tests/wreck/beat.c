@@ -8,8 +8,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/error.h"
+#include "base/block/block_device_file.h"
+#include "base/error.h"
 #include "fs/format/format_find.h"
 
 enum { BEAT_MS = 200 };

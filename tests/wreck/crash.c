@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/environment_tool.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "base/runtime/environment_tool.h"
 #include "fs/format/format_fields.h"
 #include "fs/format/journal_format.h"
 #include "tests/wreck/image_device.h"

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 
 #include "fs/format/format_decode.h"
-#include "fsck/tree_build.h"
+#include "fsck/repair/tree_build.h"
 #include "tests/wreck/image.h"
 
 enum { FILES_A_DIRECTORY = 1000, PIECE_BLOCKS = 16384 };

@@ -3,7 +3,7 @@
 // the medium any more.
 #pragma once
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 #include "tests/wreck/image.h"
 
 struct image_device {

@@ -4,7 +4,7 @@
 // have spent some.
 #pragma once
 
-#include "fsck/tree_build.h"
+#include "fsck/repair/tree_build.h"
 #include "tests/wreck/image.h"
 
 // The user, the group and the project of `large`; all else is root's.

@@ -3,7 +3,7 @@
 // there, and at the end its free space is written anew as what was not taken.
 #pragma once
 
-#include "fsck/tree_build.h"
+#include "fsck/repair/tree_build.h"
 #include "tests/wreck/image.h"
 
 struct populator {

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/environment_tool.h"
-#include "fs/base/error.h"
-#include "fs/base/random.h"
-#include "fsck/check.h"
+#include "base/error.h"
+#include "base/random.h"
+#include "base/runtime/environment_tool.h"
+#include "fsck/check_run.h"
 #include "tests/wreck/image_device.h"
 #include "tests/wreck/wrecks.h"
 
@@ -174,8 +174,7 @@ static bool is_safe(const char *name)
     static const char *const safe[] = {
 #define PROBLEM(problem, number, severity, repair, stage, sentence, remedy)                        \
     [PROBLEM_##problem] = PROBLEM_REPAIR_##repair == PROBLEM_REPAIR_SAFE ? #problem : "",
-#include "fsck/check_run.h"
-#include "fsck/problems.def"
+#include "fs/check/problems.def"
 #undef PROBLEM
     };
     for (int i = 0; i < PROBLEM_COUNT; i++) {

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
 #include "tests/wreck/wrecks.h"
 
 static int list(void)

@@ -5,7 +5,7 @@
 #include "tests/wreck/populate.h"
 
 struct wreck {
-    const char *problem; // as in fsck/problems.def
+    const char *problem; // as in fs/check/problems.def
     // Breaks it; returns the block that fsck.lunfs must name.
     uint64_t (*break_it)(struct image *image, const struct places *places);
 };

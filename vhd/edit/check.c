@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/check.h"
+#include "vhd/edit/check.h"
 
 #include <stdarg.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "vhd/edit/space.h"
 #include "vhd/image_private.h"
-#include "vhd/space.h"
 
 enum { COPY_BYTES = 1 << 20 };
 

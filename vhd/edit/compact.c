@@ -5,16 +5,16 @@
 //   zero blocks leave the table ─► flush ─► the last blocks are copied into gaps ─► flush ─► cut
 //   off
 //                                           what they leave behind is not used again
-#include "vhd/compact.h"
+#include "vhd/edit/compact.h"
 
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "vhd/edit/space.h"
 #include "vhd/image_private.h"
-#include "vhd/space.h"
 
 enum { PART_BYTES = 1 << 20, DATA_ALIGNMENT = 4096 };
 

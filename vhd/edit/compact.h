@@ -2,7 +2,7 @@
 // Makes an image's file as small as what its disk holds.
 #pragma once
 
-#include "vhd/copy.h"
+#include "vhd/edit/copy.h"
 
 // Blocks that hold nothing but zeroes are given up, blocks from the end of the file move into the
 // room between others, and the file is cut off behind the last one. The disk reads the same at

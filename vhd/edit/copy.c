@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/copy.h"
+#include "vhd/edit/copy.h"
 
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "vhd/edit/link.h"
+#include "vhd/edit/resize.h"
 #include "vhd/image_private.h"
-#include "vhd/link.h"
-#include "vhd/resize.h"
 #include "vhd/vhdx_items.h"
 
 enum {

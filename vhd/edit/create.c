@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/create.h"
+#include "vhd/edit/create.h"
 
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "vhd/create_private.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "vhd/edit/create_private.h"
 #include "vhd/image_private.h"
 
 static bool is_sector_size(uint32_t bytes)

@@ -3,7 +3,7 @@
 // footer or a block table.
 #pragma once
 
-#include "vhd/link.h"
+#include "vhd/edit/link.h"
 
 struct vhd_create_request {
     enum vhd_format format;

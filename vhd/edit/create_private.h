@@ -2,9 +2,9 @@
 // The formats' halves of vhd_create: the request is complete and has been checked; no flush.
 #pragma once
 
-#include "vhd/create.h"
-#include "vhd/vhd_format.h"
-#include "vhd/vhdx_format.h"
+#include "vhd/edit/create.h"
+#include "vhd/format/vhd_format.h"
+#include "vhd/format/vhdx_format.h"
 
 int vhd_create_vhd(struct vhd_file *file, const struct vhd_create_request *request);
 int vhd_create_vhdx(struct vhd_file *file, const struct vhd_create_request *request);

@@ -2,12 +2,12 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "vhd/create_private.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "vhd/edit/create_private.h"
+#include "vhd/format/parent_path.h"
 #include "vhd/image_private.h"
 #include "vhd/image_uuid.h"
-#include "vhd/parent_path.h"
 
 enum { LOCATOR_BYTES = 1024, TABLE_PART_BYTES = 64 << 10 };
 

@@ -3,14 +3,14 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "vhd/create_private.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "vhd/edit/create_private.h"
+#include "vhd/format/parent_path.h"
+#include "vhd/format/vhdx_locator.h"
 #include "vhd/image_private.h"
-#include "vhd/parent_path.h"
 #include "vhd/vhdx_header.h"
 #include "vhd/vhdx_items.h"
-#include "vhd/vhdx_locator.h"
 
 enum {
     LOG_OFFSET = 1 << 20,

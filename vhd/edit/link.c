@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/link.h"
+#include "vhd/edit/link.h"
 
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "vhd/create_private.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "vhd/edit/create_private.h"
+#include "vhd/edit/space.h"
+#include "vhd/format/parent_path.h"
+#include "vhd/format/vhdx_locator.h"
 #include "vhd/image_private.h"
-#include "vhd/parent_path.h"
-#include "vhd/space.h"
 #include "vhd/vhdx_header.h"
 #include "vhd/vhdx_items.h"
-#include "vhd/vhdx_locator.h"
 
 // --- VHD -------------------------------------------------------------------------------------
 

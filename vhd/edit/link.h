@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a differencing image says of its parent: where it is, and which state of it the image was
-// made from (vhd/chain.h checks it). Each change is there or not after a power cut. The image is
-// open for writing; its parent need not be.
+// made from (vhd/host/chain.h checks it). Each change is there or not after a power cut. The image
+// is open for writing; its parent need not be.
 #pragma once
 
 #include "vhd/vhd.h"

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/rebase.h"
+#include "vhd/edit/rebase.h"
 
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "vhd/image_private.h"
 
 enum { PART_BYTES = 1 << 20 };

@@ -2,8 +2,8 @@
 // Puts a differencing image over another parent.
 #pragma once
 
-#include "vhd/copy.h"
-#include "vhd/link.h"
+#include "vhd/edit/copy.h"
+#include "vhd/edit/link.h"
 
 // The image, open for writing with its old parents, reads the same before and after: what the new
 // parent holds differently becomes its own first. After a power cut it has the old parent or the

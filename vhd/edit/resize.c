@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each step leaves an image of the old or the new size (rule 38). What stands in blocks behind the
 // end goes before the size changes, or it would come back when the disk grows again (rule 33).
-#include "vhd/resize.h"
+#include "vhd/edit/resize.h"
 
 #include <errno.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "vhd/batmap.h"
-#include "vhd/create_private.h"
+#include "vhd/edit/create_private.h"
 #include "vhd/image_private.h"
 #include "vhd/vhdx_header.h"
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/source.h"
+#include "vhd/edit/source.h"
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "vhd/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "vhd/edit/check.h"
 #include "vhd/image_private.h"
 
 struct verification {

@@ -2,8 +2,8 @@
 // What import and convert ask of an open image before they copy it.
 #pragma once
 
-#include "vhd/create.h"
-#include "vhd/partitions.h"
+#include "vhd/edit/create.h"
+#include "vhd/format/partitions.h"
 
 // Refuses a chain in which some image has lost or overlapping blocks. A damaged header whose other
 // copy is good is accepted: no data is affected.

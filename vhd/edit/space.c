@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/space.h"
+#include "vhd/edit/space.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 #include "vhd/image_private.h"
 
 // What the file does not have nobody can use: a log without entries may be placed anywhere.

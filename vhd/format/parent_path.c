@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/parent_path.h"
+#include "vhd/format/parent_path.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 
 // --- UTF-8 -----------------------------------------------------------------------------------
 

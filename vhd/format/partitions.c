@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/partitions.h"
+#include "vhd/format/partitions.h"
 
 #include <string.h>
 
-#include "fs/base/endian.h"
-#include "fs/base/memory.h"
+#include "base/endian.h"
+#include "base/memory.h"
 
 enum {
     MBR_BYTES = 512,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/vhd_format.h"
+#include "vhd/format/vhd_format.h"
 
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 
 // --- checksums -------------------------------------------------------------------------------
 

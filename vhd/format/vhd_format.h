@@ -22,8 +22,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "fs/base/endian.h"
-#include "fs/base/text.h"
+#include "base/endian.h"
+#include "base/text.h"
 
 enum {
     VHD_SECTOR_BYTES = 512,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/vhdx_format.h"
+#include "vhd/format/vhdx_format.h"
 
 #include <string.h>
 
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
+#include "base/crc32c.h"
+#include "base/error.h"
 
 // --- GUIDs -----------------------------------------------------------------------------------
 

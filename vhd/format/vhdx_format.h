@@ -20,8 +20,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "fs/base/endian.h"
-#include "fs/base/text.h"
+#include "base/endian.h"
+#include "base/text.h"
 
 enum {
     VHDX_ALIGNMENT = 1 << 20, // of regions and blocks

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/vhdx_locator.h"
+#include "vhd/format/vhdx_locator.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "vhd/parent_path.h"
+#include "base/error.h"
+#include "vhd/format/parent_path.h"
 
 static const char *const path_keys[VHDX_LOCATOR_PATHS] = {"relative_path", "volume_path",
                                                           "absolute_win32_path"};

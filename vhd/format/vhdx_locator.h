@@ -2,7 +2,7 @@
 // The parent locator of a VHDX: which state of which parent the image was made from, and paths.
 #pragma once
 
-#include "vhd/vhdx_format.h"
+#include "vhd/format/vhdx_format.h"
 
 enum { VHDX_LOCATOR_BYTES_MAX = 256 << 10, VHDX_LOCATOR_PATHS = 3 };
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/vhdx_log_format.h"
+#include "vhd/format/vhdx_log_format.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/crc32c.h"
+#include "base/error.h"
+#include "base/memory.h"
 
 enum { SECTOR = VHDX_LOG_SECTOR_BYTES };
 

@@ -10,7 +10,7 @@
 // are; the descriptor has them.
 #pragma once
 
-#include "vhd/vhdx_format.h"
+#include "vhd/format/vhdx_format.h"
 
 struct vhdx_log_entry_disk {
     char signature[4];       //  0  "loge"

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/chain.h"
+#include "vhd/host/chain.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
+#include "base/error.h"
+#include "base/memory.h"
 #include "vhd/image_private.h"
 
 // --- is it the right one? --------------------------------------------------------------------

@@ -15,7 +15,8 @@
 
 // How files are found. `from` is the file whose folder a path begins in, NULL: the caller's own.
 // With `from` the file must be in the same volume (-EXDEV), open to the owners of the images that
-// lead to it (-EACCES, fs/base/path_owners.h), and in a directory that the opener allows (-EPERM).
+// lead to it (-EACCES, base/host/path_owners.h), and in a directory that the opener allows
+// (-EPERM).
 struct vhd_opener {
     int (*open)(struct vhd_opener *opener, const struct vhd_file *from, const char *path,
                 bool is_writable, struct vhd_file **file);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/file_posix.h"
+#include "vhd/host/file_posix.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,11 +14,11 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/path_walk.h"
-#include "vhd/file_locks.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/host/path_walk.h"
+#include "base/memory.h"
+#include "vhd/host/file_locks.h"
 
 struct posix_file {
     struct vhd_file file; // first

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Image files of the host, through read and write; and where their parents lie: in the same mount.
 // Root opens a path from an image, or through a symbolic link, only if their owners could
-// (fs/base/path_owners.h).
+// (base/host/path_owners.h).
 //
 // Two programs that change one image at once destroy it. QEMU keeps others away with locks of open
 // file descriptions on bytes 100 to 299; these files take part in that, on all nodes of a volume.
 #pragma once
 
-#include "vhd/chain.h"
-#include "vhd/probe.h"
+#include "vhd/host/chain.h"
+#include "vhd/host/probe.h"
 
 enum vhd_posix_flags {
     VHD_POSIX_NO_LOCK = 1, // only looks at what the image says of itself, while others may write

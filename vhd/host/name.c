@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/name.h"
+#include "vhd/host/name.h"
 
 #include <string.h>
 

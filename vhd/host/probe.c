@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/probe.h"
+#include "vhd/host/probe.h"
 
 #include <errno.h>
 #include <string.h>
 #include <strings.h>
 
+#include "vhd/host/name.h"
 #include "vhd/image_private.h"
-#include "vhd/name.h"
 
 enum { HEAD_BYTES = 512 };
 

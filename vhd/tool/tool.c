@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvhd: makes, checks and changes VHD and VHDX images.
-#include "vhd/tool.h"
+#include "vhd/tool/tool.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/error.h"
-#include "fs/base/escape.h"
+#include "base/error.h"
+#include "base/escape.h"
 
 static const struct tool_verb verbs[] = {
     {"create", "FILE SIZE", "makes an empty image", "Ffbs",

@@ -4,12 +4,12 @@
 
 #include <stdbool.h>
 
-#include "fs/base/progress.h"
-#include "fs/base/stop_request.h"
-#include "vhd/copy.h"
-#include "vhd/create.h"
-#include "vhd/file_posix.h"
-#include "vhd/name.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "vhd/edit/copy.h"
+#include "vhd/edit/create.h"
+#include "vhd/host/file_posix.h"
+#include "vhd/host/name.h"
 
 enum tool_exit {
     TOOL_EXIT_OK = 0,

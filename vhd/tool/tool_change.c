@@ -2,10 +2,10 @@
 // The verbs that change one image where it is: resize, compact.
 #include <stdio.h>
 
-#include "fs/base/escape.h"
-#include "vhd/compact.h"
-#include "vhd/resize.h"
-#include "vhd/tool.h"
+#include "base/escape.h"
+#include "vhd/edit/compact.h"
+#include "vhd/edit/resize.h"
+#include "vhd/tool/tool.h"
 
 // "+10G" is added to what the disk has.
 static bool take_size(const char *text, uint64_t old_bytes, uint64_t *bytes)

@@ -2,9 +2,9 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
-#include "fs/base/escape.h"
-#include "vhd/check.h"
-#include "vhd/tool.h"
+#include "base/escape.h"
+#include "vhd/edit/check.h"
+#include "vhd/tool/tool.h"
 
 struct tool_check {
     struct vhd_check check; // first

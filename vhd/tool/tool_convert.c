@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/source.h"
-#include "vhd/tool.h"
+#include "vhd/edit/source.h"
+#include "vhd/tool/tool.h"
 
 static int copy(struct tool_options *options, struct vhd_image *source, struct vhd_image *target)
 {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "vhd/tool.h"
+#include "vhd/tool/tool.h"
 
 int tool_create(struct tool_options *options)
 {

@@ -10,10 +10,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "vhd/tool.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "vhd/tool/tool.h"
 
 const char *tool_format_text(enum vhd_format format)
 {

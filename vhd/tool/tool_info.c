@@ -6,8 +6,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/escape.h"
-#include "vhd/tool.h"
+#include "base/escape.h"
+#include "vhd/tool/tool.h"
 
 static const char *const kinds[] = {"fixed", "dynamic", "differencing"};
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "vhd/tool.h"
+#include "vhd/tool/tool.h"
 
 static const struct option long_options[] = {
     {"from", required_argument, NULL, 'o'},

@@ -5,10 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "vhd/rebase.h"
-#include "vhd/tool.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "vhd/edit/rebase.h"
+#include "vhd/tool/tool.h"
 
 // --- coalesce --------------------------------------------------------------------------------
 

@@ -3,8 +3,8 @@
 // from now on.
 #include <stdlib.h>
 
-#include "fs/base/cleanup.h"
-#include "vhd/tool.h"
+#include "base/cleanup.h"
+#include "vhd/tool/tool.h"
 
 int tool_snapshot(struct tool_options *options)
 {

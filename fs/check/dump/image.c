@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/image.h"
+#include "fs/check/dump/image.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,17 +7,17 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/check.h"
-#include "fs/base/environment_tool.h"
+#include "base/block/block_device_file.h"
+#include "base/check.h"
+#include "base/runtime/environment_tool.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/dump/image_content.h"
+#include "fs/check/flipped_bit.h"
+#include "fs/check/passes/passes.h"
+#include "fs/check/seen_blocks.h"
 #include "fs/format/format_change.h"
 #include "fs/format/spread_copies.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/flipped_bit.h"
-#include "fsck/image_content.h"
-#include "fsck/passes.h"
-#include "fsck/seen_blocks.h"
 #include "journal/header.h"
 
 struct image {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Saves what a bug report needs and nothing else: every metadata block that fsck.lunfs reads, at
 // its own address in a sparse file of the volume's size. So a check of the image finds what a check
-// of the volume finds, however damaged it is. What of a block is left out: fsck/image_content.h.
+// of the volume finds, however damaged it is. What of a block is left out:
+// fs/check/dump/image_content.h.
 #pragma once
 
 #include <stdbool.h>

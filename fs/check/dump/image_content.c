@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/image_content.h"
+#include "fs/check/dump/image_content.h"
 
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/siphash.h"
+#include "base/siphash.h"
 #include "fs/format/format_decode.h"
 
 // Where the tree stands in a block of an inode.

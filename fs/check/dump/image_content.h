@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fsck/image_names.h"
+#include "fs/check/dump/image_names.h"
 
 // An inode and the nodes of its tree; or a slot, a group, the volume.
 struct image_owner {

@@ -2,15 +2,15 @@
 // The hashes from 0 to 2^55 are divided into as many windows as there are places, and names of the
 // right length are drawn until each window has one. Where few names are that short, or a name
 // stays, that comes first, and the windows lie between these anchors.
-#include "fsck/image_names.h"
+#include "fs/check/dump/image_names.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
-#include "fs/base/random.h"
-#include "fs/base/siphash.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/random.h"
+#include "base/siphash.h"
 #include "fs/format/acl.h"
 #include "fs/format/format_decode.h"
 

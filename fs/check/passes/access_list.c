@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/access_list.h"
+#include "fs/check/passes/access_list.h"
 
 #include <string.h>
 #include <sys/stat.h>

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/directory_entries.h"
+#include "fs/check/passes/directory_entries.h"
 
 #include <dirent.h>
 #include <string.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/inode_items.h"
 #include "fs/format/format_text.h"
-#include "fsck/check.h"
-#include "fsck/inode_items.h"
 
 typedef unsigned long long ull;
 

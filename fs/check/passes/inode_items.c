@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/inode_items.h"
+#include "fs/check/passes/inode_items.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fsck/check.h"
-#include "fsck/directory_entries.h"
-#include "fsck/inode_path.h"
-#include "fsck/tree_walk.h"
+#include "base/check.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/directory_entries.h"
+#include "fs/check/passes/inode_path.h"
+#include "fs/check/tree_walk.h"
 
 typedef unsigned long long ull;
 

@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fs/check/passes/access_list.h"
 #include "fs/format/format_decode.h"
-#include "fsck/access_list.h"
 
 struct check;
 struct tree_walk;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/inode_path.h"
+#include "fs/check/passes/inode_path.h"
 
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
 #include "fs/format/format_text.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
 
 enum { DEPTH_MAX = 32 };
 

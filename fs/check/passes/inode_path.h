@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 struct check;
 

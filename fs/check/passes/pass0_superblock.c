@@ -3,10 +3,10 @@
 // the claim block. Leaves the geometry. Who uses the volume is judged in pass 1.
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/passes.h"
 #include "fs/format/lun_table_store.h"
-#include "fsck/check.h"
-#include "fsck/passes.h"
 
 static bool place_is_sound(const struct format_superblock_place *place)
 {

@@ -6,11 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/passes.h"
 #include "fs/format/format_text.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/passes.h"
 #include "journal/header.h"
 
 // --- the blocks of slots ---------------------------------------------------------------------

@@ -4,13 +4,13 @@
 // `space` what is free, reserved, or a node of the groups' own trees.
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/passes.h"
-#include "fsck/tree_walk.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/passes.h"
+#include "fs/check/tree_walk.h"
 
 typedef unsigned long long ull;
 

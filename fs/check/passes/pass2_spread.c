@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Assumes that the groups were read. Compares the spread copies of the superblock with the one in
 // use, and leaves in check->spread_groups the groups in which a copy may be written.
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/passes.h"
 #include "fs/format/spread_copies.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/passes.h"
 
 static bool place_is_unused(struct check *check, uint32_t ag)
 {

@@ -7,18 +7,18 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fsck/block_reader.h"
-#include "fsck/check.h"
-#include "fsck/chunk_cache.h"
-#include "fsck/directory_entries.h"
-#include "fsck/inode_items.h"
-#include "fsck/inode_path.h"
-#include "fsck/passes.h"
-#include "fsck/tree_walk.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/check.h"
+#include "fs/check/chunk_cache.h"
+#include "fs/check/passes/directory_entries.h"
+#include "fs/check/passes/inode_items.h"
+#include "fs/check/passes/inode_path.h"
+#include "fs/check/passes/passes.h"
+#include "fs/check/tree_walk.h"
 
 typedef unsigned long long ull;
 
@@ -296,7 +296,7 @@ static void take_lost_inode(struct check *check, uint64_t block)
     record->seen |= INODE_SEEN_FOUND;
 }
 
-// Of a tree that has lost its way to it: what it holds can be put back (fsck/rebuild.c).
+// Of a tree that has lost its way to it: what it holds can be put back (fsck/repair/rebuild.c).
 static void take_stray_leaf(struct check *check, uint64_t block, uint64_t owner)
 {
     struct tree_block_disk disk;

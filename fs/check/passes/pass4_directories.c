@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Assumes the whole inode table. Compares what each inode says of its place in the tree of
 // directories with what was found: parents, link counts, orphan lists. Reads nothing.
-#include "fsck/check.h"
-#include "fsck/passes.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/passes.h"
 
 typedef unsigned long long ull;
 

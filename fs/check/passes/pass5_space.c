@@ -2,8 +2,8 @@
 // Assumes that all that uses or frees blocks was gathered. Sorts each group's runs and sweeps over
 // them: every block belongs to exactly one, or to as many files that share it as the group says.
 // Leaves the runs sorted, for the repair.
-#include "fsck/check.h"
-#include "fsck/passes.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/passes.h"
 
 typedef unsigned long long ull;
 

@@ -9,12 +9,12 @@
 // Quotas that are off have blocks that must be sound, and sums that mean nothing.
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fsck/check.h"
-#include "fsck/passes.h"
-#include "fsck/quota_blocks.h"
-#include "fsck/tree_walk.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "fs/check/check.h"
+#include "fs/check/passes/passes.h"
+#include "fs/check/quota_blocks.h"
+#include "fs/check/tree_walk.h"
 
 typedef unsigned long long ull;
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/passes.h"
+#include "fs/check/passes/passes.h"
 
 #include <stdlib.h>
 
-#include "fsck/block_reader.h"
+#include "fs/check/block_reader.h"
 
 static void clear_progress(void *context)
 {

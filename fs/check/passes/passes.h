@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The passes of a check (fsck/check.h), and the life of the state that they build.
+// The passes of a check (fs/check/check.h), and the life of the state that they build.
 #pragma once
 
-#include "fsck/check.h"
+#include "fs/check/check.h"
 
 // Around all use of the passes.
 void check_init(struct check *check);

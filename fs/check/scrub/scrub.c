@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fsck/scrub_private.h"
+#include "fs/check/scrub/scrub_private.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
-#include "fsck/block_reader.h"
-#include "fsck/passes.h"
-#include "fsck/quota_blocks.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/passes/passes.h"
+#include "fs/check/quota_blocks.h"
 
 // So that a cancel is not slept over.
 static const uint64_t nap_ns = 200000000;
@@ -410,7 +410,7 @@ void scrub_free(struct scrub *scrub)
     free(scrub);
 }
 
-// The order is what relations need (fsck/scrub_relations.c).
+// The order is what relations need (fs/check/scrub/scrub_relations.c).
 int scrub_run(struct scrub *scrub)
 {
     static int (*const looks[])(struct scrub * scrub) = {

@@ -4,7 +4,7 @@
 // the disk is whole and is all there is; then it is let go. So everything is found that is wrong
 // with an object by itself: a flipped bit in any block of metadata, fields, trees, counts. If all
 // are sound they are compared with each other, as far as they have not changed meanwhile
-// (fsck/scrub_relations.c): links, space that is used twice or lost, quotas.
+// (fs/check/scrub/scrub_relations.c): links, space that is used twice or lost, quotas.
 //
 //   superblocks ─► slots ─► groups ─► quotas ─► directories ─► orphan lists ─► files ─► relations
 //
@@ -22,8 +22,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/check/read_set.h"
 #include "fs/format/format.h"
-#include "fsck/read_set.h"
 
 struct block_device;
 struct environment;

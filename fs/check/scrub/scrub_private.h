@@ -3,8 +3,8 @@
 // objects with each other (scrub_relations.c).
 #pragma once
 
-#include "fsck/check.h"
-#include "fsck/scrub.h"
+#include "fs/check/check.h"
+#include "fs/check/scrub/scrub.h"
 
 // Problems in words, until it is known whether they count.
 struct scrub_lines {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What follows only from many objects together, on a volume that nobody holds still. They were
-// looked at one after the other, and are compared only where a second look (fsck/read_set.h) shows
-// that this is as good as all at one moment:
+// looked at one after the other, and are compared only where a second look (fs/check/read_set.h)
+// shows that this is as good as all at one moment:
 //
 //   first look    groups ─ quotas ─ directories ─ orphan lists ─┬─ files ─┐
 //   second look                                                 │         └─ all but the files
@@ -20,13 +20,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
-#include "fsck/block_reader.h"
-#include "fsck/passes.h"
-#include "fsck/quota_blocks.h"
-#include "fsck/scrub_private.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "fs/check/block_reader.h"
+#include "fs/check/passes/passes.h"
+#include "fs/check/quota_blocks.h"
+#include "fs/check/scrub/scrub_private.h"
 
 enum { INODES_A_BREATH = 4096 };
 

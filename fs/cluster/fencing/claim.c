@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dlm/claim.h"
+#include "fs/cluster/fencing/claim.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/heartbeat_block.h"
-#include "dlm/lease.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/cluster/fencing/heartbeat_block.h"
+#include "fs/cluster/fencing/lease.h"
 #include "fs/format/format_ticket.h"
 
 #define MILLISECOND_NS ((uint64_t)1000000)

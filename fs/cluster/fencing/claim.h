@@ -31,8 +31,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/text.h"
 #include "fs/format/format.h"
 
 struct environment;

@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <time.h>
 
-#include "dlm/claim.h"
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
+#include "fs/cluster/fencing/claim.h"
 
 // --- a plain program -------------------------------------------------------------------------
 

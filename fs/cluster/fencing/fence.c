@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // One attempt a victim; the ways are tried side by side and the first proof ends them all.
-#include "dlm/fence.h"
+#include "fs/cluster/fencing/fence.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
 
-#include "dlm/fence_attempt.h"
-#include "dlm/heartbeat.h"
-#include "fs/base/check.h"
+#include "base/check.h"
+#include "fs/cluster/fencing/fence_attempt.h"
+#include "fs/cluster/fencing/heartbeat.h"
 
 struct fence {
     struct fence_config config;

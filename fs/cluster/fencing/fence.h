@@ -2,28 +2,28 @@
 // Ways to make sure that a node writes no more, strongest first. All that are available start at
 // once, whichever proves it first counts:
 //
-//   reservation  the LUN has removed the victim's key and is drained (fs/base/reservation.h)
+//   reservation  the LUN has removed the victim's key and is drained (base/block/reservation.h)
 //   drained      the guard of a worker that died has its lock (rule 9; membership knows)
 //   command      an external command, run by the guard, says that the node is off
 //   confirmed    an administrator vouches for it: `lunfs fence confirm`
-//   lease        poison note and lease (dlm/lease.h), by the heartbeat thread
+//   lease        poison note and lease (fs/cluster/fencing/lease.h), by the heartbeat thread
 //
 // Where reservations are used, a lease that is over proves nothing: the machine may stand still as
 // a whole, and its clocks with it.
 //
 // The worker never forks (rule 17) and may not ask for reservations: it asks its guard over a
 // socketpair (SOCK_SEQPACKET), one packet a message, fixed size; the guard asks its helper in the
-// same way (fs/daemon/guard_helper.h).
+// same way (fs/guard/guard_helper.h).
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/base/endian.h"
-#include "fs/base/environment.h"
-#include "fs/base/log.h"
-#include "fs/base/text.h"
+#include "base/endian.h"
+#include "base/log.h"
+#include "base/runtime/environment.h"
+#include "base/text.h"
 
 struct heartbeat;
 

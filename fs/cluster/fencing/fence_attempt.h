@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One victim being fenced; what the ways to fence share. Included by dlm/fence*.c alone.
+// One victim being fenced; what the ways to fence share. Included by fence*.c alone.
 //
 // A way to fence has four verbs: begin, end (also half-way), an answer that may prove it, and a
 // line for people.
@@ -7,7 +7,7 @@
 
 #include <sys/queue.h>
 
-#include "dlm/fence.h"
+#include "fs/cluster/fencing/fence.h"
 
 enum fence_reservation_state {
     RESERVATION_IDLE,

@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
-#include "dlm/fence_attempt.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/cluster/fencing/fence_attempt.h"
 
 #define COMMAND_RETRY_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 

@@ -3,9 +3,9 @@
 // reads it, drains and says so, which is the gentlest proof there is.
 #include <string.h>
 
-#include "dlm/fence_attempt.h"
-#include "dlm/heartbeat.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/cluster/fencing/fence_attempt.h"
+#include "fs/cluster/fencing/heartbeat.h"
 
 void fence_lease_begin(struct fence_attempt *attempt)
 {

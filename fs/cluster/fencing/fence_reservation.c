@@ -13,10 +13,10 @@
 #include <errno.h>
 #include <string.h>
 
-#include "dlm/fence_attempt.h"
-#include "dlm/heartbeat.h"
-#include "fs/base/reservation.h"
-#include "fs/base/sabotage.h"
+#include "base/block/reservation.h"
+#include "base/sabotage.h"
+#include "fs/cluster/fencing/fence_attempt.h"
+#include "fs/cluster/fencing/heartbeat.h"
 
 #define RESERVATION_RETRY_NS ((uint64_t)1000 * 1000 * 1000)
 #define RESERVATION_YIELD_NS ((uint64_t)500 * 1000 * 1000)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The machine under a lock, a thread that does its I/O outside of the lock, and posts to the core.
-#include "dlm/heartbeat.h"
+#include "fs/cluster/fencing/heartbeat.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,9 +16,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/environment_event.h"
 
 enum {
     IOPRIO_WHO_THREAD = 1,

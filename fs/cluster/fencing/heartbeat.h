@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "dlm/heartbeat_machine.h"
-#include "fs/base/log.h"
+#include "base/log.h"
+#include "fs/cluster/fencing/heartbeat_machine.h"
 
 struct environment;
 struct heartbeat;

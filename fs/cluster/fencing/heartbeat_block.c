@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dlm/heartbeat_block.h"
+#include "fs/cluster/fencing/heartbeat_block.h"
 
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 
 static void text_put(uint8_t *field, size_t bytes, const char *text)
 {

@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "dlm/lease.h"
+#include "fs/cluster/fencing/lease.h"
 #include "fs/format/format.h"
 
 enum { HEARTBEAT_REASON_BYTES = 128 };

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dlm/heartbeat_machine.h"
+#include "fs/cluster/fencing/heartbeat_machine.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
 
 // What the round is at: one I/O leads to the next.
 enum phase {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the heartbeat does next, pure: it says which one I/O to do, and judges what came of it. The
-// heartbeat's thread (dlm/heartbeat.h) and the simulator run it.
+// heartbeat's thread (fs/cluster/fencing/heartbeat.h) and the simulator run it.
 //
 //   at first: read my mailbox ─► a note for me: ended ─► read my slot's block ─► not FREE: ended
 //
@@ -25,8 +25,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "dlm/heartbeat_block.h"
-#include "dlm/lease.h"
+#include "fs/cluster/fencing/heartbeat_block.h"
+#include "fs/cluster/fencing/lease.h"
 
 enum { HEARTBEAT_SLOTS_MAX = FORMAT_SLOT_COUNT_MAX };
 

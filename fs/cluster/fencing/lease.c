@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dlm/lease.h"
+#include "fs/cluster/fencing/lease.h"
 
 #include <string.h>
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 #include "fs/format/format.h"
 
 struct lease_config lease_config_of(uint64_t lease_ns, uint64_t io_max_ns)

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dlm/membership.h"
+#include "fs/cluster/membership/membership.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/membership_machine.h"
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 // --- effects ---------------------------------------------------------------------------------
 

@@ -6,7 +6,7 @@
 //      ordered messages, ──────────────►│membership├─► views, recovered(node)
 //      wishes and facts of this node    └──────────┘  fence x, replay slot s, suspend, end ...
 //
-// One round makes one view (dlm/membership_round.c draws it):
+// One round makes one view (fs/cluster/membership/membership_round.c draws it):
 //
 //   START   the lowest process, once the ring id of CPG and of quorum agree and it is quorate
 //   SYNC    from everybody: what I know (last view, the dead and how far they are)
@@ -26,7 +26,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 enum {
     MEMBERSHIP_NODES_MAX = 64,

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/membership_corosync.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/cluster/membership/membership_corosync.h"
 
 _Static_assert((int)TRANSPORT_ADDRESSES_MAX == (int)COROSYNC_LINKS_MAX,
                "one address for each link");

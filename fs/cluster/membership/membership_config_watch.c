@@ -16,11 +16,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "dlm/membership_corosync.h"
-#include "fs/base/check.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/runtime/environment_event.h"
+#include "base/text.h"
+#include "fs/cluster/membership/membership_corosync.h"
 
 enum {
     RECONNECT_MS = 500,

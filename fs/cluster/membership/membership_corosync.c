@@ -4,7 +4,7 @@
 //
 // Closing and reopening is done by a thread. These calls wait for corosync's answer, and for 2 s
 // each if corosync ends meanwhile, while the core's thread has I/O to serve (rule 56).
-#include "dlm/membership_corosync.h"
+#include "fs/cluster/membership/membership_corosync.h"
 
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>
@@ -18,10 +18,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dlm/membership_guard_message.h"
-#include "fs/base/check.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/environment_event.h"
+#include "fs/cluster/membership/membership_guard_message.h"
 
 #define RETRY_BUSY_NS    ((uint64_t)5000000)   // corosync answered TRY_AGAIN
 #define RETRY_CONNECT_NS ((uint64_t)200000000) // corosync is gone

@@ -1,20 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // Corosync as the membership machine sees it: CPG (model v1, with totem's ring ids), quorum
 // (model v1, with ring ids), cmap (node list, names, addresses, key file). Callbacks become events
-// of dlm/membership.h; multicasts that corosync cannot take now wait in a queue and go in order.
+// of fs/cluster/membership/membership.h; multicasts that corosync cannot take now wait in a queue
+// and go in order.
 //
 //   group "lunfs-FORMATID"          the workers; views come from here
 //   group "lunfs-FORMATID-guards"   the guards; drained(slot, incarnation) comes from here
 //
-// What the machine relies on, as corosync 3.1 has it, is what tests/sim/totem.c plays.
+// What the machine relies on, as corosync 3.1 has it, is what tests/sim/lib/totem.c plays.
 // All on the core's thread; nothing blocks between corosync_open and corosync_leave.
 #pragma once
 
-#include "dlm/membership.h"
-#include "dlm/transport.h"
-#include "fs/base/corosync_map.h"
-#include "fs/base/environment.h"
-#include "fs/base/log.h"
+#include "base/host/corosync_map.h"
+#include "base/log.h"
+#include "base/runtime/environment.h"
+#include "dlm/transport/transport.h"
+#include "fs/cluster/membership/membership.h"
 
 enum { COROSYNC_NAME_BYTES = 128 };
 

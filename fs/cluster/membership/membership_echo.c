@@ -8,8 +8,8 @@
 //
 // So a node that waits sends ECHO messages to itself through the group, one at a time. The timeout
 // counts only after enough of them have come back. Older versions ignore the message.
-#include "dlm/membership_machine.h"
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 // A working ring returns the required echoes well before the timeout.
 enum { ECHOES_REQUIRED = 8, INTERVALS_PER_TIMEOUT = 10 };

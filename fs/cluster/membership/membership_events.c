@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/membership_machine.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 // --- events from corosync --------------------------------------------------------------------
 

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "dlm/membership_machine.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 // --- on delivery -----------------------------------------------------------------------------
 

@@ -11,8 +11,8 @@
 //
 // The wait ends at once when the heartbeat stops, when the member's guard reports that it has
 // drained, or when any member asks to expel it.
-#include "dlm/membership_machine.h"
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 // Well below the shortest round timeout that another process may use.
 #define START_INTERVAL_NS ((uint64_t)100 * 1000 * 1000)

@@ -6,10 +6,10 @@
 #include <sys/uio.h>
 #include <time.h>
 
-#include "dlm/membership_corosync.h"
-#include "dlm/membership_guard_message.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/cluster/membership/membership_corosync.h"
+#include "fs/cluster/membership/membership_guard_message.h"
 
 #define GUARD_DRAINED_MAGIC 0x44524e55u
 

@@ -4,8 +4,8 @@
 
 #include <corosync/cpg.h>
 
-#include "dlm/membership.h"
-#include "fs/base/endian.h"
+#include "base/endian.h"
+#include "fs/cluster/membership/membership.h"
 
 struct guard_drained_wire {
     le32_t magic;         // 0

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/membership_machine.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 // Members carry the state on, and a founder until it is one. Who only watches does not: if all
 // members are gone, the LUN says what they left behind.

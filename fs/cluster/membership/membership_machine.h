@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Inside the membership machine. Included by dlm/membership*.c alone.
+// Inside the membership machine. Included by membership*.c alone.
 //
 //   membership.c         effects; quorum, suspend and resume; questions
 //   membership_events.c  events in
@@ -16,7 +16,7 @@
 //   membership_message.c bytes      membership_text.c  for people
 #pragma once
 
-#include "dlm/membership_state.h"
+#include "fs/cluster/membership/membership_state.h"
 
 enum { MEMBERSHIP_WISHES_MAX = 256, MEMBERSHIP_EVIDENCE_MAX = 128, MEMBERSHIP_UNSURE_MAX = 8 };
 

@@ -3,8 +3,8 @@
 // same in the same order to the same base.
 #include <string.h>
 
-#include "dlm/membership_state.h"
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_state.h"
 
 static void merge_recovered(struct membership_state *state, const struct membership_state *other)
 {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // One walker writes and reads: each field is named once, so the two directions cannot differ.
-#include "dlm/membership_message.h"
+#include "fs/cluster/membership/membership_message.h"
 
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 
 #define MEMBERSHIP_MAGIC 0x424d4e55u
 enum { MEMBERSHIP_WIRE_VERSION = 1 };

@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "dlm/membership.h"
+#include "fs/cluster/membership/membership.h"
 
 enum membership_message_type {
     MEMBERSHIP_MESSAGE_START = 1, // begins a round

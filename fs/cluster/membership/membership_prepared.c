@@ -20,9 +20,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/membership_machine.h"
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 void membership_prepared_keep(struct membership *self)
 {

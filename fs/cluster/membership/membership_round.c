@@ -17,11 +17,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/membership_machine.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 bool membership_process_is_excluded(const struct membership *self,
                                     struct membership_process process)

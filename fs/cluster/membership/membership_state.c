@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dlm/membership_state.h"
+#include "fs/cluster/membership/membership_state.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
 
 // A ring's number comes before the generations in it: of any two quorate rings the later one has
 // the higher number, so generations of different rings never meet.

@@ -3,7 +3,7 @@
 // puts the same in gets the same out.
 #pragma once
 
-#include "dlm/membership_message.h"
+#include "fs/cluster/membership/membership_message.h"
 
 static inline bool membership_process_equal(struct membership_process a,
                                             struct membership_process b)

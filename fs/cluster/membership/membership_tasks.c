@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "dlm/membership_machine.h"
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 // --- what is under way -----------------------------------------------------------------------
 

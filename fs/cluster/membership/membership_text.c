@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
-#include "dlm/membership_machine.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 static void add_name(struct text *text, const struct membership_words *words, uint32_t node_id)
 {

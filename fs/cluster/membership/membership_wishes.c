@@ -3,9 +3,9 @@
 // until the state shows it.
 #include <string.h>
 
-#include "dlm/membership_machine.h"
-#include "fs/base/check.h"
-#include "fs/base/sabotage.h"
+#include "base/check.h"
+#include "base/sabotage.h"
+#include "fs/cluster/membership/membership_machine.h"
 
 static bool wish_equal(const struct membership_wish *a, const struct membership_wish *b)
 {

@@ -2,7 +2,7 @@
 // Descriptors are watched edge-triggered, so an eventfd is never read: each write to it wakes.
 // Completions are taken from the ring that the kernel shares with us (struct aio_ring), which costs
 // no system call.
-#include "fs/export/export_lane.h"
+#include "fs/export/queue/export_lane.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 enum {
     TRANSFERS_MAX = 1024, // in flight

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A lane for exported disks: a thread with an event loop and asynchronous I/O to the LUN. It knows
-// neither guests nor files (fs/export/export_queue.h does): it wakes when a guest kicks, gives each
-// source of requests its turn, and completes transfers.
+// neither guests nor files (fs/export/queue/export_queue.h does): it wakes when a guest kicks,
+// gives each source of requests its turn, and completes transfers.
 //
 //   one turn:  sleep ─► kicks, posts, completions ─► settle: guests are told
 //                       ─► each active source serves a few requests ─► one io_submit ─► again

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/export_limit.h"
+#include "fs/export/queue/export_limit.h"
 
 static void spend(_Atomic uint64_t *spent_ns, uint64_t now_ns, uint64_t burst_ns, uint64_t cost_ns)
 {

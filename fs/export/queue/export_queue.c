@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/export_queue_private.h"
+#include "fs/export/queue/export_queue_private.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 enum { TURN_REQUESTS = 32, TURN_BYTES = 2 << 20 }; // then the neighbours have theirs
 

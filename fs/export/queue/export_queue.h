@@ -13,12 +13,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/environment_event.h"
-#include "fs/export/export_lane.h"
-#include "fs/export/export_limit.h"
-#include "fs/export/export_space.h"
-#include "fs/export/virtio_block.h"
-#include "fs/export/virtio_ring.h"
+#include "base/runtime/environment_event.h"
+#include "base/virtio/virtio_ring.h"
+#include "fs/export/queue/export_lane.h"
+#include "fs/export/queue/export_limit.h"
+#include "fs/export/queue/export_space.h"
+#include "fs/export/queue/virtio_block.h"
 #include "fs/lanes/lane.h"
 
 struct export_queue;
@@ -66,7 +66,7 @@ struct export_request {
     uint64_t done;  // bytes of earlier steps
     int64_t result; // of this step: bytes, or a negative error; -ENOTCONN: nobody is to answer
 
-    // Without space (fs/export/export_space.h):
+    // Without space (fs/export/queue/export_space.h):
     bool is_waiting;
     TAILQ_ENTRY(export_request) waiting;
     uint64_t refused_free_blocks, refused_until_ns; // the core's: when to try again

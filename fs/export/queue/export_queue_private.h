@@ -2,7 +2,7 @@
 // What export_queue.c and export_request.c share: the queue as its lane sees it.
 #pragma once
 
-#include "fs/export/export_queue.h"
+#include "fs/export/queue/export_queue.h"
 
 enum { EXPORT_PIECES_MAX = 32 }; // extents that one request may touch on the lane
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/lun_map.h"
-#include "fs/export/export_queue_private.h"
+#include "base/block/lun_map.h"
+#include "fs/export/queue/export_queue_private.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/export_space.h"
+#include "fs/export/queue/export_space.h"
 
 #include <errno.h>
 #include <linux/virtio_blk.h>
 #include <time.h>
 
-#include "fs/export/export_queue_private.h"
+#include "fs/export/queue/export_queue_private.h"
 
 // The core looks at the free space so often for one request of each queue.
 static const uint64_t look_again_ns = 500000000;

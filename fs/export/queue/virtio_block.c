@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/virtio_block.h"
+#include "fs/export/queue/virtio_block.h"
 
 #include <linux/virtio_blk.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 
 enum { DISCARD_SECTORS_MAX = 1 << 22 }; // 2 GiB at once: the core does it in one go
 

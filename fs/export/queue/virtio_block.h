@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#include "fs/export/virtio_ring.h"
+#include "base/virtio/virtio_ring.h"
 
 enum {
     VIRTIO_BLOCK_SECTOR_BYTES = 512,

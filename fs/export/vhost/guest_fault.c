@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/guest_fault.h"
+#include "fs/export/vhost/guest_fault.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/vhost_handover.h"
+#include "fs/export/vhost/vhost_handover.h"
 
 #include <errno.h>
 #include <linux/vhost.h>
@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/export/vhost_session.h"
+#include "fs/export/vhost/vhost_session.h"
 
 enum {
     HANDOVER_DESCRIPTORS = 2,

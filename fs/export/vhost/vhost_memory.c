@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/vhost_memory.h"
+#include "fs/export/vhost/vhost_memory.h"
 
 #include <fcntl.h>
 #include <linux/magic.h>
@@ -8,7 +8,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "fs/export/guest_fault.h"
+#include "fs/export/vhost/guest_fault.h"
 
 // What an offset must be a multiple of.
 static uint64_t page_bytes(int descriptor)
@@ -18,7 +18,7 @@ static uint64_t page_bytes(int descriptor)
     return is_huge ? (uint64_t)found.f_bsize : GUEST_PAGE_BYTES;
 }
 
-// Else its pages would be zeros from the start (fs/export/guest_fault.h).
+// Else its pages would be zeros from the start (fs/export/vhost/guest_fault.h).
 static bool is_long_enough(int descriptor, uint64_t end)
 {
     struct stat found;

@@ -7,8 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/export/guest_memory.h"
-#include "fs/export/vhost_user.h"
+#include "base/virtio/guest_memory.h"
+#include "base/virtio/vhost_user.h"
 
 struct vhost_mapping {
     void *base; // NULL: nothing is mapped

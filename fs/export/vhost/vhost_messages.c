@@ -7,8 +7,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/export/vhost_session.h"
-#include "fs/export/virtio_block.h"
+#include "fs/export/queue/virtio_block.h"
+#include "fs/export/vhost/vhost_session.h"
 
 static const uint64_t ring_features =
     VHOST_BIT(VIRTIO_F_VERSION_1) | VHOST_BIT(VIRTIO_RING_F_INDIRECT_DESC) |

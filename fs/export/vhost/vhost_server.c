@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/vhost_server.h"
+#include "fs/export/vhost/vhost_server.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,11 +15,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/log.h"
-#include "fs/export/vhost_handover.h"
-#include "fs/export/vhost_session.h"
+#include "base/cleanup.h"
+#include "base/host/local_socket.h"
+#include "base/log.h"
+#include "fs/export/vhost/vhost_handover.h"
+#include "fs/export/vhost/vhost_session.h"
 
 // A front end that begins a message and does not end it keeps nobody but itself waiting.
 enum { MESSAGE_PATIENCE_S = 10 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // When a ring is served and when not, and the life of a session; what the messages say is
 // vhost_messages.c.
-#include "fs/export/vhost_session.h"
+#include "fs/export/vhost/vhost_session.h"
 
 #include <linux/virtio_config.h>
 #include <sys/socket.h>

@@ -9,9 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/export/export_queue.h"
-#include "fs/export/vhost_memory.h"
-#include "fs/export/vhost_user.h"
+#include "base/virtio/vhost_user.h"
+#include "fs/export/queue/export_queue.h"
+#include "fs/export/vhost/vhost_memory.h"
 
 enum { VHOST_QUEUES_MAX = 64, VHOST_DESCRIPTORS_MAX = 8 };
 

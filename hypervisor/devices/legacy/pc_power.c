@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/pc_power.h"
+#include "hypervisor/devices/legacy/pc_power.h"
 
 #include "hypervisor/devices/power.h"
 

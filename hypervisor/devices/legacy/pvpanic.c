@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/pvpanic.h"
+#include "hypervisor/devices/legacy/pvpanic.h"
 
 // What it understands.
 uint8_t pvpanic_read(void *device, uint16_t port)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/rtc.h"
+#include "hypervisor/devices/legacy/rtc.h"
 
 #include <stdbool.h>
 #include <time.h>

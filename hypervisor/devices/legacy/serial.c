@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/serial.h"
+#include "hypervisor/devices/legacy/serial.h"
 
 #include <linux/serial_reg.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 void serial_init(struct serial *serial, const struct serial_wires *wires)
 {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/vmgenid.h"
+#include "hypervisor/devices/legacy/vmgenid.h"
 
 #include <errno.h>
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 uint8_t vmgenid_read(void *nothing, uint16_t port)
 {

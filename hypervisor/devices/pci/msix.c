@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/msix.h"
+#include "hypervisor/devices/pci/msix.h"
 
 #include <poll.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "hypervisor/devices/device_state.h"
 #include "hypervisor/devices/interrupts.h"
 

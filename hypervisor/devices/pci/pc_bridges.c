@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/pc_bridges.h"
+#include "hypervisor/devices/pci/pc_bridges.h"
 
 #include <linux/pci_regs.h>
 #include <string.h>

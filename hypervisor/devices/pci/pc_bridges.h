@@ -6,7 +6,7 @@
 //   00.0 host bridge, all memory below 1 MiB is memory    01.0 ISA bridge    01.3 power management
 #pragma once
 
-#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/pci/pci.h"
 
 struct pc_bridges {
     struct pci_device isa, power;

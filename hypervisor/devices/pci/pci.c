@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/pci/pci.h"
 
 #include <linux/pci_regs.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "hypervisor/devices/device_state.h"
 #include "hypervisor/devices/power.h"
 

@@ -8,8 +8,8 @@
 //   an address in the window ─────────────────────────────┴─► read, write of that device
 //
 // Each device has one range of memory, whose first place we choose as firmware would; the guest
-// itself places what comes once it runs (hypervisor/devices/pci_slots.h). One access at a time: the
-// caller holds the lock of the machine's devices.
+// itself places what comes once it runs (hypervisor/devices/pci/pci_slots.h). One access at a time:
+// the caller holds the lock of the machine's devices.
 #pragma once
 
 #include <stdbool.h>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/pci_slots.h"
+#include "hypervisor/devices/pci/pci_slots.h"
 
 #include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/pci/pci.h"
 
 _Static_assert(PCI_DEVICES_MAX == 8 * PCI_SLOTS_PORTS, "a bit for each slot");
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/watchdog.h"
+#include "hypervisor/devices/pci/watchdog.h"
 
 #include <string.h>
 

@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/pci/pci.h"
 
 struct watchdog_wires {
     // watchdog_expire is wanted so many ns from now, and no earlier wish counts any more; 0: none.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/bounce.h"
+#include "hypervisor/devices/vhost/bounce.h"
 
 #include <linux/virtio_blk.h>
 #include <stdlib.h>
@@ -8,9 +8,9 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "fs/base/memory.h"
-#include "hypervisor/devices/vhost_ring.h"
-#include "hypervisor/devices/virtio_served.h"
+#include "base/memory.h"
+#include "hypervisor/devices/virtio/vhost_ring.h"
+#include "hypervisor/devices/virtio/virtio_served.h"
 
 // The region has the shadows, and behind them requests. Their data begins at a page, for O_DIRECT:
 //

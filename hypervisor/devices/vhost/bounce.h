@@ -9,9 +9,9 @@
 // taken from the guest. The lock of the machine's devices is held by whoever calls these functions.
 #pragma once
 
-#include "fs/export/virtio_ring.h"
+#include "base/virtio/virtio_ring.h"
 #include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/virtio_pci.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 enum {
     BOUNCE_WINDOW_PAGES = 4096, // under way at a time; a request that is larger goes alone

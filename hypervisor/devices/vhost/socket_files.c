@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/socket_files.h"
+#include "hypervisor/devices/vhost/socket_files.h"
 
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 union control {
     struct cmsghdr head;

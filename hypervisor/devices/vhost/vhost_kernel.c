@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/vhost_kernel.h"
+#include "hypervisor/devices/vhost/vhost_kernel.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,10 +8,10 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/vhost_ring.h"
-#include "hypervisor/devices/virtio_pci.h"
+#include "hypervisor/devices/virtio/vhost_ring.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 int vhost_kernel_open(const char *path, const char *module, struct text *why)
 {

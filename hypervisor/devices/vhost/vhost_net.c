@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/vhost_net.h"
+#include "hypervisor/devices/vhost/vhost_net.h"
 
 #include <errno.h>
 #include <linux/if_tun.h>
@@ -11,8 +11,8 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "fs/base/text.h"
-#include "hypervisor/devices/vhost_kernel.h"
+#include "base/text.h"
+#include "hypervisor/devices/vhost/vhost_kernel.h"
 
 enum { QUEUES = 2 }; // what comes in, what goes out
 

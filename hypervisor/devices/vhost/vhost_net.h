@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "hypervisor/devices/card.h"
-#include "hypervisor/devices/virtio_pci.h"
+#include "hypervisor/devices/virtio/card.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 struct guest_ram;
 struct text;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/vhost_user_call.h"
+#include "hypervisor/devices/vhost/vhost_user_call.h"
 
 #include <sys/socket.h>
 
-#include "fs/export/vhost_user.h"
-#include "hypervisor/devices/socket_files.h"
+#include "base/virtio/vhost_user.h"
+#include "hypervisor/devices/vhost/socket_files.h"
 
 static bool send_call(int socket, const struct vhost_user_call *call)
 {

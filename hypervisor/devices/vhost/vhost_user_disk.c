@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/vhost_user_disk.h"
+#include "hypervisor/devices/vhost/vhost_user_disk.h"
 
 #include <errno.h>
 #include <linux/vhost_types.h>
@@ -14,16 +14,16 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/escape.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/text.h"
-#include "fs/export/vhost_user.h"
-#include "hypervisor/devices/bounce.h"
+#include "base/check.h"
+#include "base/escape.h"
+#include "base/host/local_socket.h"
+#include "base/text.h"
+#include "base/virtio/vhost_user.h"
 #include "hypervisor/devices/device_state.h"
 #include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/vhost_ring.h"
-#include "hypervisor/devices/vhost_user_call.h"
+#include "hypervisor/devices/vhost/bounce.h"
+#include "hypervisor/devices/vhost/vhost_user_call.h"
+#include "hypervisor/devices/virtio/vhost_ring.h"
 
 enum {
     QUEUES_WANTED_MAX = 16,

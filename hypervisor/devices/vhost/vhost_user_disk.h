@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/export/vhost_user.h"
-#include "hypervisor/devices/virtio_pci.h"
+#include "base/virtio/vhost_user.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 struct guest_ram;
 struct text;

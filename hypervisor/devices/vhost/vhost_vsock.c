@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/vhost_vsock.h"
+#include "hypervisor/devices/vhost/vhost_vsock.h"
 
 #include <errno.h>
 #include <linux/vhost.h>
@@ -11,8 +11,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
-#include "hypervisor/devices/vhost_kernel.h"
+#include "base/text.h"
+#include "hypervisor/devices/vhost/vhost_kernel.h"
 
 // What comes in, what goes out; and events, of which there are none before a guest is moved.
 enum { CARRIED = 2, QUEUES = 3, CLASS_OTHER = 0x078000 };

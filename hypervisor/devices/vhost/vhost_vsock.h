@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "hypervisor/devices/virtio_pci.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 struct text;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/card.h"
+#include "hypervisor/devices/virtio/card.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 bool card_parse_mac(const char *text, uint8_t mac[CARD_MAC_BYTES])
 {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/served_devices.h"
+#include "hypervisor/devices/virtio/served_devices.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "hypervisor/devices/guest_ram.h"
 
 #define PORTS (UINT64_C(1) << 40) // what `news` says of the console's files, and above

@@ -3,10 +3,10 @@
 // then. An idle guest wakes nobody.
 #pragma once
 
-#include "hypervisor/devices/virtio_balloon.h"
-#include "hypervisor/devices/virtio_console.h"
-#include "hypervisor/devices/virtio_mem.h"
-#include "hypervisor/devices/virtio_rng.h"
+#include "hypervisor/devices/virtio/virtio_balloon.h"
+#include "hypervisor/devices/virtio/virtio_console.h"
+#include "hypervisor/devices/virtio/virtio_mem.h"
+#include "hypervisor/devices/virtio/virtio_rng.h"
 
 enum { SERVED_DEVICES_MAX = 8 };
 

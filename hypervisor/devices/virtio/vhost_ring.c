@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/vhost_ring.h"
+#include "hypervisor/devices/virtio/vhost_ring.h"
 
 #include <linux/virtio_ring.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/virtio_pci.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 // Each ring is followed by an index at which one of the sides wants to be woken (virtio 1.2, 2.7).
 bool vhost_ring_find(const struct guest_ram *ram, const struct virtio_queue *queue,

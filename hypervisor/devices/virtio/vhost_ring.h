@@ -5,7 +5,7 @@
 #include <linux/vhost_types.h>
 #include <stdbool.h>
 
-#include "fs/export/virtio_ring.h"
+#include "base/virtio/virtio_ring.h"
 
 struct guest_ram;
 struct virtio_queue;

@@ -6,7 +6,7 @@
 
 #include <linux/virtio_balloon.h>
 
-#include "hypervisor/devices/virtio_served.h"
+#include "hypervisor/devices/virtio/virtio_served.h"
 
 // Kinds of what the guest tells: VIRTIO_BALLOON_S_*, memory in bytes, and how much it has lent.
 enum { VIRTIO_BALLOON_LENT = VIRTIO_BALLOON_S_NR, VIRTIO_BALLOON_KINDS };

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/virtio_common.h"
+#include "hypervisor/devices/virtio/virtio_common.h"
 
 #include <linux/virtio_config.h>
 #include <linux/virtio_pci.h>
 #include <stddef.h>
 
 #include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/virtio_pci.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 // --- life of the driver --------------------------------------------------------------------------
 

@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "hypervisor/devices/msix.h"
+#include "hypervisor/devices/pci/msix.h"
 
 struct device_state;
 struct virtio_pci;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/virtio_console.h"
+#include "hypervisor/devices/virtio/virtio_console.h"
 
 #include <errno.h>
 #include <linux/virtio_console.h>
@@ -11,8 +11,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "hypervisor/devices/device_state.h"
 
 enum {

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "hypervisor/devices/virtio_served.h"
+#include "hypervisor/devices/virtio/virtio_served.h"
 
 struct text;
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/virtio_mem.h"
+#include "hypervisor/devices/virtio/virtio_mem.h"
 
 #include <linux/virtio_ids.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/memory.h"
+#include "base/memory.h"
 #include "hypervisor/devices/device_state.h"
 #include "hypervisor/devices/guest_ram.h"
 

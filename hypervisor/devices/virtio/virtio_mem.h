@@ -7,8 +7,8 @@
 
 #include <linux/virtio_mem.h>
 
-#include "hypervisor/devices/virtio_balloon.h"
-#include "hypervisor/devices/virtio_served.h"
+#include "hypervisor/devices/virtio/virtio_balloon.h"
+#include "hypervisor/devices/virtio/virtio_served.h"
 
 enum { VIRTIO_MEM_BLOCK_BYTES = 2 << 20 };
 // One more kind of what virtio_balloon_wires tells: how much the guest has got here.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/virtio_net.h"
+#include "hypervisor/devices/virtio/virtio_net.h"
 
 #include <errno.h>
 #include <linux/if_tun.h>
@@ -10,9 +10,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/base/endian.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
+#include "base/endian.h"
+#include "base/memory.h"
+#include "base/text.h"
 
 enum { RECEIVE, TRANSMIT, QUEUES, HOST = QUEUES };
 enum { FRAME_AT = sizeof(struct virtio_net_hdr_v1), LENGTH_AT = FRAME_AT - sizeof(be32_t) };

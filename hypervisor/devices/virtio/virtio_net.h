@@ -9,8 +9,8 @@
 
 #include <linux/virtio_net.h>
 
-#include "hypervisor/devices/card.h"
-#include "hypervisor/devices/virtio_served.h"
+#include "hypervisor/devices/virtio/card.h"
+#include "hypervisor/devices/virtio/virtio_served.h"
 
 struct virtio_net_frame {
     size_t at, end; // of `bytes`: what is still to be read, or written

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/virtio_pci.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 #include <linux/kvm.h>
 #include <linux/pci_regs.h>
@@ -11,9 +11,9 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/virtio_common.h"
+#include "hypervisor/devices/virtio/virtio_common.h"
 
 // Where what stands in the device's memory.
 enum {

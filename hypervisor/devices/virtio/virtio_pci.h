@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "hypervisor/devices/msix.h"
-#include "hypervisor/devices/pci.h"
+#include "hypervisor/devices/pci/msix.h"
+#include "hypervisor/devices/pci/pci.h"
 
 enum { VIRTIO_QUEUES_MAX = 32, VIRTIO_QUEUE_SIZE_MAX = 256, VIRTIO_CONFIG_BYTES_MAX = 256 };
 

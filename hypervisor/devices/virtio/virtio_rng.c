@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/virtio_rng.h"
+#include "hypervisor/devices/virtio/virtio_rng.h"
 
 #include <linux/virtio_ids.h>
 #include <sys/random.h>

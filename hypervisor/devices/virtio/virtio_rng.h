@@ -3,7 +3,7 @@
 // start.
 #pragma once
 
-#include "hypervisor/devices/virtio_served.h"
+#include "hypervisor/devices/virtio/virtio_served.h"
 
 // What one request gets at most: the guest asks again.
 enum { VIRTIO_RNG_BYTES_MAX = 4096 };

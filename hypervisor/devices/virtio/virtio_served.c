@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/virtio_served.h"
+#include "hypervisor/devices/virtio/virtio_served.h"
 
 #include <linux/virtio_config.h>
 #include <linux/virtio_ring.h>
@@ -8,10 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/vhost_ring.h"
+#include "hypervisor/devices/virtio/vhost_ring.h"
 
 #define BIT(feature) (UINT64_C(1) << (feature))
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A virtio device whose requests the machine's own thread answers: entropy, the balloon. What the
-// guest puts into its rings is read by fs/export/virtio_ring.c, the one place where descriptors and
-// indices are checked; a ring that makes no sense stops its device until the guest resets it.
+// guest puts into its rings is read by base/virtio/virtio_ring.c, the one place where descriptors
+// and indices are checked; a ring that makes no sense stops its device until the guest resets it.
 //
 //   guest ── kick ──► virtio_served_kicked ──► answer ──► used ring ── call ──► guest
 //
@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/export/virtio_ring.h"
-#include "hypervisor/devices/virtio_pci.h"
+#include "base/virtio/virtio_ring.h"
+#include "hypervisor/devices/virtio/virtio_pci.h"
 
 struct guest_ram;
 

@@ -24,7 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/cluster/fight.h"
+#include "tests/cluster/programs/fight.h"
 
 enum { BLOCK = 4096, FIGHT_NAMES = 4, THREADS = 3 };
 

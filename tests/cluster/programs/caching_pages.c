@@ -33,7 +33,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/cluster/fight.h"
+#include "tests/cluster/programs/fight.h"
 
 enum { PAGE = 4096, PAGES = 16 };
 

@@ -17,7 +17,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/control/clone_request.h"
+#include "fs/protocol/clone_request.h"
 
 enum { BLOCK = 4096, MAPPED_BYTES = 1 << 20 };
 

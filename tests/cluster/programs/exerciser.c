@@ -16,8 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/random.h"
-#include "tests/cluster/fight.h"
+#include "base/random.h"
+#include "tests/cluster/programs/fight.h"
 
 enum {
     FILES = 2,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/cluster/fight.h"
+#include "tests/cluster/programs/fight.h"
 
 #include <errno.h>
 #include <stdatomic.h>

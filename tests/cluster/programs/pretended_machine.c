@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "hypervisor/keeper/console_line.h"
 #include "hypervisor/keeper/control_socket.h"
 #include "hypervisor/keeper/far_line.h"

@@ -16,7 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "tests/cluster/fight.h"
+#include "tests/cluster/programs/fight.h"
 
 enum { BLOCK = 4096, BLOCKS = 512, NODES = 2, PART = 100, PARTS_BLOCK = BLOCKS };
 

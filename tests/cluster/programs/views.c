@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/cluster/views.h"
+#include "tests/cluster/programs/views.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -15,7 +15,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "tests/cluster/views.h"
+#include "tests/cluster/programs/views.h"
 #include "tests/lib/expect.h"
 
 enum {

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "tests/cluster/views.h"
+#include "tests/cluster/programs/views.h"
 #include "tests/lib/expect.h"
 
 union handle {

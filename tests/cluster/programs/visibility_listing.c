@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/cluster/views.h"
+#include "tests/cluster/programs/views.h"
 #include "tests/lib/expect.h"
 
 enum { STABLE = 600, CHANGES_EACH = 3 };

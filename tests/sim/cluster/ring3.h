@@ -11,15 +11,14 @@
 //      sim_disk        ring3_transport   ring3_corosync (totem.c)
 //
 //   ring3_life.c       a life, as fs/daemon/worker.c leads it    ring3_model.c   what may be seen
-//   ring3_heartbeat.c  dlm/heartbeat.h over events        ring3_tree.c    names
-//   ring3_transport.c  dlm/transport.h over events        ring3_content.c what files hold
-//   ring3_corosync.c   dlm/membership_corosync.h          ring3_client.c  what a client does next
-//   ring3_guard.c      fs/daemon/guard_rules.c over events       ring3_faults*.c what goes wrong
-//   ring3_freeze.c     freezes, and copies made meanwhile
-//   ring3_grow.c       the LUN becomes larger             ring3_still.c   machines that stand still
-//   ring3_luns.c       the volume gets another LUN        ring3_move.c  one leaves
-//   ring3_removal.c    one leaves with no other in its place
-//   ring3_reservation.c  the LUN's reservations, where a history has them
+//   ring3_heartbeat.c  fs/cluster/fencing/heartbeat.h over events        ring3_tree.c    names
+//   ring3_transport.c  dlm/transport/transport.h over events        ring3_content.c what files hold
+//   ring3_corosync.c   fs/cluster/membership/membership_corosync.h          ring3_client.c  what a
+//   client does next ring3_guard.c      fs/guard/guard_rules.c over events       ring3_faults*.c
+//   what goes wrong ring3_freeze.c     freezes, and copies made meanwhile ring3_grow.c       the
+//   LUN becomes larger             ring3_still.c   machines that stand still ring3_luns.c       the
+//   volume gets another LUN        ring3_move.c  one leaves ring3_removal.c    one leaves with no
+//   other in its place ring3_reservation.c  the LUN's reservations, where a history has them
 //   ring3_machine.c    power, network, clocks             ring3_history.c a history
 //   ring3_end.c        how they leave, and what
 #pragma once
@@ -29,19 +28,19 @@
 #include <stdio.h>
 #include <sys/queue.h>
 
-#include "dlm/lease.h"
+#include "base/block/lun_map.h"
+#include "base/block/write_log.h"
+#include "base/log.h"
+#include "base/runtime/coroutine.h"
 #include "dlm/message.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/log.h"
-#include "fs/base/lun_map.h"
-#include "fs/base/write_log.h"
+#include "fs/admin/volume_luns.h"
+#include "fs/cluster/fencing/lease.h"
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/io_retry.h"
-#include "fs/volume/volume_luns.h"
-#include "tests/sim/reservations.h"
-#include "tests/sim/ring3_model.h"
-#include "tests/sim/world.h"
+#include "tests/sim/cluster/work/ring3_model.h"
+#include "tests/sim/lib/reservations.h"
+#include "tests/sim/lib/world.h"
 
 struct block_device;
 struct cluster;
@@ -73,7 +72,7 @@ enum {
 
 enum ring3_fault {
 #define RING3_FAULT(name, share, sentence) RING3_FAULT_##name,
-#include "tests/sim/ring3_faults.def"
+#include "tests/sim/cluster/faults/ring3_faults.def"
 #undef RING3_FAULT
     RING3_FAULT_COUNT,
 };

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// dlm/membership_corosync.h over the simulated corosync (totem.h), whose workers are the machines'
-// lives.
-#include "dlm/membership_corosync.h"
+// fs/cluster/membership/membership_corosync.h over the simulated corosync (totem.h), whose workers
+// are the machines' lives.
+#include "fs/cluster/membership/membership_corosync.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "fs/base/text.h"
-#include "tests/sim/ring3.h"
-#include "tests/sim/totem.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/totem.h"
 
 struct corosync {
     struct corosync_open_config config;

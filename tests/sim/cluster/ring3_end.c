@@ -5,12 +5,12 @@
 // is the last, and gives the claim back (rule 15), so that nobody waits to find the volume idle.
 #include <string.h>
 
-#include "dlm/claim.h"
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/cluster/cluster_state.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring2_fsck.h"
-#include "tests/sim/ring3.h"
+#include "fs/cluster/fencing/claim.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/node/ring2_fsck.h"
 
 static bool go_one_by_one(const struct ring3 *ring3)
 {

@@ -9,19 +9,19 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "fs/admin/volume_start.h"
 #include "fs/cluster/solo.h"
 #include "fs/locks/dlm_service.h"
+#include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_start.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring2_fsck.h"
-#include "tests/sim/ring3.h"
-#include "tests/sim/ring3_tree.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/cluster/work/ring3_tree.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/node/ring2_fsck.h"
 
 enum { OBJECTS_COMPARED = 8, FILE_BYTES = RING3_FILE_CELLS * RING3_CELL_BYTES };
 

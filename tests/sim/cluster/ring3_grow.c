@@ -11,16 +11,16 @@
 #include <linux/falloc.h>
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/text.h"
+#include "fs/admin/volume_change.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
 
 enum { STEP_BYTES = 1 << 20, TRIES = 60 };
 

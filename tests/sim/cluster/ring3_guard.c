@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// A life's guard: the production rules (fs/daemon/guard_rules.c) over events. It hears its worker
+// A life's guard: the production rules (fs/guard/guard_rules.c) over events. It hears its worker
 // over a real socket pair, with the production packets; it kills the worker before its lease ends,
 // waits for its last I/O, and says that it has drained.
-#include "fs/daemon/guard.h"
+#include "fs/guard/guard.h"
 
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "dlm/fence.h"
-#include "fs/base/check.h"
-#include "fs/base/environment_event.h"
-#include "fs/daemon/guard_rules.h"
-#include "tests/sim/ring3.h"
+#include "base/check.h"
+#include "base/runtime/environment_event.h"
+#include "fs/cluster/fencing/fence.h"
+#include "fs/guard/guard_rules.h"
+#include "tests/sim/cluster/ring3.h"
 
 enum { HEAR_MS = 20 };
 

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// dlm/heartbeat.h over simulated time: the production machine, with events where production has a
-// thread. Its I/O goes one at a time over a path of its own; what it has to tell the core comes an
-// event later, as posts do.
-#include "dlm/heartbeat.h"
+// fs/cluster/fencing/heartbeat.h over simulated time: the production machine, with events where
+// production has a thread. Its I/O goes one at a time over a path of its own; what it has to tell
+// the core comes an event later, as posts do.
+#include "fs/cluster/fencing/heartbeat.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "tests/sim/ring3.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "tests/sim/cluster/ring3.h"
 
 struct heartbeat {
     struct heartbeat_thread_config config;

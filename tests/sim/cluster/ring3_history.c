@@ -9,17 +9,17 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/cluster/cluster.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring2_node.h"
-#include "tests/sim/ring3.h"
-#include "tests/sim/ring3_drills.h"
-#include "tests/sim/ring3_quota.h"
-#include "tests/sim/ring3_tree.h"
+#include "tests/sim/cluster/faults/ring3_drills.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/cluster/work/ring3_quota.h"
+#include "tests/sim/cluster/work/ring3_tree.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/node/ring2_node.h"
 
 // --- what parts call ---------------------------------------------------------------------------
 

@@ -10,11 +10,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/sabotage.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
+#include "base/text.h"
+#include "fs/admin/volume_start.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/cluster/recovery.h"
 #include "fs/files/inode_table.h"
@@ -23,10 +24,9 @@
 #include "fs/volume/gated_device.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
-#include "fs/volume/volume_start.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring2_node.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/node/ring2_node.h"
 
 static struct environment *environment_of(struct ring3_life *life)
 {

@@ -7,14 +7,14 @@
 // Two LUNs are offered, equally large, and some machines have only the first one for a while: who
 // has opened that must not count for the other. In half of these histories whoever adds the first
 // one is interrupted, with all others having opened it. A third one comes when all is quiet.
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/volume_change.h"
+#include "fs/admin/volume_luns.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
-#include "fs/volume/volume_luns.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
 
 enum { FIRST_OFFERED = 1, SECOND_OFFERED, LAST_OFFERED, OFFERS }; // an id modulo OFFERS: which one
 

@@ -6,16 +6,16 @@
 // On the simulated disk both are ranges of it. The one of which the superblock says that it belongs
 // to the volume stands where the volume's blocks are, so that whoever looks at the disk finds the
 // volume; a machine reads and writes the one that its node takes for it (sim_disk_use_twin).
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/volume_change.h"
+#include "fs/admin/volume_luns.h"
 #include "fs/format/format_change.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
-#include "fs/volume/volume_luns.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring2_node.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/node/ring2_node.h"
 
 enum { FIRST_ID = 2, TRIES = 40 }; // an id modulo 2: which of the two LUNs
 

@@ -15,10 +15,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 #include "dlm/dlm.h"
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/memory.h"
 #include "fs/cluster/cluster.h"
 #include "fs/files/open_file.h"
 #include "fs/files/receipts.h"
@@ -27,7 +27,7 @@
 #include "fs/operations/operation.h"
 #include "fs/operations/resume.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 // The block behind these is for writers without the lock.
 enum { BLOCKS = 24, FILE_BYTES = (BLOCKS + 1) * BLOCK_BYTES };

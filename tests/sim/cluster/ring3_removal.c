@@ -8,14 +8,14 @@
 // exchange each piece changes places with its room there, and a path's view makes up for it.
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/volume_change.h"
 #include "fs/format/format_change.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
 
 enum { LEAVING_ID = 2, STAYING_ID, LEAVING = 1, TARGET = 3 }; // ids; numbers
 

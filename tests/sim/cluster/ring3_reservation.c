@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The LUN's reservations in a history: what guards' helpers ask for, a while later, in the order of
-// production (fs/base/reservation.h); and which writes the LUN takes. It knows machines, not lives:
-// what a dead life has under way is let in if the machine's next life has registered. But not
-// over a boot: a login ends the session before it, with its commands (RFC 7143, 6.3.5).
+// production (base/block/reservation.h); and which writes the LUN takes. It knows machines, not
+// lives: what a dead life has under way is let in if the machine's next life has registered. But
+// not over a boot: a login ends the session before it, with its commands (RFC 7143, 6.3.5).
 //
 //   n1 asks        n2's key is gone          the LUN is drained: n1 is told
 //   ───────────────┼─────────────────────────┼──────────────────────────────
@@ -15,10 +15,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "dlm/fence.h"
-#include "fs/base/check.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3.h"
+#include "base/check.h"
+#include "fs/cluster/fencing/fence.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
 
 struct ring3_request {
     struct world_event event; // first

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// ring3-sim: seeded histories of whole nodes on one LUN (tests/sim/seeds.h).
+// ring3-sim: seeded histories of whole nodes on one LUN (tests/sim/lib/seeds.h).
 //   ring3-sim [--short|--lean] [--machines N] [--operations N] [--faults N] [--only FAULT,...]
 //             [--reservations] [--guest] [--open-files] [--removal] [--table] [--no-empty-cell]
 //             [--sabotage SWITCH]
@@ -12,12 +12,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/text.h"
-#include "tests/sim/ring3.h"
-#include "tests/sim/ring3_tally.h"
-#include "tests/sim/sabotage_switch.h"
-#include "tests/sim/seeds.h"
+#include "base/check.h"
+#include "base/text.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/cluster/ring3_tally.h"
+#include "tests/sim/lib/seeds.h"
+#include "tests/sim/mutation/sabotage_switch.h"
 
 struct program {
     struct ring3_options options;

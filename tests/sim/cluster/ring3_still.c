@@ -6,8 +6,8 @@
 //
 //   since                 until                         unheard until
 //   │ nothing of it moves │ acts as if nothing had been │ hears that it is alone, then the others
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
 
 bool ring3_machine_is_still(const struct ring3_machine *machine)
 {

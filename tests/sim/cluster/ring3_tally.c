@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring3_tally.h"
+#include "tests/sim/cluster/ring3_tally.h"
 
 #include <inttypes.h>
 

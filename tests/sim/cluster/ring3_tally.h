@@ -3,7 +3,7 @@
 // fault came in which phase of a recovery.
 #pragma once
 
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 enum { RING3_SPREAD_STEPS = 256 };
 
@@ -12,7 +12,7 @@ struct ring3_spread {
     uint64_t counts[RING3_SPREAD_STEPS];
 };
 
-// uint64_t all over (tests/sim/seeds.h).
+// uint64_t all over (tests/sim/lib/seeds.h).
 struct ring3_tally {
     uint64_t histories;
     uint64_t long_ones;  // at least 20 s, 300 operations, 3 nodes and 2 faults each

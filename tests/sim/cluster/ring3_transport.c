@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// dlm/transport.h over simulated time: connections between machines that reach each other, the
-// production sessions over them. Frames take their time and keep their order; what is under way
-// when a connection breaks is lost, and the session brings it again over the next one.
-#include "dlm/transport.h"
+// dlm/transport/transport.h over simulated time: connections between machines that reach each
+// other, the production sessions over them. Frames take their time and keep their order; what is
+// under way when a connection breaks is lost, and the session brings it again over the next one.
+#include "dlm/transport/transport.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
+#include "base/error.h"
 #include "dlm/session.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
 #include "fs/cluster/cluster_state.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 enum { UNACKED_BYTES_MAX = 64 << 20 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/disk_owners.h"
+#include "tests/sim/export/disk_owners.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,12 +8,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/random.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/random.h"
 #include "fs/files/open_file.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/node/ring2_node.h"
 
 enum { NODES = 3, STEPS = 60, BLOCK = 4096, DISK_BYTES = 136 << 20, IMAGE_NUMBER = 1 << 20 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/guest_lives.h"
+#include "tests/sim/export/guest_lives.h"
 
 #include <fcntl.h>
 #include <linux/falloc.h>
@@ -8,14 +8,14 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "fs/files/open_file.h"
 #include "fs/files/receipts.h"
 #include "fs/lanes/pass.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_fsck.h"
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/node/ring2_fsck.h"
+#include "tests/sim/node/ring2_node.h"
 
 // The guest uses a zone at the beginning of each MiB; a zone is one queue's.
 enum { SECTOR = 512, ZONE_SECTORS = 64, ZONE_STRIDE = 1 << 20, ZONES = 12, QUEUES = 3 };

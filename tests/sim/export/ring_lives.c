@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// A death inside of a function of fs/export/virtio_ring.c is a state between two of its stores.
+// A death inside of a function of base/virtio/virtio_ring.c is a state between two of its stores.
 // Such a state is made from the one after the call, by taking back what would not have been stored
 // yet.
-#include "tests/sim/ring_lives.h"
+#include "tests/sim/export/ring_lives.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/random.h"
-#include "fs/export/virtio_ring.h"
+#include "base/random.h"
+#include "base/virtio/virtio_ring.h"
 
 enum { SIZE = 16, BLOCKS = SIZE, STEPS = 400, PAGE = 4096 };
 

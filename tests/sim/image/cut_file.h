@@ -4,9 +4,9 @@
 // it.
 #pragma once
 
-#include "fs/base/random.h"
-#include "tests/sim/disk_pages.h"
-#include "vhd/chain.h"
+#include "base/random.h"
+#include "tests/sim/lib/disk_pages.h"
+#include "vhd/host/chain.h"
 
 enum { CUT_SIZES_MAX = 64 };
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/image_life.h"
+#include "tests/sim/image/image_life.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/memory.h"
-#include "vhd/check.h"
-#include "vhd/compact.h"
-#include "vhd/resize.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "vhd/edit/check.h"
+#include "vhd/edit/compact.h"
+#include "vhd/edit/resize.h"
 
 enum { STEPS = 60, CUT_ONE_IN = 6 };
 

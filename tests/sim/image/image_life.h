@@ -3,11 +3,11 @@
 // it begins.
 #pragma once
 
-#include "fs/base/random.h"
-#include "tests/sim/cut_file.h"
-#include "tests/sim/image_history.h"
-#include "tests/sim/image_model.h"
-#include "vhd/create.h"
+#include "base/random.h"
+#include "tests/sim/image/cut_file.h"
+#include "tests/sim/image/image_history.h"
+#include "tests/sim/image/image_model.h"
+#include "vhd/edit/create.h"
 
 enum { IMAGE_WRITE_SECTORS_MAX = 80 };
 

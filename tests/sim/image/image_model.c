@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/image_model.h"
+#include "tests/sim/image/image_model.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 enum { SECTOR_BYTES = 512, WORDS = SECTOR_BYTES / 8, VERSION_NONE = UINT32_MAX };
 

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 
 enum { IMAGE_MODEL_WRITES_MAX = 512 };
 

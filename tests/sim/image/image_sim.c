@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// image-sim: seeded lives of disk images that lose their power (tests/sim/seeds.h,
+// image-sim: seeded lives of disk images that lose their power (tests/sim/lib/seeds.h,
 // image_history.h).
 //   image-sim [--every]
 // --every looks at what is left after each single change.
 #include <inttypes.h>
 #include <string.h>
 
-#include "tests/sim/image_history.h"
-#include "tests/sim/seeds.h"
+#include "tests/sim/image/image_history.h"
+#include "tests/sim/lib/seeds.h"
 
 struct program {
     bool cuts_everywhere;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "tests/lib/image_states.h"
-#include "tests/sim/image_life.h"
+#include "tests/sim/image/image_life.h"
 
 enum { LOG_ENTRIES = 6 };
 

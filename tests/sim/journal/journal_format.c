@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/journal_format.h"
+#include "tests/sim/journal/journal_format.h"
 
 #include <string.h>
 
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
+#include "base/crc32c.h"
+#include "base/error.h"
 
 #define TEST_BLOCK_MAGIC  0x4b4c4254u
 #define TEST_HEADER_MAGIC 0x44484254u

@@ -2,9 +2,9 @@
 // The oracle of the locks: it knows at once who holds what, and grants what conflicts with nobody.
 // It is the holders who must obey the journal's rules before they let go; a dead node holds what it
 // held until it is recovered.
-#include "tests/sim/journal_world.h"
+#include "tests/sim/journal/journal_world.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 static bool is_conflict(enum lock_mode a, enum lock_mode b)
 {

@@ -2,13 +2,13 @@
 // The life of a node: mount, workers and the giver of locks, unmount or crash. A crashed life's
 // coroutines unwind by the errors that everything answers from then on; what they do counts for
 // nothing.
-#include "tests/sim/journal_world.h"
+#include "tests/sim/journal/journal_world.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // --- memory --------------------------------------------------------------------------------------
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // What workers do: an operation takes its locks in order, reads what it needs, changes blocks in
 // one handle, and ends or aborts it. What ends becomes the truth at once.
-#include "tests/sim/journal_work.h"
+#include "tests/sim/journal/journal_work.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // Some of the first object's metadata blocks, ready to be changed.
 static uint32_t load_children(struct work *work, uint32_t *children, uint32_t count_max)

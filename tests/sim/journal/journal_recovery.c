@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Crashes and what comes after: late landing until the fence, replay alone, together, in any order,
 // cut off and done again; then a look at the disk, and the locks of the dead are free.
-#include "tests/sim/journal_world.h"
+#include "tests/sim/journal/journal_world.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 
 // A recovery under way: for one dead slot, or for all after a power cut.
 struct recovery {

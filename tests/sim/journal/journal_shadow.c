@@ -2,13 +2,13 @@
 // What a power cut after this very write would have left: tried on a clone of the disk, in a world
 // of its own, while the history itself goes on as if nothing had happened. So one history has its
 // disk cut at many writes.
-#include "tests/sim/journal_world.h"
+#include "tests/sim/journal/journal_world.h"
 
 #include <errno.h>
 #include <inttypes.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 
 struct shadow {
     struct sim view; // the history's truth and locks over the clone's disk

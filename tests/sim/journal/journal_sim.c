@@ -10,8 +10,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/journal_world.h"
+#include "base/check.h"
+#include "tests/sim/journal/journal_world.h"
 
 struct options {
     uint64_t seeds; // 0: the default

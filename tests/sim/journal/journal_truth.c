@@ -2,13 +2,13 @@
 // What every block must hold. Operations of a node become durable in their order, so what a crash
 // leaves is the state after some number k of them: at least those that were acknowledged (by sync,
 // or by giving a lock away), and all of it at once.
-#include "tests/sim/journal_world.h"
+#include "tests/sim/journal/journal_world.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // --- content -------------------------------------------------------------------------------------
 

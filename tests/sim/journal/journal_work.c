@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/journal_work.h"
+#include "tests/sim/journal/journal_work.h"
 
 #include <inttypes.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // --- locks and reading ---------------------------------------------------------------------------
 

@@ -3,7 +3,7 @@
 // changing in one handle, choosing blocks.
 #pragma once
 
-#include "tests/sim/journal_world.h"
+#include "tests/sim/journal/journal_world.h"
 
 // One operation under way.
 struct work {

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // One history: a fresh volume, nodes that work, crashes at chosen writes, clean ends, and a last
 // look at everything.
-#include "tests/sim/journal_world.h"
+#include "tests/sim/journal/journal_world.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 
 enum { JOURNALS_START = 16, MICROSECOND_NS = 1000 };
 

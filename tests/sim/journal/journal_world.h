@@ -26,9 +26,9 @@
 #include <sys/queue.h>
 
 #include "journal/journal.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/journal_format.h"
-#include "tests/sim/world.h"
+#include "tests/sim/journal/journal_format.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/lib/world.h"
 
 enum {
     NODES_MAX = 3,

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests under way, the paths that they take, and how they end. What the disk holds is kept by
 // disk_pages.c.
-#include "tests/sim/disk.h"
+#include "tests/sim/lib/disk.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/disk_pages.h"
+#include "base/check.h"
+#include "tests/sim/lib/disk_pages.h"
 
 struct path;
 

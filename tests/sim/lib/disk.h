@@ -20,8 +20,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/base/block_device.h"
-#include "tests/sim/world.h"
+#include "base/block/block_device.h"
+#include "tests/sim/lib/world.h"
 
 struct sim_disk;
 

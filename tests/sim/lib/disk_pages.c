@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/disk_pages.h"
+#include "tests/sim/lib/disk_pages.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
     ((value) = (unsigned)(*(const uint64_t *)(key)*UINT64_C(0x9e3779b97f4a7c15) >> 40))
 #include <uthash.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 enum { PAGE_BYTES = 4096, UNIT_BYTES = 512, UNITS_PER_PAGE = PAGE_BYTES / UNIT_BYTES };
 

@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
 
 struct disk_page;
 struct disk_unflushed;

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <sys/time.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // SIGPROF comes after so many seconds of this process's processor time; 0: no more.
 static inline void processor_time_limit(unsigned seconds)

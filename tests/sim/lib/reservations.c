@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/reservations.h"
+#include "tests/sim/lib/reservations.h"
 
 #include <errno.h>
 #include <stddef.h>

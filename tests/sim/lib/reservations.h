@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // A LUN's persistent reservations as the standards have them: a key for each path that a host has
 // registered (SPC-4, 5.13; "nexus" there), and one reservation of the type 'write exclusive, all
-// registrants'. Behind fs/base/reservation.h.
+// registrants'. Behind base/block/reservation.h.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/reservation.h"
+#include "base/block/reservation.h"
 
 enum { SIM_NEXUS_NONE, SIM_NEXUS_MAX = 16 }; // numbers from 1; NONE: a host that registers nothing
 

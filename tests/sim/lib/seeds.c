@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/seeds.h"
+#include "tests/sim/lib/seeds.h"
 
 #include <inttypes.h>
 #include <malloc.h>
@@ -7,8 +7,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/seeds_run.h"
+#include "base/check.h"
+#include "tests/sim/lib/seeds_run.h"
 
 enum { OWN_OPTIONS_MAX = 24 };
 

@@ -12,9 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/processor_time.h"
-#include "tests/sim/seeds_run.h"
+#include "base/check.h"
+#include "tests/sim/lib/processor_time.h"
+#include "tests/sim/lib/seeds_run.h"
 
 struct job {
     pid_t pid; // 0: it has ended

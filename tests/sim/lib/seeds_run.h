@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Inside tests/sim/seeds*.c.
+// Inside seeds*.c.
 #pragma once
 
-#include "tests/sim/seeds.h"
+#include "tests/sim/lib/seeds.h"
 
 enum { SEEDS_JOBS_MAX = 64, SEEDS_ROUND = 1000 };
 

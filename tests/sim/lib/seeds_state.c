@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/sim/seeds_run.h"
+#include "tests/sim/lib/seeds_run.h"
 
 // What must be the same for a run to go on.
 static void describe_run(const struct seeds_settings *settings, char *text, size_t bytes)

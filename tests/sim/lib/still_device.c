@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/still_device.h"
+#include "tests/sim/lib/still_device.h"
 
 #include <errno.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/disk.h"
+#include "base/check.h"
+#include "tests/sim/lib/disk.h"
 
 static void submit(struct block_device *device, struct block_request *request)
 {

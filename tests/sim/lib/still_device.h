@@ -3,7 +3,7 @@
 // checkers that look at a copy of the LUN while its history stands still.
 #pragma once
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 
 struct sim_disk;
 

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
-#include "tests/sim/totem.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "tests/sim/lib/totem.h"
 
 #define MS ((uint64_t)1000000)
 

@@ -4,8 +4,8 @@
 // (ring3_corosync.c).
 #pragma once
 
-#include "dlm/membership.h"
-#include "tests/sim/world.h"
+#include "fs/cluster/membership/membership.h"
+#include "tests/sim/lib/world.h"
 
 enum { TOTEM_NODES_MAX = 6, TOTEM_COMPONENTS_MAX = 16 };
 

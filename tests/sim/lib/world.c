@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/world.h"
+#include "tests/sim/lib/world.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 // --- the heap of events --------------------------------------------------------------------------
 

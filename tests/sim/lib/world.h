@@ -13,9 +13,9 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
-#include "fs/base/random.h"
+#include "base/random.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
 
 // Embedded in its user; zeroed before the first use.
 struct world_event {

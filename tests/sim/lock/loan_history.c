@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/loan_world.h"
+#include "tests/sim/lock/loan_world.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
+#include "fs/cache/cache.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "journal/journal.h"
 
 void loan_fail(struct world *world, const char *format, ...)

@@ -5,9 +5,9 @@
 //
 // Each change of the data has a number, and the page holds the number of the last one in it. The
 // changes of one process count on what they find: a page that is behind is a lost change.
-#include "tests/sim/loan_world.h"
+#include "tests/sim/lock/loan_world.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/locks/lock_types.h"
 
 void loan_pages_init(struct node *node)

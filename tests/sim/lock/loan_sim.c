@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// loan-sim: seeded histories of nodes that lend to their kernels (tests/sim/seeds.h,
+// loan-sim: seeded histories of nodes that lend to their kernels (tests/sim/lib/seeds.h,
 // loan_history.h).
 #include <inttypes.h>
 
-#include "tests/sim/loan_history.h"
-#include "tests/sim/seeds.h"
+#include "tests/sim/lib/seeds.h"
+#include "tests/sim/lock/loan_history.h"
 
 enum { NUMBERS = sizeof(struct loan_tally) / sizeof(uint64_t) };
 

@@ -2,10 +2,10 @@
 // What loan_history.c and loan_pages.c share: the nodes, their kernels, time.
 #pragma once
 
-#include "tests/sim/loan_history.h"
+#include "tests/sim/lock/loan_history.h"
 
-#include "fs/base/coroutine.h"
-#include "fs/base/random.h"
+#include "base/random.h"
+#include "base/runtime/coroutine.h"
 #include "fs/files/page_loans.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/dlm_service.h"

@@ -2,9 +2,9 @@
 // With nothing under way, what a node says that it holds and what the resource's master says that
 // this node holds are the same, lock by lock and byte by byte; and what the resource's shadow has
 // noted is what this node holds or waits for, lock by lock.
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

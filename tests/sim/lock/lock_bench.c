@@ -3,8 +3,8 @@
 //   a request that this node masters itself, noted by the other, granted, and its release;
 //   the same over a remote master, both cores and both frames;
 //   a view change with 100,000 locks held, and its slices.
+#include "base/check.h"
 #include "dlm/dlm.h"
-#include "fs/base/check.h"
 
 #include <inttypes.h>
 #include <stdio.h>

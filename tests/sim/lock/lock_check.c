@@ -9,7 +9,7 @@
 //   agree   with nothing under way, holders, masters and shadows tell the same (lock_agreement.c)
 //   I6      what nobody has is granted before a dead master is recovered (lock_probe.c)
 //   leaks   when all is given back, no core keeps anything
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Random users of locks: they ask, convert, cancel, give back, write value blocks, and answer
 // callbacks after a while. What they were told is the truth that lock_check.c holds cores against.
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 #include <inttypes.h>
 #include <string.h>

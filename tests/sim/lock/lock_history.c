@@ -2,7 +2,7 @@
 // One history: users and faults for a while; then no new requests and no faults, and everybody who
 // waits must be served because callbacks are answered; then all is given back, and nothing may be
 // left.
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -2,10 +2,10 @@
 // The membership that the real one (corosync) promises to be: one ordered log of views and
 // `recovered`, delivered to each member in order, but to each at a time of its own. Nodes die with
 // their frames under way or lost, are expelled while they still run, leave, come back as new lives.
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Links between lives. A connection keeps its order; different links know nothing of each other.
 // A cut loses what is under way; the sessions make up for it when the link is connected again.
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 #include <stdlib.h>
 #include <string.h>

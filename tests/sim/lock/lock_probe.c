@@ -2,7 +2,7 @@
 // I6 for what is new: one member of a complete view dies, and somebody asks for a resource that it
 // mastered and nobody ever held. `recovered` is held back until that is granted, so a core that
 // lets it wait for the recovery waits for ever.
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
 enum { PATIENCE = 3000 };
 

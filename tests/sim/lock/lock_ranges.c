@@ -2,9 +2,9 @@
 // Random users of byte ranges: two POSIX owners with two open files each and one flock owner a
 // node. The POSIX owners wait while they hold, so rings arise all the time; the core has to find
 // each, or somebody waits for ever. Now and then an owner unlocks while it waits (two threads).
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 #include <inttypes.h>
 

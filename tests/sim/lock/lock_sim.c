@@ -2,7 +2,7 @@
 // lock-sim: runs seeded histories of lock cores under faults.
 //   lock-sim [--seeds N] [--first S] [--verbose]
 // Exits 1 at the first history that breaks an invariant and prints the command that replays it.
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
 #include <getopt.h>
 #include <inttypes.h>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Steps of a core. While it is busy with a view change its events wait in order, and it goes on a
 // slice at a time, with time for everything else in between. What it may say later it says later.
-#include "tests/sim/lock_world.h"
+#include "tests/sim/lock/lock_world.h"
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -15,9 +15,9 @@
 //   lock_history.c     one history from the first view to the last release
 #pragma once
 
+#include "base/random.h"
 #include "dlm/dlm.h"
 #include "dlm/session.h"
-#include "fs/base/random.h"
 
 #include <stdio.h>
 

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/claim_rivals.h"
+#include "tests/sim/membership/claim_rivals.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "dlm/claim.h"
-#include "dlm/heartbeat_block.h"
-#include "fs/base/check.h"
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "fs/cluster/fencing/claim.h"
+#include "fs/cluster/fencing/heartbeat_block.h"
 #include "fs/format/format.h"
 #include "mkfs/geometry.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/world.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/lib/world.h"
 
 enum { RIVALS_MAX = 4, TURNS = 3, RACES_A_SEED = 8, TRIES_MAX = 200, DEVICE_BYTES = 256 << 20 };
 

@@ -18,8 +18,8 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/membership_world.h"
+#include "base/check.h"
+#include "tests/sim/membership/membership_world.h"
 
 void sim_fail(struct sim *sim, const char *format, ...)
 {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The lives as workers of the simulated corosync (totem.h), and where rings rip.
-#include "dlm/membership_message.h"
-#include "tests/sim/membership_world.h"
+#include "fs/cluster/membership/membership_message.h"
+#include "tests/sim/membership/membership_world.h"
 
 static struct sim_node *node_of(const struct totem_node *node)
 {

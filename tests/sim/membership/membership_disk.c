@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/membership_world.h"
+#include "base/check.h"
+#include "tests/sim/membership/membership_world.h"
 
 enum io_kind { IO_HEARTBEAT_MACHINE, IO_DATA };
 

@@ -4,7 +4,7 @@
 // they should survive, and that the others stop waiting when they should (rules 56 and 57).
 #include <string.h>
 
-#include "tests/sim/membership_world.h"
+#include "tests/sim/membership/membership_world.h"
 
 #define SECOND (1000 * MS)
 

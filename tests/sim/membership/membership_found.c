@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The first of all: a life that takes the volume, and every life's first beat.
-#include "tests/sim/membership_life.h"
+#include "tests/sim/membership/membership_life.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // Some nodes have a longer lease, or a slower path, than those that fence them (rule 48).
 static struct lease_config draw_lease(struct sim *sim)

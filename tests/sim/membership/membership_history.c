@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/membership_world.h"
+#include "base/check.h"
+#include "tests/sim/membership/membership_world.h"
 
 #define HISTORY_NS (90 * (uint64_t)1000 * MS)
 #define HEALING_NS (120 * (uint64_t)1000 * MS)

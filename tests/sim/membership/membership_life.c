@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A life of a node: how it begins, what its timers do, pauses and leaves, and its end.
-#include "tests/sim/membership_life.h"
+#include "tests/sim/membership/membership_life.h"
 
 #include <inttypes.h>
 

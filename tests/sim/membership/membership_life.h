@@ -3,7 +3,7 @@
 // _reports.c and _life.c alone. What others call stands in membership_world.h.
 #pragma once
 
-#include "tests/sim/membership_world.h"
+#include "tests/sim/membership/membership_world.h"
 
 // The life whose event it is; `offset` is that of the event in it.
 static inline struct sim_life *life_of_event(struct world_event *event, size_t offset)

@@ -2,12 +2,12 @@
 // A node as fs/cluster/cluster makes it, without the file system: what a membership machine hears
 // and what becomes of its effects. It writes data whenever its gate is open; a replay is a few
 // writes and a clean mark.
-#include "tests/sim/membership_life.h"
+#include "tests/sim/membership/membership_life.h"
 
 #include <inttypes.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 
 uint64_t life_now(const struct sim_life *life)
 {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the heartbeat shows goes into the membership machine: fences that are done, slots that are
 // free, joiners, stalls, strangers; and what became of lock links.
-#include "tests/sim/membership_life.h"
+#include "tests/sim/membership/membership_life.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -10,8 +10,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "tests/sim/membership_world.h"
-#include "tests/sim/sabotage_switch.h"
+#include "tests/sim/membership/membership_world.h"
+#include "tests/sim/mutation/sabotage_switch.h"
 
 struct options {
     uint64_t seeds, first;

@@ -17,11 +17,11 @@
 #include <stdio.h>
 #include <sys/queue.h>
 
-#include "dlm/heartbeat_machine.h"
-#include "dlm/membership.h"
-#include "fs/base/text.h"
-#include "tests/sim/totem.h"
-#include "tests/sim/world.h"
+#include "base/text.h"
+#include "fs/cluster/fencing/heartbeat_machine.h"
+#include "fs/cluster/membership/membership.h"
+#include "tests/sim/lib/totem.h"
+#include "tests/sim/lib/world.h"
 
 enum {
     SIM_NODES_MAX = TOTEM_NODES_MAX,

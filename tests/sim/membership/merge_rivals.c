@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/merge_rivals.h"
+#include "tests/sim/membership/merge_rivals.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlm/membership_state.h"
-#include "fs/base/check.h"
-#include "fs/base/random.h"
+#include "base/check.h"
+#include "base/random.h"
+#include "fs/cluster/membership/membership_state.h"
 
 enum { MEMBERS = 3, JOINERS = 3, RINGS = 6, SLOTS = MEMBERS + JOINERS, GENERATION = 7 };
 

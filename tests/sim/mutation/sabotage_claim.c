@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-claim: breaks the rule of the claim block (rule 15) in one way after the other
 // (sabotage_hunt.h).
-#include "tests/sim/claim_rivals.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/membership/claim_rivals.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 #include <stddef.h>
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-export: breaks what keeps an exported disk whole over the death of its process, and with
 // one owner (rules 12 and 43), in one way after the other (sabotage_hunt.h).
-#include "tests/sim/disk_owners.h"
-#include "tests/sim/ring_lives.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/export/disk_owners.h"
+#include "tests/sim/export/ring_lives.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 #include <stddef.h>
 
-#include "tests/sim/guest_lives.h"
+#include "tests/sim/export/guest_lives.h"
 
 static bool run(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -11,8 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/sim/processor_time.h"
-#include "tests/sim/sabotage_switch.h"
+#include "tests/sim/lib/processor_time.h"
+#include "tests/sim/mutation/sabotage_switch.h"
 
 enum { HUNT_DISTANCE = 1000000 }; // between the first seeds of hunts for one switch
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-image: breaks the order in which disk images are written (rule 38) in one way after the
 // other (sabotage_hunt.h).
-#include "tests/sim/image_history.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/image/image_history.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 #include <string.h>
 

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/journal_world.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "base/check.h"
+#include "tests/sim/journal/journal_world.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 static bool run(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-loan: breaks one rule of lending to the kernel after the other (sabotage_hunt.h).
-#include "tests/sim/loan_history.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/lock/loan_history.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 #include <string.h>
 

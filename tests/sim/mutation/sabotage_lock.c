@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-lock: breaks one rule of the lock protocol after the other in ring 1 (sabotage_hunt.h).
-#include "tests/sim/lock_world.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/lock/lock_world.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 #include <string.h>
 

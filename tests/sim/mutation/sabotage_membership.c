@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-membership: breaks one rule of leases, fencing or membership after the other
 // (sabotage_hunt.h).
-#include "tests/sim/membership_world.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/membership/membership_world.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 #include <string.h>
 

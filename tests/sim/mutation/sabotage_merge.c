@@ -2,8 +2,8 @@
 // sabotage-merge: breaks what becomes of joiners when rings break (rule 27; sabotage_hunt.h).
 #include <stddef.h>
 
-#include "tests/sim/merge_rivals.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/membership/merge_rivals.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 static bool run(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-ring2: breaks one rule of the file system after the other in ring 2 (sabotage_hunt.h).
-#include "tests/sim/ring2_history.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
+#include "tests/sim/node/ring2_history.h"
 
 #include <string.h>
 

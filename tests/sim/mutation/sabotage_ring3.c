@@ -5,8 +5,8 @@
 #include <limits.h>
 #include <string.h>
 
-#include "tests/sim/ring3.h"
-#include "tests/sim/sabotage_hunt.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
 
 static bool run_with(struct ring3_options options, void **context, char failure[HUNT_FAILURE_BYTES])
 {
@@ -42,7 +42,7 @@ static bool run_reserved(uint64_t seed, void **context, char failure[HUNT_FAILUR
     return run_with(options, context, failure);
 }
 // Histories in which LUNs leave the volume, and those in which whoever leads that dies in the
-// middle, or somebody mounts late (tests/sim/ring3_move.c).
+// middle, or somebody mounts late (tests/sim/cluster/ring3_move.c).
 static bool run_moving(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {
     return run(8 * seed + 5, context, failure);

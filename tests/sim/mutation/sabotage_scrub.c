@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-scrub: has a scrub compare what may have changed (rule 46), in one way after the other
 // (sabotage_hunt.h).
-#include "tests/sim/sabotage_hunt.h"
-#include "tests/sim/scrub_races.h"
+#include "tests/sim/mutation/sabotage_hunt.h"
+#include "tests/sim/node/scrub_races.h"
 
 #include <stddef.h>
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/sabotage_switch.h"
+#include "tests/sim/mutation/sabotage_switch.h"
 
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 // Of the program, not of a node: a history is sabotaged as a whole.
 static enum sabotage switched_on = SABOTAGE_none;
@@ -34,7 +34,7 @@ struct sabotage_text sabotage_describe(enum sabotage sabotage)
     static const struct sabotage_text texts[SABOTAGE_count] = {
         [SABOTAGE_none] = {"none", "", "nothing is broken"},
 #define SABOTAGE_SWITCH(name, rule, sentence) [SABOTAGE_##name] = {#name, rule, sentence},
-#include "fs/base/sabotage.def"
+#include "base/sabotage.def"
 #undef SABOTAGE_SWITCH
     };
 

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "fs/base/sabotage.h"
+#include "base/sabotage.h"
 
 // SABOTAGE_none turns everything back to normal.
 void sabotage_set(enum sabotage sabotage);

@@ -4,10 +4,10 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/format/acl.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_attempt.h"
+#include "tests/sim/node/ring2_attempt.h"
 
 static struct ring2_acl choose_acl(struct ring2_client *client)
 {

@@ -8,7 +8,7 @@
 //       ring2_attempt_end(&attempt, operation_link(...));
 #pragma once
 
-#include "tests/sim/ring2_history.h"
+#include "tests/sim/node/ring2_history.h"
 
 struct ring2_attempt {
     struct ring2_client *client;

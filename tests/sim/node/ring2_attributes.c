@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/format/acl.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_attempt.h"
+#include "tests/sim/node/ring2_attempt.h"
 
 enum {
     TIME_SET = 12345,

@@ -8,11 +8,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/format/acl.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_history.h"
+#include "tests/sim/node/ring2_history.h"
 
 enum { FOUND_MAX = RING2_ENTRIES_MAX + 8 };
 

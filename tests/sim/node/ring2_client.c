@@ -4,10 +4,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_attempt.h"
+#include "tests/sim/node/ring2_attempt.h"
 
 // --- states --------------------------------------------------------------------------------------
 

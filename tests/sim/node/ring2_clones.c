@@ -6,13 +6,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
 #include "fs/operations/clone_group.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_attempt.h"
+#include "tests/sim/node/ring2_attempt.h"
 
 enum { PLACES = 4, PLACE_BYTES = 64 << 10 }; // copied apart
 

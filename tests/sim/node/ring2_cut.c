@@ -11,13 +11,13 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
 #include "fs/format/format.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_fsck.h"
-#include "tests/sim/ring2_history.h"
+#include "tests/sim/node/ring2_fsck.h"
+#include "tests/sim/node/ring2_history.h"
 
 // --- looking -------------------------------------------------------------------------------------
 

@@ -7,10 +7,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
+#include "base/check.h"
+#include "base/runtime/coroutine.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_history.h"
+#include "tests/sim/node/ring2_history.h"
 
 struct damage {
     struct ring2_history *history;

@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "fs/admin/damage.h"
 #include "fs/format/format_decode.h"
 #include "fs/operations/operation.h"
-#include "fs/volume/damage.h"
-#include "tests/sim/ring2_history.h"
+#include "tests/sim/node/ring2_history.h"
 
 enum target { TARGET_INODE, TARGET_DIRECTORY, TARGET_LEAF, TARGET_GROUP, TARGET_COUNT };
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring2_data.h"
+#include "tests/sim/node/ring2_data.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 struct ring2_file *ring2_file_new(uint16_t id, const uint64_t *clock_ns)
 {

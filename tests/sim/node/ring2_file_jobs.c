@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // What administrators have done to a file while it is in use: pieces joined, zeroes written where
 // nothing was.
-#include "fs/base/block_device.h"
-#include "fs/base/coroutine.h"
+#include "base/block/block_device.h"
+#include "base/runtime/coroutine.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_history.h"
+#include "tests/sim/node/ring2_history.h"
 
 static struct volume *volume_of(const struct ring2_client *client)
 {

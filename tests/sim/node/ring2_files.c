@@ -7,16 +7,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/files/file_inline.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "fs/data/file_inline.h"
 #include "fs/files/open_file.h"
 #include "fs/format/format.h"
 #include "fs/lanes/pass.h"
 #include "fs/operations/operation.h"
 #include "fs/structures/extent_map.h"
-#include "tests/sim/ring2_history.h"
+#include "tests/sim/node/ring2_history.h"
 
 enum { TRANSFER_BYTES_MAX = 96 << 10 };
 

@@ -2,10 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fsck/check.h"
+#include "base/check.h"
+#include "fs/check/check.h"
 #include "fsck/check_run.h"
-#include "tests/sim/ring2_fsck.h"
+#include "tests/sim/node/ring2_fsck.h"
 
 struct fsck_run {
     struct check check;

@@ -5,8 +5,8 @@
 
 #include <stddef.h>
 
-#include "tests/sim/disk.h"
-#include "tests/sim/world.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/lib/world.h"
 
 void ring2_run(struct world *world, void (*body)(void *argument), void *argument);
 

@@ -4,9 +4,9 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_attempt.h"
+#include "tests/sim/node/ring2_attempt.h"
 
 static struct ring2_handle *free_handle(struct ring2_client *client)
 {

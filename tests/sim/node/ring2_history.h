@@ -29,10 +29,10 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "tests/sim/ring2_data.h"
-#include "tests/sim/ring2_node.h"
-#include "tests/sim/ring2_rows.h"
-#include "tests/sim/ring2_tree.h"
+#include "tests/sim/node/ring2_data.h"
+#include "tests/sim/node/ring2_node.h"
+#include "tests/sim/node/ring2_rows.h"
+#include "tests/sim/node/ring2_tree.h"
 
 struct open_file;
 struct open_inode;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring2_interrupt.h"
+#include "tests/sim/node/ring2_interrupt.h"
 
 #include <stddef.h>
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 
 // Of the program, as the switch itself is (sabotage_switch.c).
 static struct environment *interrupted_in;

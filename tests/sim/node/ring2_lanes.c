@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
@@ -14,7 +14,7 @@
 #include "fs/operations/operation.h"
 #include "fs/structures/extent_map.h"
 #include "fs/structures/inode.h"
-#include "tests/sim/ring2_attempt.h"
+#include "tests/sim/node/ring2_attempt.h"
 
 static struct ring2_handle *choose_handle(struct ring2_history *history)
 {

@@ -1,26 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/node/ring2_node.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/text.h"
+#include "fs/admin/scrubber.h"
+#include "fs/admin/volume_luns.h"
+#include "fs/admin/volume_start.h"
 #include "fs/files/live_inode.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
-#include "fs/volume/scrubber.h"
-#include "fs/volume/volume_luns.h"
-#include "fs/volume/volume_start.h"
 #include "journal/journal.h"
 #include "mkfs/geometry.h"
 #include "mkfs/write_layout.h"
-#include "tests/sim/ring2_interrupt.h"
+#include "tests/sim/node/ring2_interrupt.h"
 
 // --- running -----------------------------------------------------------------------------------
 

@@ -11,11 +11,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/log.h"
+#include "base/log.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/world.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/lib/world.h"
 
 struct dlm_service;
 struct scrubber;

@@ -5,10 +5,10 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/format/format.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_attempt.h"
+#include "tests/sim/node/ring2_attempt.h"
 
 static bool protect(struct ring2_client *client, unsigned index, uint32_t protection)
 {

@@ -6,13 +6,13 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/environment.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring2_attempt.h"
+#include "tests/sim/node/ring2_attempt.h"
 
 enum { PROBE_UID = 7000, PROBE_BLOCKS_MAX = 60, PROBE_PIECE_MAX = 16 };
 

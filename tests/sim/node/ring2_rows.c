@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring2_rows.h"
+#include "tests/sim/node/ring2_rows.h"
 
 #include <inttypes.h>
 
 static const char *const sentences[RING2_ROW_count] = {
 #define RING2_ROW(name, sentence) [RING2_ROW_##name] = sentence,
-#include "tests/sim/ring2_rows.def"
+#include "tests/sim/node/ring2_rows.def"
 #undef RING2_ROW
 };
 

@@ -8,7 +8,7 @@
 
 enum ring2_row {
 #define RING2_ROW(name, sentence) RING2_ROW_##name,
-#include "tests/sim/ring2_rows.def"
+#include "tests/sim/node/ring2_rows.def"
 #undef RING2_ROW
     RING2_ROW_count
 };

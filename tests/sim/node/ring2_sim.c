@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// ring2-sim: seeded histories of one node on a disk that is cut off (tests/sim/seeds.h).
+// ring2-sim: seeded histories of one node on a disk that is cut off (tests/sim/lib/seeds.h).
 //   ring2-sim [--nodes N] [--every] [--rows]
 // --every cuts after each write, --nodes has several nodes share the work. --rows prints what was
 // done how often and fails if something never was. A line of the corpus may say "every" behind its
@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/sim/ring2_history.h"
-#include "tests/sim/seeds.h"
+#include "tests/sim/lib/seeds.h"
+#include "tests/sim/node/ring2_history.h"
 
 struct program {
     unsigned nodes;

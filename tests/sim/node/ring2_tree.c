@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring2_tree.h"
+#include "tests/sim/node/ring2_tree.h"
 
 #include <errno.h>
 #include <stdio.h>

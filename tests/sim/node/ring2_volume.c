@@ -8,13 +8,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
-#include "fs/volume/volume_change.h"
-#include "fs/volume/volume_luns.h"
-#include "fs/volume/volume_slots.h"
-#include "tests/sim/ring2_history.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
+#include "base/text.h"
+#include "fs/admin/volume_change.h"
+#include "fs/admin/volume_luns.h"
+#include "fs/admin/volume_slots.h"
+#include "tests/sim/node/ring2_history.h"
 
 enum { REST_BLOCKS_MIN = 500, REST_BLOCKS_MAX = 5000 };
 

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/scrub_races.h"
+#include "tests/sim/node/scrub_races.h"
 
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
-#include "fs/base/random.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/random.h"
+#include "fs/admin/scrubber.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
-#include "fs/volume/scrubber.h"
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/node/ring2_node.h"
 
 enum {
     NODES = 2,

@@ -9,11 +9,11 @@
 
 #include <cmocka.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/crc32c.h"
-#include "fs/base/error.h"
-#include "fs/base/random.h"
-#include "fs/base/text.h"
+#include "base/crc32c.h"
+#include "base/error.h"
+#include "base/random.h"
+#include "base/runtime/coroutine.h"
+#include "base/text.h"
 
 static void test_crc32c_known_values(void **state)
 {

@@ -17,9 +17,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_aio.h"
-#include "fs/base/block_device_file.h"
-#include "fs/base/random.h"
+#include "base/block/block_device_aio.h"
+#include "base/block/block_device_file.h"
+#include "base/random.h"
 
 enum { FILE_BLOCKS = 1024, REQUESTS = 900 };
 

@@ -9,10 +9,10 @@
 
 #include <cmocka.h>
 
-#include "fs/base/cli/cli.h"
-#include "fs/base/cli/json.h"
-#include "fs/base/cli/table.h"
-#include "fs/base/cli/version.h"
+#include "base/cli/cli.h"
+#include "base/cli/json.h"
+#include "base/cli/table.h"
+#include "base/cli/version.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

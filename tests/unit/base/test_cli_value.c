@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/cli/value.h"
-#include "fs/base/text.h"
+#include "base/cli/value.h"
+#include "base/text.h"
 
 #define KIB UINT64_C(1024)
 #define MIB (KIB << 10)

@@ -13,8 +13,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/device_multipath.h"
-#include "fs/base/device_timeouts.h"
+#include "base/block/device_multipath.h"
+#include "base/block/device_timeouts.h"
 
 // As `dmsetup table` prints them behind "0 <sectors> multipath".
 static void test_tables(void **state)

@@ -13,9 +13,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment_event.h"
+#include "base/check.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment_event.h"
 
 enum { ASKERS = 3, ROUNDS = 600, REST_US_MAX = 120 };
 

@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/escape.h"
-#include "fs/base/log.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/log.h"
+#include "base/text.h"
 
 static void test_only_harmful_bytes_are_escaped(void **state)
 {

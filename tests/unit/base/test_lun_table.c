@@ -9,10 +9,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/lun_map.h"
-#include "fs/base/random.h"
-#include "fsck/check_run.h"
+#include "base/block/block_device.h"
+#include "base/block/lun_map.h"
+#include "base/random.h"
 
 enum { LUNS = 6, LUN_BLOCKS = 40, BLOCKS = LUNS * LUN_BLOCKS };
 

@@ -17,13 +17,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/base/block_device_aio.h"
-#include "fs/base/error.h"
-#include "fs/base/random.h"
-#include "fs/base/write_log.h"
+#include "base/block/block_device_aio.h"
+#include "base/block/write_log.h"
+#include "base/error.h"
+#include "base/random.h"
 #include "fs/format/format_find.h"
-#include "fs/format/lun_find.h"
-#include "fs/format/volume_file.h"
+#include "fs/probe/lun_find.h"
+#include "fs/probe/volume_file.h"
 
 enum { LUNS = 3, SKIP_BLOCKS = 2, TRIES = 400, TRANSFER_BLOCKS = 24 };
 

@@ -13,9 +13,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/path_beneath.h"
-#include "fs/base/path_walk.h"
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/host/path_walk.h"
 
 enum { USER = 61001 };
 

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 #include <linux/posix_acl.h>
 
-#include "fs/base/endian.h"
-#include "fs/base/path_owners.h"
+#include "base/endian.h"
+#include "base/host/path_owners.h"
 
 enum { ALICE = 1001, BOB = 1002 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a life asks of the LUN's reservations (fs/base/reservation.h), against a LUN that knows
+// What a life asks of the LUN's reservations (base/block/reservation.h), against a LUN that knows
 // them.
 #include <errno.h>
 #include <setjmp.h>
@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/reservation.h"
-#include "fs/base/reservation_path.h"
-#include "tests/sim/reservations.h"
+#include "base/block/reservation.h"
+#include "base/block/reservation_path.h"
+#include "tests/sim/lib/reservations.h"
 
 enum { N1_PATH = 1, N1_OTHER_PATH, N2_PATH, N3_PATH };
 

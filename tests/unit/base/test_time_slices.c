@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/environment_event.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment_event.h"
 
 static const uint64_t ms = 1000000;
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A ring over many processes' lives (tests/sim/ring_lives.h), and the small parts that rings stand
-// on; what a hostile guest can do to a ring is in test_export.c and in the fuzzer.
+// A ring over many processes' lives (tests/sim/export/ring_lives.h), and the small parts that rings
+// stand on; what a hostile guest can do to a ring is in test_export.c and in the fuzzer.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "fs/export/guest_memory.h"
-#include "tests/sim/ring_lives.h"
+#include "base/virtio/guest_memory.h"
+#include "tests/sim/export/ring_lives.h"
 
 enum { SEEDS = 500 };
 

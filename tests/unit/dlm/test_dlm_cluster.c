@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/unit/test_dlm_cluster.h"
+#include "tests/unit/dlm/test_dlm_cluster.h"
 
 #include <stdlib.h>
 #include <string.h>

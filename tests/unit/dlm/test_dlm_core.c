@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The lock core, one story a test: modes, conversions, callbacks, value blocks, cancellation.
-#include "tests/unit/test_dlm_cluster.h"
+#include "tests/unit/dlm/test_dlm_cluster.h"
 
 #include <errno.h>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The wire: what cores say passes verification, what anybody else says gets an error code and no
 // crash. The mutation loop runs under the address sanitiser too (make SAN=address,undefined).
-#include "tests/unit/test_dlm_cluster.h"
+#include "tests/unit/dlm/test_dlm_cluster.h"
 
+#include "base/error.h"
+#include "base/random.h"
 #include "dlm/message.h"
-#include "fs/base/error.h"
-#include "fs/base/random.h"
 
 #include <stdlib.h>
 #include <string.h>

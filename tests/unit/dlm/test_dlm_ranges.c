@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Byte ranges: split and merge against a byte map, POSIX and flock behaviour, deadlocks over
 // several masters.
-#include "tests/unit/test_dlm_cluster.h"
+#include "tests/unit/dlm/test_dlm_cluster.h"
 
+#include "base/random.h"
 #include "dlm/core_ranges.h"
-#include "fs/base/random.h"
 
 #include <errno.h>
 

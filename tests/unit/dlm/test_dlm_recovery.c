@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // View changes, one timeline of docs/protocols.md a test.
-#include "tests/unit/test_dlm_cluster.h"
+#include "tests/unit/dlm/test_dlm_cluster.h"
 
 #include <errno.h>
 

@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
+#include "base/error.h"
+#include "base/random.h"
 #include "dlm/session.h"
-#include "fs/base/error.h"
-#include "fs/base/random.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Notes at the shadow (rule 1, dlm/core_note.c): one timeline of a failure a test.
-#include "tests/unit/test_dlm_cluster.h"
+#include "tests/unit/dlm/test_dlm_cluster.h"
 
 #include <errno.h>
 

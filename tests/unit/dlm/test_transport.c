@@ -17,10 +17,10 @@
 
 #include <cmocka.h>
 
-#include "dlm/transport.h"
-#include "dlm/transport_tls.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment_event.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment_event.h"
+#include "dlm/transport/transport.h"
+#include "dlm/transport/transport_tls.h"
 
 #define WATCHDOG_NS ((uint64_t)30000000000)
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/unit/fake_volume.h"
+#include "tests/unit/fs/fake_volume.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "fs/files/file_usage.h"
+#include "base/check.h"
+#include "fs/data/file_usage.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/live_inode.h"
 #include "fs/files/open_file.h"

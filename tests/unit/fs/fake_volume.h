@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/base/environment.h"
+#include "base/runtime/environment.h"
 #include "fs/lanes/pass.h"
 #include "fs/locks/range_locks.h"
 #include "fs/volume/volume.h"

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "fs/base/coroutine.h"
-#include "tests/sim/ring2_fsck.h"
+#include "base/runtime/coroutine.h"
+#include "tests/sim/node/ring2_fsck.h"
 
 const struct credentials test_user = {.uid = 1000, .gid = 1000};
 

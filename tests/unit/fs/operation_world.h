@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// One node with an empty volume for each test of operations (tests/sim/ring2_node.h). The body of a
-// test runs as a coroutine of the core.
+// One node with an empty volume for each test of operations (tests/sim/node/ring2_node.h). The body
+// of a test runs as a coroutine of the core.
 #pragma once
 
 #include <setjmp.h>
@@ -14,7 +14,7 @@
 
 #include "fs/files/open_file.h"
 #include "fs/operations/operation.h"
-#include "tests/sim/ring2_node.h"
+#include "tests/sim/node/ring2_node.h"
 
 struct operation_world {
     struct scheduler *scheduler;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/unit/silent_masters.h"
+#include "tests/unit/fs/silent_masters.h"
 
 #include <errno.h>
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "fs/locks/lock_service.h"
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 enum { SILENT_MASTERS_KEPT_MAX = 8192 };
 

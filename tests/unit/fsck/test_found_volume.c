@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "fsck/found_volume.h"
+#include "fsck/rescue/found_volume.h"
 
 struct remains {
     uint64_t lowest_block, base_block, created_ns;

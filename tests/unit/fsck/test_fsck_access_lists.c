@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "fsck/access_list.h"
-#include "fsck/rebuild_access_lists.h"
+#include "fs/check/passes/access_list.h"
+#include "fsck/repair/rebuild_access_lists.h"
 
 static const struct acl plain = {
     .count = 3,

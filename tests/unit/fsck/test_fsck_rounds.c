@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 
 #include "fs/format/format_decode.h"
-#include "tests/sim/ring2_fsck.h"
-#include "tests/unit/operation_world.h"
+#include "tests/sim/node/ring2_fsck.h"
+#include "tests/unit/fs/operation_world.h"
 
 enum { OUTPUT_BYTES = 2000 };
 

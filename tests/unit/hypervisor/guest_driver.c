@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/unit/guest_driver.h"
+#include "tests/unit/hypervisor/guest_driver.h"
 
 #include <linux/virtio_config.h>
 #include <linux/virtio_pci.h>

@@ -8,8 +8,8 @@
 
 #include "hypervisor/devices/guest_ram.h"
 #include "hypervisor/devices/interrupts.h"
-#include "hypervisor/devices/pci.h"
-#include "hypervisor/devices/virtio_served.h"
+#include "hypervisor/devices/pci/pci.h"
+#include "hypervisor/devices/virtio/virtio_served.h"
 
 enum {
     GUEST_DRIVER_RING_SIZE = 8,

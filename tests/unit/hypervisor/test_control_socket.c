@@ -16,7 +16,7 @@
 #include <event2/event.h>
 #include <json-c/json.h>
 
-#include "fs/base/local_socket.h"
+#include "base/host/local_socket.h"
 #include "hypervisor/keeper/control_socket.h"
 
 enum { SLOWLY = 5 };

@@ -13,16 +13,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/base/change_map.h"
-#include "fs/base/memory.h"
-#include "fs/base/random.h"
+#include "base/block/change_map.h"
+#include "base/memory.h"
+#include "base/random.h"
 #include "fs/export/export_device.h"
 #include "fs/export/export_foreign.h"
-#include "fs/export/export_queue.h"
+#include "fs/export/queue/export_queue.h"
 #include "hypervisor/storage/mirror.h"
-#include "vhd/create.h"
-#include "vhd/file_posix.h"
-#include "vhd/name.h"
+#include "vhd/edit/create.h"
+#include "vhd/host/file_posix.h"
+#include "vhd/host/name.h"
 
 enum { DISK_BYTES = 68 << 20, WRITE_SECTORS_MAX = 300, DISK_ID = 7, SEEDS = 3, ROUNDS = 8 };
 

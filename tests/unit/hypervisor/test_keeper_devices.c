@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/boot/boot.h"
 #include "hypervisor/devices/guest_ram.h"

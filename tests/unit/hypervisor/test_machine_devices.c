@@ -11,11 +11,11 @@
 
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/devices/legacy/pvpanic.h"
+#include "hypervisor/devices/legacy/rtc.h"
+#include "hypervisor/devices/legacy/serial.h"
 #include "hypervisor/devices/port_bus.h"
 #include "hypervisor/devices/power.h"
-#include "hypervisor/devices/pvpanic.h"
-#include "hypervisor/devices/rtc.h"
-#include "hypervisor/devices/serial.h"
 
 // --- serial --------------------------------------------------------------------------------------
 

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/pci.h"
-#include "hypervisor/devices/watchdog.h"
+#include "hypervisor/devices/pci/pci.h"
+#include "hypervisor/devices/pci/watchdog.h"
 
 // --- the PCI bus ---------------------------------------------------------------------------------
 

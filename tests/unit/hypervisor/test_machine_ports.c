@@ -14,10 +14,10 @@
 
 #include <cmocka.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/virtio_console.h"
-#include "tests/unit/guest_driver.h"
+#include "hypervisor/devices/virtio/virtio_console.h"
+#include "tests/unit/hypervisor/guest_driver.h"
 
 enum { BUFFER = 0x100000 };
 enum { TO_GUEST, FROM_GUEST, CONTROL_TO_GUEST, CONTROL_FROM_GUEST, CONSOLE_QUEUES };

@@ -13,10 +13,10 @@
 #include <cmocka.h>
 
 #include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/virtio_balloon.h"
-#include "hypervisor/devices/virtio_mem.h"
-#include "hypervisor/devices/virtio_rng.h"
-#include "tests/unit/guest_driver.h"
+#include "hypervisor/devices/virtio/virtio_balloon.h"
+#include "hypervisor/devices/virtio/virtio_mem.h"
+#include "hypervisor/devices/virtio/virtio_rng.h"
+#include "tests/unit/hypervisor/guest_driver.h"
 
 enum { BUFFER = 0x100000 };
 

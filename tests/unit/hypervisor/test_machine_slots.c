@@ -10,9 +10,9 @@
 #include <cmocka.h>
 
 #include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/pci_slots.h"
-#include "hypervisor/devices/virtio_rng.h"
-#include "tests/unit/guest_driver.h"
+#include "hypervisor/devices/pci/pci_slots.h"
+#include "hypervisor/devices/virtio/virtio_rng.h"
+#include "tests/unit/hypervisor/guest_driver.h"
 
 enum { SLOT = 20, OTHER = 9 };
 

@@ -8,9 +8,9 @@
 #include <cmocka.h>
 
 #include "hypervisor/boot/firmware.h"
+#include "hypervisor/devices/legacy/rtc.h"
 #include "hypervisor/devices/port_bus.h"
 #include "hypervisor/devices/power.h"
-#include "hypervisor/devices/rtc.h"
 
 static uint32_t le32_at(const uint8_t *bytes)
 {

@@ -12,8 +12,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/base/crc32c.h"
-#include "fs/base/text.h"
+#include "base/crc32c.h"
+#include "base/text.h"
 #include "hypervisor/machine/machine_state.h"
 #include "hypervisor/machine/processor_model.h"
 #include "hypervisor/memory/shares.h"

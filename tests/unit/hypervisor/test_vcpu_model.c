@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "hypervisor/boot/boot.h"
 #include "hypervisor/machine/vcpus.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The journal as its users see it, on the simulated disk: one promise of journal.h a test. What
-// crashes do to it is the simulator's (tests/sim/journal_sim.c).
+// crashes do to it is the simulator's (tests/sim/journal/journal_sim.c).
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,11 +9,11 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/text.h"
 #include "journal/journal.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/journal_format.h"
+#include "tests/sim/journal/journal_format.h"
+#include "tests/sim/lib/disk.h"
 
 enum {
     BLOCK = 4096,

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/crc32c.h"
-#include "fs/base/random.h"
+#include "base/crc32c.h"
+#include "base/random.h"
 #include "journal/header.h"
 #include "journal/plan.h"
 #include "journal/record.h"

@@ -12,8 +12,8 @@
 
 #include <errno.h>
 
-#include "fs/base/error.h"
-#include "fs/base/random.h"
+#include "base/error.h"
+#include "base/random.h"
 #include "mkfs/geometry.h"
 
 #define MIB ((uint64_t)1 << 20)

@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/environment_tool.h"
-#include "fs/base/error.h"
-#include "fs/base/lamport.h"
+#include "base/error.h"
+#include "base/lamport.h"
+#include "base/runtime/environment_tool.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_find.h"
 #include "fs/format/journal_format.h"

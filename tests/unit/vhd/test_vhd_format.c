@@ -8,11 +8,11 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "vhd/format/parent_path.h"
+#include "vhd/format/vhd_format.h"
+#include "vhd/format/vhdx_locator.h"
 #include "vhd/map.h"
-#include "vhd/parent_path.h"
-#include "vhd/vhd_format.h"
-#include "vhd/vhdx_locator.h"
 
 #define MIB ((uint64_t)1 << 20)
 #define GIB ((uint64_t)1 << 30)

@@ -14,12 +14,12 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
-#include "tests/sim/cut_file.h"
-#include "vhd/check.h"
-#include "vhd/copy.h"
-#include "vhd/create.h"
-#include "vhd/file_posix.h"
+#include "base/error.h"
+#include "tests/sim/image/cut_file.h"
+#include "vhd/edit/check.h"
+#include "vhd/edit/copy.h"
+#include "vhd/edit/create.h"
+#include "vhd/host/file_posix.h"
 #include "vhd/image_private.h"
 
 enum { BLOCK = 1 << 20, SIZE = 8 * BLOCK };

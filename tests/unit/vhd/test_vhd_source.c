@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "vhd/partitions.h"
+#include "vhd/format/partitions.h"
 
 #define EFI_SYSTEM "\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b"
 #define BIOS_BOOT  "Hah!IdontNeedEFI"

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // When what is looked at: writes as they land, rights every so many steps, journals whenever
 // somebody has a dead node fenced that nobody had before.
-#include "tests/sim/ring3_check.h"
+#include "tests/sim/cluster/checks/ring3_check.h"
 
 #include "fs/cluster/cluster_state.h"
-#include "tests/sim/disk.h"
+#include "tests/sim/lib/disk.h"
 
 enum { STEPS_BETWEEN_RIGHTS = 512 };
 

@@ -11,7 +11,7 @@
 //   ring3_check_journals.c  I2: no block is live in two journals
 #pragma once
 
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 struct journal_config;
 struct journal_format_context;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // I1, I4: nothing of a life lands once a living node takes it for fenced.
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3_check.h"
+#include "tests/sim/cluster/checks/ring3_check.h"
+#include "tests/sim/lib/disk.h"
 
 void ring3_check_fenced(struct ring3 *ring3, const struct ring3_life *writer,
                         const struct sim_disk_write *write)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rule 24: nothing but beats, notes and the claim lands while the volume is frozen.
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3_check.h"
+#include "tests/sim/cluster/checks/ring3_check.h"
+#include "tests/sim/lib/disk.h"
 
 // Heartbeats, mailboxes and the claim: what a copy of the LUN may show as of any moment.
 static bool is_presence(const struct geometry *geometry, uint64_t block)

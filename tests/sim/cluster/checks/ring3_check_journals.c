@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <uthash.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "journal/journal.h"
-#include "tests/sim/ring3_check.h"
+#include "tests/sim/cluster/checks/ring3_check.h"
 
 struct live_image {
     UT_hash_handle hash;

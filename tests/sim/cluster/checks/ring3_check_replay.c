@@ -2,12 +2,12 @@
 // I2: recovery may be repeated and cut off anywhere. As soon as a dead node is fenced its journal
 // is replayed on two copies of the LUN: on one at once, on the other cut off at one write after
 // another and begun again. Both must hold the same in the end.
-#include "dlm/membership.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/cluster/membership/membership.h"
 #include "journal/journal.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3_check.h"
-#include "tests/sim/still_device.h"
+#include "tests/sim/cluster/checks/ring3_check.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/lib/still_device.h"
 
 enum { CUTS = 2 };
 

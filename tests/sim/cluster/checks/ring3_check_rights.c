@@ -3,9 +3,9 @@
 // submit I/O: it is not paused, its gate is open by its own clock, and the LUN has not shut it out.
 #include <uthash.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/locks/cluster_lock_private.h"
-#include "tests/sim/ring3_check.h"
+#include "tests/sim/cluster/checks/ring3_check.h"
 
 static bool may_act(const struct ring3_life *life)
 {

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring3_drills.h"
+#include "tests/sim/cluster/faults/ring3_drills.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/cleanup.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/volume_change.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
-#include "fs/volume/volume_change.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3_faults.h"
+#include "tests/sim/cluster/faults/ring3_faults.h"
+#include "tests/sim/lib/disk.h"
 
 enum drill { DRILL_FSYNC, DRILL_SUPERBLOCK, DRILL_FENCE, DRILL_POWER_CUT, DRILL_COUNT };
 

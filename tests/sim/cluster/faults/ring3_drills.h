@@ -11,7 +11,7 @@
 // has one, if its cluster happens to suit it.
 #pragma once
 
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 // Before the LUN is made: sets the times and the means of fencing, with --drills.
 void ring3_drills_plan(struct ring3 *ring3);

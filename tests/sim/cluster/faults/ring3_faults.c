@@ -2,11 +2,11 @@
 // Which fault comes when. Half of them come in the middle of what another one has caused; one in
 // three is aimed at a phase of a recovery: it waits until somebody's view says so, in a history
 // where nothing else leads there after a machine has lost its power for it.
-#include "tests/sim/ring3_faults.h"
+#include "tests/sim/cluster/faults/ring3_faults.h"
 
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 enum { AIM_STEPS_MAX = 60 }; // of the world, into the phase
 
@@ -16,7 +16,7 @@ static const struct {
     bool (*happen)(struct ring3 *ring3, struct ring3_machine *machine);
 } faults[] = {
 #define RING3_FAULT(name, share, sentence) {#name, sentence, share, ring3_fault_##name},
-#include "tests/sim/ring3_faults.def"
+#include "tests/sim/cluster/faults/ring3_faults.def"
 #undef RING3_FAULT
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Inside tests/sim/ring3_fault*.c: what goes wrong, and what follows from it later.
+// Inside ring3_fault*.c: what goes wrong, and what follows from it later.
 //
 //   ring3_faults.c         which, when, and at which phase of a recovery
 //   ring3_faults_nodes.c   what happens to machines and workers
@@ -7,13 +7,13 @@
 //   ring3_faults_network.c ... to the network, and to corosync
 #pragma once
 
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 // Has it happen to `machine`, or where it takes several, to others as well. False: there it cannot
 // happen just now, and nothing has.
 #define RING3_FAULT(name, share, sentence)                                                         \
     bool ring3_fault_##name(struct ring3 *ring3, struct ring3_machine *machine);
-#include "tests/sim/ring3_faults.def"
+#include "tests/sim/cluster/faults/ring3_faults.def"
 #undef RING3_FAULT
 
 // What a fault does after a while; frees itself.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3_faults.h"
+#include "tests/sim/cluster/faults/ring3_faults.h"
+#include "tests/sim/lib/disk.h"
 
 #include <errno.h>
 

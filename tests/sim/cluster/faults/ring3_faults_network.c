@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/base/check.h"
-#include "tests/sim/ring3_faults.h"
+#include "base/check.h"
+#include "tests/sim/cluster/faults/ring3_faults.h"
 
 // --- cuts --------------------------------------------------------------------------------------
 

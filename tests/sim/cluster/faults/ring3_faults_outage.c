@@ -8,7 +8,7 @@
 //   cutoff   on one node for several grace periods: it may not block another node for longer
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/cluster_lock.h"
-#include "tests/sim/ring3_faults.h"
+#include "tests/sim/cluster/faults/ring3_faults.h"
 
 enum { STEP_MS = 200, ALL_OPERATIONS = 1u << BLOCK_READ | 1u << BLOCK_WRITE | 1u << BLOCK_FLUSH };
 

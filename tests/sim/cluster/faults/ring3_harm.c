@@ -5,8 +5,8 @@
 
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
 
 void ring3_life_kill(struct ring3_life *life, bool with_machine)
 {

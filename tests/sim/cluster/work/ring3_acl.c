@@ -7,8 +7,8 @@
 
 #include "fs/format/acl.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring2_tree.h"
-#include "tests/sim/ring3_attributes.h"
+#include "tests/sim/cluster/work/ring3_attributes.h"
+#include "tests/sim/node/ring2_tree.h"
 
 enum { IS_THERE = 1 << 15 };
 

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring3_attributes.h"
+#include "tests/sim/cluster/work/ring3_attributes.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3_part.h"
-#include "tests/sim/ring3_special.h"
+#include "tests/sim/cluster/ring3_part.h"
+#include "tests/sim/cluster/work/ring3_special.h"
 
 uint64_t ring3_choose(struct ring3_client *client, uint64_t bound)
 {

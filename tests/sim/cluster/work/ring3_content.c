@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring3_content.h"
+#include "tests/sim/cluster/work/ring3_content.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 
 enum { WORDS = RING3_CELL_BYTES / 8, BLOCK = 4096 };
 

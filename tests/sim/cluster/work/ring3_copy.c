@@ -2,12 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
-#include "fs/base/lamport.h"
+#include "base/check.h"
+#include "base/lamport.h"
 #include "fs/format/journal_format.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3_check.h"
-#include "tests/sim/still_device.h"
+#include "tests/sim/cluster/checks/ring3_check.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/sim/lib/still_device.h"
 
 static void *new_zeroed(size_t bytes)
 {

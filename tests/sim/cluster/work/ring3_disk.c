@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring3_disk.h"
+#include "tests/sim/cluster/work/ring3_disk.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 
-#include "fs/base/cleanup.h"
+#include "base/cleanup.h"
 #include "fs/volume/volume.h"
 
 bool ring3_disk_has_power(const struct ring3_disk *disk)

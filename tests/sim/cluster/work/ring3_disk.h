@@ -5,7 +5,7 @@
 #pragma once
 
 #include "fs/operations/operation.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 struct ring3_disk {
     struct ring3_machine *machine;

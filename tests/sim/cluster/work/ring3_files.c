@@ -6,12 +6,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
 #include "fs/files/open_file.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3_part.h"
+#include "tests/sim/cluster/ring3_part.h"
 
 // --- content -------------------------------------------------------------------------------------
 

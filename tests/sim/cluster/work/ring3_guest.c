@@ -10,11 +10,11 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/memory.h"
+#include "base/check.h"
+#include "base/memory.h"
 #include "fs/volume/volume.h"
 #include "hypervisor/moving/hand_over_rule.h"
-#include "tests/sim/ring3_disk.h"
+#include "tests/sim/cluster/work/ring3_disk.h"
 
 enum { DISKS = 2, BLOCKS = 32 };
 

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3_place.h"
+#include "tests/sim/cluster/ring3_place.h"
 
 struct ring3_place ring3_place_at(struct ring3_object *directory, unsigned index)
 {

@@ -6,9 +6,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/base/check.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/ring3.h"
+#include "base/check.h"
+#include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/disk.h"
 
 #define TOKEN_NS (1000 * RING3_MS)
 

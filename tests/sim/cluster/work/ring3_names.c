@@ -8,11 +8,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3_attributes.h"
-#include "tests/sim/ring3_place.h"
+#include "tests/sim/cluster/ring3_place.h"
+#include "tests/sim/cluster/work/ring3_attributes.h"
 
 // --- choosing ------------------------------------------------------------------------------------
 

@@ -5,9 +5,9 @@
 #include <fcntl.h>
 
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3_attributes.h"
-#include "tests/sim/ring3_place.h"
-#include "tests/sim/ring3_special.h"
+#include "tests/sim/cluster/ring3_place.h"
+#include "tests/sim/cluster/work/ring3_attributes.h"
+#include "tests/sim/cluster/work/ring3_special.h"
 
 // Both follow from the directory.
 static uint32_t project_of(const struct ring3_object *directory)

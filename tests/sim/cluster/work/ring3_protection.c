@@ -4,14 +4,14 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/check.h"
+#include "base/block/block_device.h"
+#include "base/check.h"
 #include "fs/format/format.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3_attributes.h"
-#include "tests/sim/ring3_part.h"
-#include "tests/sim/ring3_place.h"
-#include "tests/sim/ring3_special.h"
+#include "tests/sim/cluster/ring3_part.h"
+#include "tests/sim/cluster/ring3_place.h"
+#include "tests/sim/cluster/work/ring3_attributes.h"
+#include "tests/sim/cluster/work/ring3_special.h"
 
 static bool set(struct ring3_client *client, struct ring3_object *object, uint32_t protection)
 {

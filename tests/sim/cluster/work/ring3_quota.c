@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/ring3_quota.h"
+#include "tests/sim/cluster/work/ring3_quota.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/runtime/coroutine.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/volume.h"

@@ -7,7 +7,7 @@
 //   limit
 #pragma once
 
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 enum {
     RING3_QUOTA_FILES = 4,

@@ -5,12 +5,12 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "dlm/membership.h"
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/cluster/cluster_state.h"
+#include "fs/cluster/membership/membership.h"
 #include "fs/locks/range_locks_dlm.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3_client.h"
+#include "tests/sim/cluster/work/ring3_client.h"
 
 // Lives until it was answered, or with its life.
 struct ring3_lock_request {

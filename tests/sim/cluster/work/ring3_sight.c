@@ -2,10 +2,10 @@
 // What a life sees of others, and what those who work on it see of the life.
 #include <stdlib.h>
 
-#include "fs/base/check.h"
+#include "base/check.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3.h"
+#include "tests/sim/cluster/ring3.h"
 
 // --- what it sees of others ------------------------------------------------------------------
 

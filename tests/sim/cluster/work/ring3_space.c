@@ -6,9 +6,9 @@
 #include <linux/falloc.h>
 #include <unistd.h>
 
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/ring3_part.h"
+#include "tests/sim/cluster/ring3_part.h"
 
 struct mode {
     int mode;

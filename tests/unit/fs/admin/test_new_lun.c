@@ -3,11 +3,11 @@
 // fenced by then (rule 42).
 #include <string.h>
 
-#include "fs/base/coroutine.h"
+#include "base/runtime/coroutine.h"
 #include "fs/format/format_change.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 

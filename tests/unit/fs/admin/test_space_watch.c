@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "fs/volume/space_watch.h"
+#include "fs/admin/space_watch.h"
 
 enum { BLOCKS = 100000 };
 

@@ -15,8 +15,8 @@
 
 #include <cmocka.h>
 
-#include "fs/structures/allocator.h"
-#include "fs/structures/allocator_group.h"
+#include "fs/allocator/allocator.h"
+#include "fs/allocator/allocator_group.h"
 #include "tests/lib/structure_world.h"
 
 enum { OWNED_MAX = 20000, BATCH_MAX = 8 };

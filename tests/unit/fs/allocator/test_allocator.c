@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The allocator against its model: random histories, what is busy, short runs, several operations
 // at once, and its speed.
-#include "tests/unit/allocator_model.h"
+#include "tests/unit/fs/allocator/allocator_model.h"
 
 #include <stdlib.h>
 #include <time.h>

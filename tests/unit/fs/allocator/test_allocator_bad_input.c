@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the allocator says to wrong frees, and to groups on the LUN that are not good.
-#include "tests/unit/allocator_model.h"
+#include "tests/unit/fs/allocator/allocator_model.h"
 
 #include <string.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/format/format_decode.h"
 
 // --- bad input ---------------------------------------------------------------------------------

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The allocator on volumes that are full, or have their free space in single blocks.
-#include "tests/unit/allocator_model.h"
+#include "tests/unit/fs/allocator/allocator_model.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the allocator does with groups that go to another node, and what others see of its own.
-#include "tests/unit/allocator_model.h"
+#include "tests/unit/fs/allocator/allocator_model.h"
 
 #include <sys/stat.h>
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "fs/structures/allocator.h"
+#include "fs/allocator/allocator.h"
 #include "tests/lib/structure_world.h"
 
 enum { BLOCKS = 400, OWNERS_MAX = 5 };

@@ -12,10 +12,10 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/cache/cache.h"
+#include "fs/cache/packed_block.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
-#include "fs/structures/packed_block.h"
 #include "tests/lib/structure_world.h"
 
 enum { BASE = 20000, BLOCKS = 3000 };

@@ -11,9 +11,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/block_device_file.h"
-#include "fs/base/random.h"
-#include "fsck/chunk_cache.h"
+#include "base/block/block_device_file.h"
+#include "base/random.h"
+#include "fs/check/chunk_cache.h"
 
 enum { BLOCKS = 5003, STEPS = 20000 }; // the last chunk is a short one
 

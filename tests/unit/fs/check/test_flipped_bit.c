@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
+#include "fs/check/flipped_bit.h"
 #include "fs/format/format.h"
-#include "fsck/flipped_bit.h"
 
 static const uint8_t format_id[16] = "some volume's id";
 

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/progress.h"
-#include "fs/base/text.h"
+#include "base/host/progress.h"
+#include "base/text.h"
 
 static const uint64_t second_ns = 1000000000;
 

@@ -12,10 +12,10 @@
 
 #include <cmocka.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
+#include "fs/check/dump/image_content.h"
 #include "fs/format/acl.h"
 #include "fs/format/format_decode.h"
-#include "fsck/image_content.h"
 
 // --- names ---------------------------------------------------------------------------------------
 

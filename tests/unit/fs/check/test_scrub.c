@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
+#include "fs/admin/damage.h"
+#include "fs/admin/scrubber.h"
 #include "fs/format/format_decode.h"
 #include "fs/quota/quota.h"
-#include "fs/volume/damage.h"
-#include "fs/volume/scrubber.h"
-#include "tests/sim/scrub_races.h"
-#include "tests/unit/operation_world.h"
+#include "tests/sim/node/scrub_races.h"
+#include "tests/unit/fs/operation_world.h"
 
 enum { NAMES = 400, TARGETS_MAX = 32, FLIPS = 6 };
 

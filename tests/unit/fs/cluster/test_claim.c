@@ -11,10 +11,10 @@
 
 #include <cmocka.h>
 
-#include "dlm/claim.h"
-#include "dlm/heartbeat_block.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/cluster/fencing/claim.h"
+#include "fs/cluster/fencing/heartbeat_block.h"
 #include "mkfs/geometry.h"
 #include "tests/lib/sparse_device.h"
 

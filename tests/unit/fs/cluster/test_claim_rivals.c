@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Several hosts after one claim (tests/sim/claim_rivals.h); what each sees is in test_claim.c.
+// Several hosts after one claim (tests/sim/membership/claim_rivals.h); what each sees is in
+// test_claim.c.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "tests/sim/claim_rivals.h"
+#include "tests/sim/membership/claim_rivals.h"
 
 enum { SEEDS = 500 };
 

@@ -10,13 +10,13 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/volume_start.h"
 #include "fs/cluster/cluster_state.h"
-#include "fs/daemon/guard.h"
+#include "fs/guard/guard.h"
 #include "fs/volume/gated_device.h"
-#include "fs/volume/volume_start.h"
-#include "tests/sim/reservations.h"
+#include "tests/sim/lib/reservations.h"
 
 enum { PATH_A = 1, PATH_B, PEER_PATH, NODE_ID = 1, INCARNATION = 7, PEER_KEY = 22 };
 enum { COMMAND_S = 30, STALL_TIMEOUT_S = 600 };

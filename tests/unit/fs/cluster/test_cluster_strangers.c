@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/environment.h"
-#include "fs/base/log.h"
+#include "base/log.h"
+#include "base/runtime/environment.h"
 #include "fs/cluster/cluster_state.h"
 
 enum { SELF_SLOT = 1, SLOTS = 4, PERIOD_S = 5 };

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/environment.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "base/runtime/environment.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/volume/gated_device.h"
 #include "fs/volume/volume_look.h"

@@ -12,9 +12,9 @@
 
 #include <cmocka.h>
 
-#include "dlm/fence.h"
-#include "dlm/heartbeat.h"
-#include "fs/base/reservation.h"
+#include "base/block/reservation.h"
+#include "fs/cluster/fencing/fence.h"
+#include "fs/cluster/fencing/heartbeat.h"
 
 enum { VICTIM_SLOT = 3, VICTIM_NODE = 2, VICTIM_INCARNATION = 77, OWN_KEY = 4711 };
 #define COMMAND_NS ((uint64_t)30000000000)
@@ -37,7 +37,7 @@ static struct world {
     uint64_t lease_until_ns; // this node's
 } world;
 
-// --- what dlm/fence*.c calls -----------------------------------------------------------------
+// --- what fence*.c calls -----------------------------------------------------------------
 
 void heartbeat_fence(struct heartbeat *heartbeat, uint32_t slot, uint64_t incarnation,
                      uint64_t yield_until_ns, const char *reason)

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "dlm/heartbeat_machine.h"
-#include "fs/base/block_device.h"
+#include "base/block/block_device.h"
+#include "fs/cluster/fencing/heartbeat_machine.h"
 
 enum { SLOT = 1, OURS = 100, OTHERS = 99 };
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "dlm/lease.h"
+#include "fs/cluster/fencing/lease.h"
 #include "fs/format/format.h"
 
 static uint64_t ms(uint64_t n)

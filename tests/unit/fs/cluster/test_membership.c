@@ -8,9 +8,9 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "dlm/membership.h"
-#include "dlm/membership_message.h"
-#include "fs/base/error.h"
+#include "base/error.h"
+#include "fs/cluster/membership/membership.h"
+#include "fs/cluster/membership/membership_message.h"
 
 #define SECOND_NS   ((uint64_t)1000000000)
 #define PATIENCE_NS (5 * SECOND_NS)

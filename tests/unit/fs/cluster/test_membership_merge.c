@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Joiners that rings which broke have let ask for the same slot (dlm/membership_merge.c).
+// Joiners that rings which broke have let ask for the same slot
+// (fs/cluster/membership/membership_merge.c).
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "dlm/membership_state.h"
-#include "tests/sim/merge_rivals.h"
+#include "fs/cluster/membership/membership_state.h"
+#include "tests/sim/membership/merge_rivals.h"
 
 enum { GENERATION = 7, SLOTS = 6 };
 

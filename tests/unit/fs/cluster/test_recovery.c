@@ -8,18 +8,18 @@
 
 #include <cmocka.h>
 
-#include "dlm/heartbeat.h"
-#include "fs/base/block_device.h"
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/block/block_device.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/lun_move.h"
+#include "fs/cluster/fencing/heartbeat.h"
 #include "fs/cluster/recovery.h"
 #include "fs/operations/operation.h"
 #include "fs/quota/quota.h"
-#include "fs/volume/lun_move.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 #include "journal/journal.h"
-#include "tests/sim/world.h"
+#include "tests/sim/lib/world.h"
 
 enum { STEPS_MAX = 1000 }; // of waiting
 

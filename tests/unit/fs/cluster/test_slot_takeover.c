@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "dlm/heartbeat_block.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "fs/cluster/fencing/heartbeat_block.h"
 #include "fs/cluster/slot_takeover.h"
 #include "mkfs/geometry.h"
 #include "tests/lib/sparse_device.h"

@@ -19,15 +19,15 @@
 #include <cmocka.h>
 #include <json-c/json.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/environment_event.h"
-#include "fs/base/error.h"
-#include "fs/base/log.h"
-#include "fs/base/random.h"
-#include "fs/base/text.h"
-#include "fs/control/control_client.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "base/random.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment_event.h"
+#include "base/text.h"
 #include "fs/control/control_server.h"
+#include "fs/protocol/control_client.h"
 
 struct world {
     char directory[32], path[64];

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/environment_event.h"
+#include "base/runtime/environment_event.h"
 #include "fs/daemon/write_barrier.h"
 #include "fs/volume/gate.h"
 

@@ -22,13 +22,13 @@
 
 #include <cmocka.h>
 
-#include "fs/base/environment_event.h"
-#include "fs/base/lun_map.h"
-#include "fs/base/write_log.h"
-#include "fs/daemon/run_lock.h"
+#include "base/block/lun_map.h"
+#include "base/block/write_log.h"
+#include "base/runtime/environment_event.h"
+#include "base/virtio/vhost_user.h"
 #include "fs/export/export.h"
-#include "fs/export/vhost_user.h"
-#include "tests/unit/fake_volume.h"
+#include "fs/protocol/run_lock.h"
+#include "tests/unit/fs/fake_volume.h"
 #include "tests/vhost/front.h"
 
 enum { LUN_BYTES = 4 << 20, BLOCK = 4096 };

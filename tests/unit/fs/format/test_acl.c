@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
 #include "fs/format/acl.h"
 
 static const struct acl plain = {

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/text.h"
 #include "fs/format/format_change.h"
 #include "mkfs/geometry.h"
 

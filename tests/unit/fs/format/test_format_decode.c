@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
-#include "fs/base/random.h"
+#include "base/error.h"
+#include "base/random.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_fields.h"
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/format/format_fields.h"
 
 static char *read_page(void)

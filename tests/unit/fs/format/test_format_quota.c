@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/format/format_quota.h"
 
 static const struct geometry geometry = {.slot_table_block = 19, .slot_count = 8};

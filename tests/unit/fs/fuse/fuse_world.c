@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/unit/fuse_world.h"
+#include "tests/unit/fs/fuse/fuse_world.h"
 
 #include <fcntl.h>
 #include <sched.h>
@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#include "fs/base/check.h"
-#include "fs/fuse/fuse_mount.h"
+#include "base/check.h"
 #include "fs/fuse/fuse_state.h"
+#include "fs/protocol/fuse_mount.h"
 
 enum { LANES = 3 };
 

@@ -15,10 +15,10 @@
 
 #include <cmocka.h>
 
-#include "fs/base/environment_event.h"
-#include "fs/base/lun_map.h"
+#include "base/block/lun_map.h"
+#include "base/runtime/environment_event.h"
 #include "fs/fuse/fuse_server.h"
-#include "tests/unit/fake_volume.h"
+#include "tests/unit/fs/fake_volume.h"
 
 enum { LUN_BYTES = 4 << 20 };
 

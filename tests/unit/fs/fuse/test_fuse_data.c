@@ -3,8 +3,8 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "fs/base/write_log.h"
-#include "tests/unit/fuse_world.h"
+#include "base/block/write_log.h"
+#include "tests/unit/fs/fuse/fuse_world.h"
 
 static void read_and_write_lun(void)
 {

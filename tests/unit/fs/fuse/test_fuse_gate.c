@@ -6,8 +6,8 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
-#include "fs/fuse/fuse_mount.h"
-#include "tests/unit/fuse_world.h"
+#include "fs/protocol/fuse_mount.h"
+#include "tests/unit/fs/fuse/fuse_world.h"
 
 // --- the gate ------------------------------------------------------------------------------------
 

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "fs/operations/operation.h"
-#include "tests/unit/fuse_world.h"
+#include "tests/unit/fs/fuse/fuse_world.h"
 
 enum { LOOKS = 200 };
 

@@ -6,8 +6,8 @@
 #include <sys/time.h>
 #include <sys/wait.h>
 
-#include "fs/fuse/fuse_mount.h"
-#include "tests/unit/fuse_world.h"
+#include "fs/protocol/fuse_mount.h"
+#include "tests/unit/fs/fuse/fuse_world.h"
 
 static int lock_range(int fd, int command, short type, off_t start, off_t length)
 {

@@ -10,7 +10,7 @@
 #include <sys/xattr.h>
 
 #include "fs/operations/operation.h"
-#include "tests/unit/fuse_world.h"
+#include "tests/unit/fs/fuse/fuse_world.h"
 
 // --- names, attributes, directories --------------------------------------------------------------
 

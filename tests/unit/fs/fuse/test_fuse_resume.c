@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a worker does with the state of an earlier one (rules 53 to 55). The test plays the kernel
 // over a socket, so it decides what is in each slot and in which order requests arrive.
-#include "tests/unit/fuse_world.h"
+#include "tests/unit/fs/fuse/fuse_world.h"
 
 #include <fcntl.h>
 #include <string.h>
 #include <sys/socket.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/fuse/fuse_server_request.h"
 
 enum { PATIENCE_MS = 30000, MILLISECOND_NS = 1000000, ANSWERS_MAX = 32 };

@@ -18,13 +18,13 @@
 
 #include <cmocka.h>
 
-#include "dlm/fence.h"
-#include "fs/base/check.h"
-#include "fs/base/local_socket.h"
-#include "fs/base/log.h"
-#include "fs/daemon/guard_commands.h"
-#include "fs/daemon/guard_watchdog.h"
-#include "fs/fuse/fuse_mount.h"
+#include "base/check.h"
+#include "base/host/local_socket.h"
+#include "base/log.h"
+#include "fs/cluster/fencing/fence.h"
+#include "fs/guard/guard_commands.h"
+#include "fs/guard/guard_watchdog.h"
+#include "fs/protocol/fuse_mount.h"
 
 static void log_nothing(struct log *log, enum log_level level, int code, const char *line)
 {

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "fs/daemon/guard_rules.h"
+#include "fs/guard/guard_rules.h"
 
 static struct guard_rules rules;
 static struct guard_sight sight;

@@ -18,17 +18,17 @@
 
 #include <cmocka.h>
 
-#include "dlm/fence.h"
-#include "fs/base/block_device_file.h"
-#include "fs/base/check.h"
-#include "fs/base/error.h"
-#include "fs/base/log.h"
-#include "fs/base/reservation.h"
-#include "fs/daemon/guard_helper.h"
-#include "fs/daemon/guard_luns.h"
-#include "fs/daemon/mount_options.h"
+#include "base/block/block_device_file.h"
+#include "base/block/reservation.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "fs/cluster/fencing/fence.h"
 #include "fs/format/lun_label.h"
-#include "fs/fuse/fuse_mount.h"
+#include "fs/guard/guard_helper.h"
+#include "fs/guard/guard_luns.h"
+#include "fs/protocol/fuse_mount.h"
+#include "fs/protocol/mount_options.h"
 
 enum { ANSWER_TENTHS = 300 };
 

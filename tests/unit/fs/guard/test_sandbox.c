@@ -28,8 +28,8 @@
 #include <cmocka.h>
 #include <libaio.h>
 
-#include "fs/base/check.h"
-#include "fs/daemon/sandbox.h"
+#include "base/check.h"
+#include "fs/guard/sandbox.h"
 
 // Sanitized builds let their own threads trace and fork.
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)

@@ -32,7 +32,7 @@ static bool is_left_out(const void *address)
 
 static void test_look(void **state)
 {
-    char here;
+    char here = 0;
     (void)state;
     assert_false(is_left_out(&here));
 }

@@ -12,9 +12,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/random.h"
-#include "fs/files/written_ranges.h"
+#include "base/block/block_device.h"
+#include "base/random.h"
+#include "fs/data/written_ranges.h"
 #include "fs/lanes/pass.h"
 
 enum { FILE_BLOCKS = 6000 };

@@ -12,14 +12,14 @@
 
 #include <cmocka.h>
 
-#include "fs/base/check.h"
-#include "fs/base/coroutine.h"
-#include "fs/base/random.h"
+#include "base/check.h"
+#include "base/random.h"
+#include "base/runtime/coroutine.h"
+#include "fs/cache/cache.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/cache.h"
 #include "fs/volume/volume.h"
 
 enum { NODES = 3, FRAMES_MAX = 4096, LOCKS = 4 };

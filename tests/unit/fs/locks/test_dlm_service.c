@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
+#include "base/lamport.h"
+#include "base/runtime/environment.h"
 #include "dlm/message.h"
-#include "fs/base/environment.h"
-#include "fs/base/lamport.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_types.h"
 

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // A freeze as the front ends of its own node see it (rule 24): changes wait, reading goes on, what
 // was written is in place, and the thaw says whether it held. Between nodes:
-// tests/sim/ring3_freeze.c.
+// tests/sim/cluster/ring3_freeze.c.
 #include <errno.h>
 #include <fcntl.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/lanes/pass.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
-#include "fs/volume/freeze.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
-#include "tests/sim/disk.h"
-#include "tests/unit/operation_world.h"
+#include "tests/sim/lib/disk.h"
+#include "tests/unit/fs/operation_world.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 

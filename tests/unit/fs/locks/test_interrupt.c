@@ -9,7 +9,7 @@
 #include "fs/files/inode_table.h"
 #include "fs/files/reaper.h"
 #include "fs/locks/lock_types.h"
-#include "tests/unit/silent_masters.h"
+#include "tests/unit/fs/silent_masters.h"
 
 struct killed {
     struct operation_world *w;

@@ -10,7 +10,7 @@
 
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "tests/unit/silent_masters.h"
+#include "tests/unit/fs/silent_masters.h"
 
 enum { BATCH = 128 }; // of numbers, asked for ahead
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Machines' disks and who may write to them (tests/sim/disk_owners.h).
+// Machines' disks and who may write to them (tests/sim/export/disk_owners.h).
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "tests/sim/disk_owners.h"
-#include "tests/sim/guest_lives.h"
+#include "tests/sim/export/disk_owners.h"
+#include "tests/sim/export/guest_lives.h"
 
 enum { SEEDS = 200 };
 

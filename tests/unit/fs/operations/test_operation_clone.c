@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "fs/base/coroutine.h"
-#include "fs/base/environment.h"
+#include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
 #include "fs/operations/clone_group.h"
 #include "fs/volume/volume.h"
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 enum { PAIRS = 640 };
 

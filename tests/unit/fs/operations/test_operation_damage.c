@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/format/format.h"
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 // A world has no room of its own for a test.
 static uint64_t inode_of_a;

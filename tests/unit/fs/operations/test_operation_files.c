@@ -10,7 +10,7 @@
 
 #include "fs/files/open_inode.h"
 #include "fs/lanes/pass.h"
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 enum { BUFFER_BYTES = 1 << 20 };
 

@@ -13,8 +13,8 @@
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
-#include "fs/volume/transaction.h"
-#include "tests/unit/operation_world.h"
+#include "fs/structures/transaction.h"
+#include "tests/unit/fs/operation_world.h"
 
 static uint64_t make_directory(struct operation_world *w, uint64_t parent, const char *name)
 {

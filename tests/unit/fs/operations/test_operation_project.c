@@ -8,7 +8,7 @@
 
 #include "fs/format/format.h"
 #include "fs/volume/volume.h"
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 static int set_project(struct operation_world *w, uint64_t inode, uint32_t project)
 {

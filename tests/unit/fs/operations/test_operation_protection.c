@@ -6,7 +6,7 @@
 
 #include "fs/format/format.h"
 #include "fs/volume/volume.h"
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 static int protect(struct operation_world *w, uint64_t inode, uint32_t protection)
 {

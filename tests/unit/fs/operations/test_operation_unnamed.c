@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 enum {
     DATA_BYTES = 100 * 4096,

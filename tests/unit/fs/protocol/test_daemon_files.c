@@ -19,14 +19,14 @@
 
 #include <cmocka.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/text.h"
-#include "fs/daemon/guard.h"
-#include "fs/daemon/log_daemon.h"
-#include "fs/daemon/run_lock.h"
-#include "fs/daemon/startup.h"
-#include "fs/daemon/volume_probe.h"
+#include "base/block/block_device.h"
+#include "base/text.h"
 #include "fs/format/format.h"
+#include "fs/guard/guard.h"
+#include "fs/probe/volume_probe.h"
+#include "fs/protocol/log_daemon.h"
+#include "fs/protocol/run_lock.h"
+#include "fs/protocol/startup.h"
 
 static char directory[32];
 

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/random.h"
-#include "fs/base/text.h"
-#include "fs/daemon/mount_options.h"
+#include "base/random.h"
+#include "base/text.h"
+#include "fs/protocol/mount_options.h"
 
 static bool parse(struct mount_options *options, const char *list, char why[256])
 {

@@ -5,12 +5,12 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "fs/base/error.h"
-#include "fs/base/text.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "fs/admin/damage.h"
 #include "fs/quota/quota.h"
-#include "fs/volume/damage.h"
 #include "fs/volume/volume.h"
-#include "tests/unit/operation_world.h"
+#include "tests/unit/fs/operation_world.h"
 
 enum { ROWS = 32, BLOCK = 4096 };
 

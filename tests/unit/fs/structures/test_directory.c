@@ -14,8 +14,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
-#include "fs/base/siphash.h"
+#include "base/error.h"
+#include "base/siphash.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/directory.h"
 #include "fs/structures/orphans.h"

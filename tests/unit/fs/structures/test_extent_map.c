@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
+#include "base/error.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/extent_map.h"
 #include "tests/lib/structure_world.h"

@@ -13,8 +13,8 @@
 
 #include <cmocka.h>
 
-#include "fs/base/error.h"
-#include "fs/base/siphash.h"
+#include "base/error.h"
+#include "base/siphash.h"
 #include "fs/operations/operation.h"
 #include "fs/structures/xattr.h"
 #include "tests/lib/structure_world.h"

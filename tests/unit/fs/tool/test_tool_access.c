@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/random.h"
+#include "base/random.h"
 #include "fs/tool/tool_access.h"
 
 enum { IDS = 4, ROUNDS = 20000 }; // users and groups are 0 to IDS - 1

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/text.h"
+#include "base/text.h"
 #include "fs/tool/tool_quota_request.h"
 
 enum { WORDS_MAX = 16, WHY_BYTES = 256 };

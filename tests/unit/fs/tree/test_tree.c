@@ -13,12 +13,12 @@
 
 #include <cmocka.h>
 
-#include "fs/base/check.h"
-#include "fs/base/error.h"
+#include "base/check.h"
+#include "base/error.h"
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_types.h"
-#include "fs/structures/tree.h"
-#include "fs/structures/tree_node.h"
+#include "fs/tree/tree.h"
+#include "fs/tree/tree_node.h"
 #include "tests/lib/structure_world.h"
 
 enum { KEYS = 4096, VALUE_MAX = TREE_VALUE_BYTES_MAX, NODES_MAX = 8192 };

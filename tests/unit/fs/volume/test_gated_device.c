@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "fs/base/environment_event.h"
+#include "base/runtime/environment_event.h"
 #include "fs/volume/gated_device.h"
 
 struct world {

@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
-#include "fs/base/block_device.h"
-#include "fs/base/log.h"
-#include "fs/base/lun_map.h"
+#include "base/block/block_device.h"
+#include "base/block/lun_map.h"
+#include "base/log.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/io_retry.h"
 

@@ -11,14 +11,15 @@
 //      sim_disk        ring3_transport   ring3_corosync (totem.c)
 //
 //   ring3_life.c       a life, as fs/daemon/worker.c leads it    ring3_model.c   what may be seen
-//   ring3_heartbeat.c  fs/cluster/fencing/heartbeat.h over events        ring3_tree.c    names
-//   ring3_transport.c  dlm/transport/transport.h over events        ring3_content.c what files hold
-//   ring3_corosync.c   fs/cluster/membership/membership_corosync.h          ring3_client.c  what a
-//   client does next ring3_guard.c      fs/guard/guard_rules.c over events       ring3_faults*.c
-//   what goes wrong ring3_freeze.c     freezes, and copies made meanwhile ring3_grow.c       the
-//   LUN becomes larger             ring3_still.c   machines that stand still ring3_luns.c       the
-//   volume gets another LUN        ring3_move.c  one leaves ring3_removal.c    one leaves with no
-//   other in its place ring3_reservation.c  the LUN's reservations, where a history has them
+//   ring3_heartbeat.c  heartbeat.h     over events        ring3_tree.c    names
+//   ring3_transport.c  transport.h     over events        ring3_content.c what files hold
+//   ring3_corosync.c   membership_corosync.h              ring3_client.c  what a client does next
+//   ring3_guard.c      fs/guard/guard_rules.c over events        ring3_faults*.c what goes wrong
+//   ring3_freeze.c     freezes, and copies made meanwhile
+//   ring3_grow.c       the LUN becomes larger             ring3_still.c   machines that stand still
+//   ring3_luns.c       the volume gets another LUN        ring3_move.c  one leaves
+//   ring3_removal.c    one leaves with no other in its place
+//   ring3_reservation.c  the LUN's reservations, where a history has them
 //   ring3_machine.c    power, network, clocks             ring3_history.c a history
 //   ring3_end.c        how they leave, and what
 #pragma once

@@ -211,22 +211,6 @@ static void presence_changed(void *context)
     cluster_watch_heartbeats(context);
 }
 
-static void fenced(void *context, uint32_t slot, uint64_t incarnation, enum fence_method method)
-{
-    struct cluster *cluster = context;
-    log_notice(cluster->config.log, "slot %u (incarnation %llu) is fenced: %s", slot,
-               (unsigned long long)incarnation, fence_method_text(method));
-    struct membership_node node = {.slot = slot, .incarnation = incarnation};
-    const struct membership_view *view = membership_view_get(cluster->membership);
-    // Two nodes that joined from one survey may have the same incarnation, but not in one slot.
-    for (uint32_t i = 0; i < view->dead_count; i++) {
-        if ((view->dead[i].slot == slot || SABOTAGE(cluster_life_by_number)) &&
-            view->dead[i].incarnation == incarnation)
-            node.node_id = view->dead[i].node_id;
-    }
-    cluster_node_event(cluster, MEMBERSHIP_EVENT_FENCED, &node);
-}
-
 static void shut_out(void *context)
 {
     cluster_shut_out(context);
@@ -398,7 +382,7 @@ int cluster_presence_start(struct cluster *cluster, uint32_t slot, uint64_t repl
         .command_ns = cluster->config.command_ns,
         .lease_ns = config.lease.lease_ns,
         .context = cluster,
-        .fenced = fenced,
+        .fenced = cluster_recovery_fenced,
         .shut_out = shut_out,
     });
     return 0;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the membership machine orders, carried out: views to locks and links, fences to the fence,
-// replays to recovery, the gate shut and opened.
+// What the membership machine orders, carried out: views to links, the steps after a death to
+// cluster_recovery.c, the gate shut and opened.
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,25 +15,7 @@
 #include "fs/guard/guard.h"
 #include "fs/volume/gated_device.h"
 
-enum { REPLAY_AGAIN_NS = 1000 * 1000 * 1000 };
-
 // --- views -----------------------------------------------------------------------------------
-
-static void install_in_locks(struct cluster *cluster, const struct membership_view *view)
-{
-    struct dlm_view *dlm = calloc(1, sizeof(*dlm));
-    CHECK(dlm != NULL);
-    dlm->epoch = view->epoch;
-    dlm->dead_may_grant = cluster->corosync_config->is_two_node;
-    for (uint32_t i = 0; i < view->member_count; i++)
-        dlm->members[dlm->member_count++] =
-            (struct dlm_node){view->members[i].node_id, view->members[i].incarnation};
-    for (uint32_t i = 0; i < view->dead_count; i++)
-        dlm->dead[dlm->dead_count++] =
-            (struct dlm_node){view->dead[i].node_id, view->dead[i].incarnation};
-    dlm_service_view(cluster->locks, dlm);
-    free(dlm);
-}
 
 static void add_links(struct cluster *cluster, const struct membership_view *view)
 {
@@ -59,8 +41,9 @@ static void log_view(struct cluster *cluster, const struct membership_view *view
     log_notice(cluster->config.log, "view %llu: %s", (unsigned long long)view->epoch, text.bytes);
 }
 
-static void install_view(struct cluster *cluster, const struct membership_view *view)
+static void install_view(struct cluster *cluster, const struct membership_effect *effect)
 {
+    const struct membership_view *view = effect->view;
     uint64_t slots = 0;
     for (uint32_t i = 0; i < view->member_count; i++)
         slots |= UINT64_C(1) << view->members[i].slot;
@@ -70,7 +53,7 @@ static void install_view(struct cluster *cluster, const struct membership_view *
     if (cluster->link_key_is_pending)
         cluster_nodes_update_links(cluster);
     add_links(cluster, view);
-    install_in_locks(cluster, view);
+    cluster_recovery_step(cluster, effect);
     cluster_reservation_follow(cluster);
     cluster->has_view = true;
 }
@@ -216,100 +199,6 @@ static void watch_joiner(struct cluster *cluster, const struct membership_node *
     peer->count_first = info.change_count;
 }
 
-// --- fencing and recovery --------------------------------------------------------------------
-
-static void fence(struct cluster *cluster, const struct membership_effect *effect)
-{
-    const struct membership_node *node = &effect->fence.node;
-    const struct lease_config *lease = &cluster->config.lease;
-    struct fence_victim victim = {
-        .slot = node->slot,
-        .node_id = node->node_id,
-        .incarnation = node->incarnation,
-        .is_node_up = effect->fence.is_node_up,
-        .yields = effect->fence.yields,
-        .was_cleared = cluster->is_founder &&
-                       cluster->survey.slots[node->slot].heartbeat.incarnation == node->incarnation,
-        .yield_ns = lease->beat_ns + lease->io_max_ns,
-    };
-    text_copy(victim.name, sizeof(victim.name), cluster_node_name(cluster, node->node_id));
-    text_copy(victim.reason, sizeof(victim.reason), effect->fence.reason);
-    log_notice(cluster->config.log, "fencing %s (slot %u, incarnation %llu): %s", victim.name,
-               node->slot, (unsigned long long)node->incarnation, victim.reason);
-    fence_start(cluster->fence, &victim);
-}
-
-struct replay_job {
-    struct cluster *cluster;
-    struct membership_node node;
-};
-
-// The path may fail for a moment, and nobody else replays as long as this node beats. Once its path
-// is gone for good it beats no more: then the journal is another's.
-static bool tries_again(const struct cluster *cluster, int result)
-{
-    return result != 0 && !error_is_check(result) && !cluster->is_closing &&
-           !SABOTAGE(recovery_gives_up) && !gate_has_ended(cluster->config.volume->gate);
-}
-
-static void replay(void *argument)
-{
-    struct replay_job *job = argument;
-    struct cluster *cluster = job->cluster;
-    struct volume *volume = cluster->config.volume;
-    struct recovery_victim victim = {job->node.slot, job->node.incarnation};
-    int result;
-    do {
-        result =
-            recovery_replay_and_free(volume, presence_heartbeat(cluster->presence), &victim, 1);
-        if (tries_again(cluster, result))
-            environment_sleep(cluster->config.environment, REPLAY_AGAIN_NS);
-    } while (tries_again(cluster, result));
-    if (result == 0 && !cluster->is_closing)
-        cluster_node_event(cluster, MEMBERSHIP_EVENT_REPLAYED, &job->node);
-    free(job);
-    cluster_helper_ended(cluster);
-}
-
-static void start_replay(struct cluster *cluster, const struct membership_node *node)
-{
-    struct replay_job *job = malloc(sizeof(*job));
-    CHECK(job != NULL);
-    *job = (struct replay_job){cluster, *node};
-    struct cluster_peer *peer = cluster_peer_get(cluster, node);
-    peer->is_replayed_here = true;
-    cluster_helper_start(cluster, "replay", replay, job);
-}
-
-static void orphans(void *argument)
-{
-    struct replay_job *job = argument;
-    struct cluster *cluster = job->cluster;
-    recovery_orphans(cluster->config.volume, job->node.slot);
-    cluster->volume_users--;
-    cluster_helper_ended(cluster);
-    free(job);
-}
-
-// Whoever replayed the journal also finishes what the dead had unlinked, now that its locks can be
-// had. A volume that is only being mounted does so when it starts (fs/daemon/worker.c).
-static void recovered(struct cluster *cluster, const struct membership_node *node)
-{
-    log_notice(cluster->config.log, "%s (slot %u) is recovered",
-               cluster_node_name(cluster, node->node_id), node->slot);
-    dlm_service_recovered(cluster->locks, (struct dlm_node){node->node_id, node->incarnation});
-    struct cluster_peer *peer = cluster_peer_find(cluster, node->node_id, node->incarnation);
-    bool is_ours = peer != NULL && peer->is_replayed_here;
-    if (!is_ours || cluster->config.volume->locks == NULL || cluster->is_closing ||
-        cluster->volume_is_stopped)
-        return;
-    struct replay_job *job = malloc(sizeof(*job));
-    CHECK(job != NULL);
-    *job = (struct replay_job){cluster, *node};
-    cluster->volume_users++;
-    cluster_helper_start(cluster, "orphans", orphans, job);
-}
-
 // --- the gate --------------------------------------------------------------------------------
 
 static void suspend(struct cluster *cluster)
@@ -392,10 +281,7 @@ void cluster_carry_out(struct cluster *cluster, const struct membership_effect *
                            effect->send.length);
         break;
     case MEMBERSHIP_EFFECT_VIEW:
-        install_view(cluster, effect->view);
-        break;
-    case MEMBERSHIP_EFFECT_RECOVERED:
-        recovered(cluster, &effect->node);
+        install_view(cluster, effect);
         break;
     case MEMBERSHIP_EFFECT_FOUND:
         cluster_helper_start(cluster, "found", found, cluster);
@@ -407,13 +293,10 @@ void cluster_carry_out(struct cluster *cluster, const struct membership_effect *
         watch_joiner(cluster, &effect->node);
         break;
     case MEMBERSHIP_EFFECT_FENCE:
-        fence(cluster, effect);
-        break;
     case MEMBERSHIP_EFFECT_FENCE_CANCEL:
-        fence_cancel(cluster->fence, effect->node.slot, effect->node.incarnation);
-        break;
     case MEMBERSHIP_EFFECT_REPLAY:
-        start_replay(cluster, &effect->node);
+    case MEMBERSHIP_EFFECT_RECOVERED:
+        cluster_recovery_step(cluster, effect);
         break;
     case MEMBERSHIP_EFFECT_SUSPEND:
         suspend(cluster);

@@ -148,6 +148,13 @@ void cluster_fail(struct cluster *cluster, int error, const char *reason);
 // taken over, 0 of nobody. 0 or an error.
 int cluster_presence_start(struct cluster *cluster, uint32_t slot, uint64_t replaced_incarnation);
 
+// cluster_recovery.c
+// Runs the steps of recovery that the effect orders.
+void cluster_recovery_step(struct cluster *cluster, const struct membership_effect *effect);
+// The fence's callback, with the cluster as context.
+void cluster_recovery_fenced(void *context, uint32_t slot, uint64_t incarnation,
+                             enum fence_method method);
+
 // cluster_effects.c
 void cluster_carry_out(struct cluster *cluster, const struct membership_effect *effect);
 

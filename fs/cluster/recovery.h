@@ -1,11 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The spine of recovery, read top to bottom; each phase can be repeated by this node or another:
-//
-//   fenced      the dead node writes no more (membership decides, fs/cluster/fencing/fence.h does
-//   it) replay      its journal's newest live images in place, flushed, clean mark durable free its
-//   slot's heartbeat block says FREE and which incarnation was recovered (rule 27) recovered   an
-//   ordered message: only now what it held may be granted orphans     what it had unlinked or was
-//   truncating is finished, under ordinary locks
+// The steps of recovery that change the LUN. fs/cluster/cluster_recovery.c has the whole procedure.
 //
 // A crash of the recovering node after any phase leaves a state from which the next one starts
 // over: replay can be repeated, FREE is written only behind the clean mark, and the locks stay held

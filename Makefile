@@ -3,6 +3,7 @@
 #
 #   sudo make demo        three nodes, one LUN, a real VM, a node dies, the VM goes on
 #   sudo make check       all tests within 20 minutes on two cores
+#   sudo make lint        clang-format, shellcheck, clang-tidy, and a build with clang
 #   make                  the programs, in build/
 #   make SAN=address,undefined ...    the same with sanitizers, in a folder of its own below build/
 #
@@ -87,6 +88,6 @@ clean:
 	rm -rf $(BUILD)
 
 format:
-	git ls-files '*.c' '*.h' | xargs clang-format -i
+	bash -c '. tests/house/checks.sh && list_files "*.[ch]"' | xargs clang-format -i
 
 -include $(shell find $(BUILD) -path $(BUILD)/run -prune -o -name '*.d' -type f -print 2>/dev/null)

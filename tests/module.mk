@@ -64,7 +64,7 @@ $(foreach test,$(POSIX_TESTS),$(eval $(call posix_test,$(test))))
 
 # These install what is missing first and build in a second make, so that they work on a machine
 # that has nothing but make.
-.PHONY: packages demo check check-long bench torture torture-vm hosts sabotage-programs
+.PHONY: packages demo check check-cluster check-long lint bench torture torture-vm hosts sabotage-programs
 packages:
 	@tests/lib/install-packages
 
@@ -78,6 +78,9 @@ check check-long: packages
 	@printf '%s\n' $(addprefix $(BUILD)/,$(UNIT_TESTS)) > $(BUILD)/unit-tests
 	@printf '%s\n' $(call objects,$(PURE)) > $(BUILD)/pure-objects
 	@BUILD=$(BUILD) SAN=$(SAN) tests/lib/run-parts $(if $(filter check-long,$@),long,check) $(PARTS)
+
+lint: packages
+	@BUILD=$(BUILD) SLACK=$(or $(SLACK),10) tests/lib/run-parts lint
 
 bench: packages
 	@$(MAKE) --no-print-directory -j2 all tests

@@ -15,19 +15,6 @@ uint32_t spread_copy_next_group(uint32_t ag)
     return ag == 0 ? 1 : 2 * ag;
 }
 
-uint64_t spread_copy_block(const struct geometry *g, uint32_t ag)
-{
-    return geometry_ag_first_block(g, ag) + 1;
-}
-
-bool spread_copy_is_place(const struct geometry *g, uint64_t block)
-{
-    uint32_t ag;
-    return (g->feature_compat & FEATURE_COMPAT_SPREAD_COPIES) != 0 &&
-           geometry_ag_of_block(g, block, &ag) && (ag & (ag - 1)) == 0 &&
-           block == spread_copy_block(g, ag);
-}
-
 bool spread_copy_is_reserved(const struct geometry *g, uint32_t ag,
                              const struct ag_header_disk *header)
 {

@@ -23,9 +23,21 @@
 
 // The group with a copy after `ag`; the first one is 0. Saturates at UINT32_MAX.
 uint32_t spread_copy_next_group(uint32_t ag);
-uint64_t spread_copy_block(const struct geometry *g, uint32_t ag);
+
+static inline uint64_t spread_copy_block(const struct geometry *g, uint32_t ag)
+{
+    return geometry_ag_first_block(g, ag) + 1;
+}
+
 // Whether the volume has the feature and `block` is the place of a copy.
-bool spread_copy_is_place(const struct geometry *g, uint64_t block);
+static inline bool spread_copy_is_place(const struct geometry *g, uint64_t block)
+{
+    uint32_t ag;
+    return (g->feature_compat & FEATURE_COMPAT_SPREAD_COPIES) != 0 &&
+           geometry_ag_of_block(g, block, &ag) && (ag & (ag - 1)) == 0 &&
+           block == spread_copy_block(g, ag);
+}
+
 // Whether the verified `header` of group `ag` leaves the place to the copy.
 bool spread_copy_is_reserved(const struct geometry *g, uint32_t ag,
                              const struct ag_header_disk *header);

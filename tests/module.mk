@@ -72,12 +72,15 @@ demo: packages
 	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/open_for_write
 	@BUILD=$(BUILD) LUN=$(LUN) tests/demo/demo
 
-check check-long: packages
+suite_check         := check
+suite_check-cluster := cluster
+suite_check-long    := long
+check check-cluster check-long: packages
 	@$(MAKE) --no-print-directory -j2 all tests
-	@$(if $(or $(filter fuzz%,$(PARTS)),$(if $(PARTS),,all)),$(MAKE) --no-print-directory fuzz-build)
+	@$(if $(or $(filter fuzz%,$(PARTS)),$(if $(PARTS),,$(filter-out check-cluster,$@))),$(MAKE) --no-print-directory fuzz-build)
 	@printf '%s\n' $(addprefix $(BUILD)/,$(UNIT_TESTS)) > $(BUILD)/unit-tests
 	@printf '%s\n' $(call objects,$(PURE)) > $(BUILD)/pure-objects
-	@BUILD=$(BUILD) SAN=$(SAN) tests/lib/run-parts $(if $(filter check-long,$@),long,check) $(PARTS)
+	@BUILD=$(BUILD) SAN=$(SAN) tests/lib/run-parts $(suite_$@) $(PARTS)
 
 lint: packages
 	@BUILD=$(BUILD) SLACK=$(or $(SLACK),10) tests/lib/run-parts lint

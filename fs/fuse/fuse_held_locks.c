@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 #include <sys/queue.h>
-#include <uthash.h>
 
+#include "base/hash_limit.h"
 #include "base/memory.h"
 #include "fs/fuse/fuse_state.h"
 

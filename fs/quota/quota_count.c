@@ -9,6 +9,7 @@
 
 #include "base/block/block_device.h"
 #include "base/error.h"
+#include "base/hash_limit.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "fs/cache/cache.h"

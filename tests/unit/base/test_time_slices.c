@@ -5,10 +5,13 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include <cmocka.h>
 
+#include "base/hash_limit.h"
+#include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment_event.h"
 
@@ -128,12 +131,38 @@ static void test_only_pauses_are_postponed(void **state)
     scheduler_free(world.scheduler);
 }
 
+struct element {
+    uint64_t key;
+    UT_hash_handle hh;
+};
+
+static void test_large_table_is_not_rehashed(void **state)
+{
+    enum { SMALL = 20000, COUNT = 150000 };
+    struct element *elements = memory_new(COUNT * sizeof(*elements)), *table = NULL, *found;
+    (void)state;
+    for (uint64_t i = 0; i < COUNT; i++) {
+        elements[i].key = i;
+        HASH_ADD(hh, table, key, sizeof(i), &elements[i]);
+        if (i >= SMALL)
+            assert_int_equal(table->hh.tbl->num_buckets, HASH_BUCKETS_MAX);
+    }
+    for (uint64_t i = 0; i < COUNT; i++) {
+        HASH_FIND(hh, table, &i, sizeof(i), found);
+        assert_ptr_equal(found, &elements[i]);
+        HASH_DELETE(hh, table, found);
+    }
+    assert_null(table);
+    free(elements);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_timer_fires_during_long_work),
         cmocka_unit_test(test_slice_is_counted_in_cpu_time),
         cmocka_unit_test(test_only_pauses_are_postponed),
+        cmocka_unit_test(test_large_table_is_not_rehashed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

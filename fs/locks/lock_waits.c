@@ -10,6 +10,20 @@ static bool blocks_others(const struct cluster_lock *lock)
     return lock->is_blocking && lock->is_called_back;
 }
 
+static void forget_if_ended(struct cluster_lock *lock)
+{
+    lock->is_contended = blocks_others(lock) || !TAILQ_EMPTY(&lock->waiters);
+    if (!lock->is_contended)
+        LIST_REMOVE(lock, contended_link);
+}
+
+// An operation may wait for 200,000 locks, one after another. They must not pile up for one walk.
+static void forget_latest_ended(struct lock_table *table)
+{
+    for (int i = 0; i < 2 && !LIST_EMPTY(&table->contended); i++)
+        forget_if_ended(LIST_FIRST(&table->contended));
+}
+
 void cluster_lock_note_wait(struct cluster_lock *lock, struct wait_mark *mark)
 {
     struct environment *environment = lock->table->volume->environment;
@@ -17,6 +31,7 @@ void cluster_lock_note_wait(struct cluster_lock *lock, struct wait_mark *mark)
         (struct wait_mark){.since_ns = environment != NULL ? environment_boot_ns(environment) : 0};
     if (lock->is_contended || lock_type_of((uint32_t)lock->key.type)->is_held_long)
         return;
+    forget_latest_ended(lock->table);
     lock->is_contended = true;
     LIST_INSERT_HEAD(&lock->table->contended, lock, contended_link);
 }
@@ -26,9 +41,7 @@ static void forget_ended_waits(struct lock_table *table)
     struct cluster_lock *lock, *next;
     for (lock = LIST_FIRST(&table->contended); lock != NULL; lock = next) {
         next = LIST_NEXT(lock, contended_link);
-        lock->is_contended = blocks_others(lock) || !TAILQ_EMPTY(&lock->waiters);
-        if (!lock->is_contended)
-            LIST_REMOVE(lock, contended_link);
+        forget_if_ended(lock);
     }
 }
 

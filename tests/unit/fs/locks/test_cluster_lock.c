@@ -17,6 +17,7 @@
 #include "base/runtime/coroutine.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
@@ -559,6 +560,24 @@ static void test_release_all_leaves_nothing(void **state)
     world_free(world);
 }
 
+static void test_ended_waits_do_not_pile_up(void **state)
+{
+    (void)state;
+    struct world *world = world_new(6);
+    const struct cluster_lock *lock;
+    unsigned count = 0;
+    for (uint64_t id = 0; id < 200; id++) {
+        struct job job = job_on(world, 0, id, LOCK_EXCLUSIVE);
+        job.keeps = false;
+        start_job(&job);
+        settle_world(world);
+    }
+    LIST_FOREACH (lock, &world->nodes[0].volume.locks->contended, contended_link)
+        count++;
+    assert_in_range(count, 0, 1);
+    world_free(world);
+}
+
 static void test_prefetch_asks_ahead(void **state)
 {
     (void)state;
@@ -778,6 +797,7 @@ int main(void)
         cmocka_unit_test(test_open_file_survives_who_gave_up),
         cmocka_unit_test(test_random_holders),
         cmocka_unit_test(test_release_all_leaves_nothing),
+        cmocka_unit_test(test_ended_waits_do_not_pile_up),
         cmocka_unit_test(test_prefetch_asks_ahead),
         cmocka_unit_test(test_prefetch_denied_at_once),
         cmocka_unit_test(test_callbacks_share_a_round),

@@ -6,6 +6,7 @@
 #include "fs/daemon/worker.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -759,6 +760,9 @@ int worker_run(const struct worker_context *context)
         return MOUNT_EXIT_SYSTEM;
     }
     tap_init(&worker->log, log_daemon_log(context->log));
+    // With fast bins, malloc merges all small blocks freed so far in one call: 30 ms after 100,000
+    // files (rule P4).
+    mallopt(M_MXFAST, 0);
     worker->scheduler = scheduler_new();
     scheduler_keep(worker->scheduler, STACKS_KEPT);
     worker->environment = environment_event_new(worker->scheduler);

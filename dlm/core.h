@@ -333,6 +333,7 @@ bool core_delegate_decide(struct dlm_core *core, struct core_file *file,
 void core_delegate_return(struct dlm_core *core, struct core_file *file);
 
 // core_resource.c
+struct core_file *core_file_find(const struct dlm_core *core, struct lock_name name);
 struct core_resource *core_resource_find(const struct dlm_core *core, struct lock_name name);
 // Found, and not moved since `epoch`.
 struct core_resource *core_resource_find_steady(struct dlm_core *core, struct lock_name name,

@@ -23,7 +23,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-static struct core_file *file_find(const struct dlm_core *core, struct lock_name name)
+struct core_file *core_file_find(const struct dlm_core *core, struct lock_name name)
 {
     struct table_link *link = table_chain(&core->files, core_name_hash(name));
 
@@ -37,7 +37,7 @@ static struct core_file *file_find(const struct dlm_core *core, struct lock_name
 
 static struct core_file *file_open(struct dlm_core *core, struct lock_name name)
 {
-    struct core_file *file = file_find(core, name);
+    struct core_file *file = core_file_find(core, name);
 
     if (file)
         return file;
@@ -107,7 +107,7 @@ static void send_lock(struct dlm_core *core, const struct core_range_wait *wait)
 // flock(2): a change of type lets go of the old lock first, and others may come between.
 static void flock_drop_other_type(struct dlm_core *core, const struct dlm_range_lock *lock)
 {
-    const struct core_file *file = file_find(core, lock->name);
+    const struct core_file *file = core_file_find(core, lock->name);
     const struct core_range *held;
 
     if (lock->range.space != DLM_RANGE_FLOCK || !file)
@@ -183,7 +183,7 @@ static void send_unlock(struct dlm_core *core, struct core_file *file,
 
 void core_range_client_unlock(struct dlm_core *core, const struct dlm_range_unlock *unlock)
 {
-    struct core_file *file = file_find(core, unlock->name);
+    struct core_file *file = core_file_find(core, unlock->name);
 
     CHECK(unlock->range.start <= unlock->range.end && unlock->scope <= DLM_SCOPE_HANDLE);
     if (!file)
@@ -236,7 +236,7 @@ void core_range_wait_cancel(struct dlm_core *core, struct core_range_wait *wait,
 
 void core_range_client_cancel(struct dlm_core *core, const struct dlm_range_cancel *cancel)
 {
-    struct core_file *file = file_find(core, cancel->name);
+    struct core_file *file = core_file_find(core, cancel->name);
     struct core_range_wait *wait = file ? wait_find(file, cancel->cookie) : NULL;
 
     if (wait)
@@ -280,7 +280,7 @@ static void take_granted(struct dlm_core *core, struct core_range_wait *wait, ui
 void core_range_client_receive_result(struct dlm_core *core, const struct core_message *message)
 {
     const struct message_range_result_wire *m = message->wire;
-    struct core_file *file = file_find(core, message_name_get(&m->name));
+    struct core_file *file = core_file_find(core, message_name_get(&m->name));
     struct core_range_wait *wait = file ? wait_find(file, le64_get(m->cookie)) : NULL;
 
     if (!wait || wait->serial != le64_get(m->serial))
@@ -303,7 +303,7 @@ void core_range_client_receive_result(struct dlm_core *core, const struct core_m
 void core_range_client_receive_recall(struct dlm_core *core, const struct core_message *message)
 {
     const struct message_range_delegate_wire *m = message->wire;
-    struct core_file *file = file_find(core, message_name_get(&m->name));
+    struct core_file *file = core_file_find(core, message_name_get(&m->name));
 
     if (!file || !file->is_delegated || file->master != message->from)
         return; // given back already

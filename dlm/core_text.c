@@ -149,6 +149,23 @@ void dlm_core_visit_locks(const struct dlm_core *core, dlm_lock_visit *visit, vo
     dlm_core_visit_locks_pausing(core, visit, NULL, context);
 }
 
+void dlm_core_visit_name(const struct dlm_core *core, struct lock_name name, dlm_lock_visit *visit,
+                         void *context)
+{
+    const struct core_file *file = core_file_find(core, name);
+    const struct core_resource *resource = core_resource_find(core, name);
+
+    if (file)
+        visit_file(core, file, visit, context);
+    if (resource)
+        visit_resource(resource, visit, context);
+}
+
+struct dlm_node dlm_core_self(const struct dlm_core *core)
+{
+    return core->self;
+}
+
 void dlm_core_visit_notes(const struct dlm_core *core, dlm_lock_visit *visit, void *context)
 {
     struct table_cursor cursor = table_begin(&core->notes);

@@ -349,6 +349,11 @@ void dlm_core_visit_locks(const struct dlm_core *core, dlm_lock_visit *visit, vo
 typedef void dlm_visit_pause(void *context);
 void dlm_core_visit_locks_pausing(const struct dlm_core *core, dlm_lock_visit *visit,
                                   dlm_visit_pause *pause, void *context);
+// This node's ranges of one name, then what it knows of the name as its master. The cost does not
+// depend on other names.
+void dlm_core_visit_name(const struct dlm_core *core, struct lock_name name, dlm_lock_visit *visit,
+                         void *context);
+struct dlm_node dlm_core_self(const struct dlm_core *core);
 // The notes that this node keeps as a shadow: `granted` is what the lock is at most.
 void dlm_core_visit_notes(const struct dlm_core *core, dlm_lock_visit *visit, void *context);
 

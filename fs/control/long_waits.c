@@ -9,13 +9,14 @@
 #include "base/memory.h"
 #include "base/runtime/environment.h"
 #include "base/text.h"
-#include "dlm/dlm.h"
 #include "fs/control/status.h"
 #include "fs/control/status_volume.h"
+#include "fs/control/wait_holders.h"
+#include "fs/export/export.h"
 #include "fs/fuse/fuse_server.h"
-#include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_types.h"
 #include "fs/locks/lock_waits.h"
+#include "fs/locks/range_locks.h"
 #include "fs/volume/volume.h"
 
 enum { ROWS_MAX = 200, LINES_MAX = 20 }; // of one answer, and of one round of logging
@@ -26,8 +27,8 @@ static const uint64_t round_period_ns = 2000000000;
 // A request, a wait for a lock, or a request with the lock that it waits for.
 struct wait {
     const struct coroutine *coroutine;
-    struct fuse_wait request; // `operation` is NULL if there is none
-    struct lock_wait lock;    // `mark` is NULL if there is none
+    struct request_wait request; // `operation` is NULL if there is none
+    struct lock_wait lock;       // `mark` is NULL if there is none
     struct wait_mark *mark;
 };
 
@@ -68,11 +69,11 @@ static void add_lock(void *context, const struct lock_wait *lock)
     *add(context) = (struct wait){.coroutine = lock->coroutine, .lock = *lock, .mark = lock->mark};
 }
 
-static void add_request(void *context, const struct fuse_wait *request)
+static void add_request(void *context, const struct request_wait *request)
 {
     struct waits *waits = context;
     struct wait key = {.coroutine = request->coroutine}, *wait = NULL;
-    if (waits->lock_count > 0)
+    if (waits->lock_count > 0 && request->coroutine != NULL)
         wait = bsearch(&key, waits->each, waits->lock_count, sizeof(key), compare_coroutines);
     if (wait == NULL)
         wait = add(waits);
@@ -91,6 +92,8 @@ static struct waits collect(const struct status_source *source)
         qsort(waits.each, waits.count, sizeof(*waits.each), compare_coroutines);
     if (source->fuse != NULL)
         fuse_server_visit_waits(source->fuse, add_request, &waits);
+    if (source->exports != NULL)
+        exports_visit_waits(source->exports, add_request, &waits);
     if (waits.count > 0)
         qsort(waits.each, waits.count, sizeof(*waits.each), compare_ages);
     return waits;
@@ -100,44 +103,13 @@ static struct waits collect(const struct status_source *source)
 
 static void describe_waiter(const struct wait *wait, struct text *text)
 {
-    if (wait->request.operation != NULL)
+    if (wait->request.exported != NULL)
+        text_add(text, "%s of export %.200s", wait->request.operation, wait->request.exported);
+    else if (wait->request.operation != NULL)
         text_add(text, "%s of inode %llu by process %u", wait->request.operation,
                  (unsigned long long)wait->request.inode, wait->request.pid);
     else
         text_add(text, "%s", wait->lock.waiter != NULL ? wait->lock.waiter : "another node");
-}
-
-struct holders {
-    struct lock_name name;
-    struct text *text;
-    uint32_t self_node_id; // this node's own locks are visited first
-    unsigned count;
-};
-
-static void add_holder(void *context, const struct dlm_lock_info *info)
-{
-    struct holders *holders = context;
-    if (!info->is_master)
-        holders->self_node_id = info->node.node_id;
-    if (!info->is_master || info->is_range || info->granted == DLM_MODE_NONE ||
-        info->name.type != holders->name.type || info->name.id != holders->name.id ||
-        info->node.node_id == holders->self_node_id)
-        return;
-    text_add(holders->text, "%s %snode %u", holders->count++ == 0 ? "held by" : " and",
-             info->is_dead ? "the dead " : "", info->node.node_id);
-}
-
-// Only the master of a lock knows who holds it.
-static void describe_remote(const struct status_source *source, struct lock_name name,
-                            struct text *text)
-{
-    const struct dlm_core *core = dlm_service_core(source->locks);
-    struct holders holders = {.name = name, .text = text};
-    uint32_t master = dlm_core_master_of(core, name).node_id;
-    dlm_core_visit_locks(core, add_holder, &holders);
-    if (holders.count == 0)
-        text_add(text, "requested from node %u, whose `lunfs locks --all` shows the holder",
-                 master);
 }
 
 static void describe_lock(const struct status_source *source, const struct lock_wait *lock,
@@ -155,18 +127,43 @@ static void describe_lock(const struct status_source *source, const struct lock_
     else if (lock->is_demoting || !lock->is_requested)
         text_add(text, "which this node gives up when its I/O and write-back have ended");
     else
-        describe_remote(source, lock->name, text);
+        wait_holders_of_lock(source->locks, lock->name, text);
 }
+
+static void describe_range(const struct status_source *source, const struct range_lock *range,
+                           struct text *text)
+{
+    text_add(text, "%s ", range->is_exclusive ? "an exclusive" : "a shared");
+    if (range->space == RANGE_LOCK_FLOCK)
+        text_add(text, "flock lock, ");
+    else if (range->end == UINT64_MAX)
+        text_add(text, "fcntl lock from byte %llu on, ", (unsigned long long)range->start);
+    else
+        text_add(text, "fcntl lock on bytes %llu-%llu, ", (unsigned long long)range->start,
+                 (unsigned long long)range->end);
+    wait_holders_of_range(source->locks, range, text);
+}
+
+static const char *const cause_texts[] = {
+    [REQUEST_IN_OPERATION] = "I/O on the LUN, a commit, a thaw or the kernel (see `lunfs nodes`)",
+    [REQUEST_AT_GATE] = "the lease: I/O is suspended (see `lunfs nodes`)",
+    [REQUEST_ON_LUN] = "I/O on the LUN",
+    [REQUEST_ON_DEVICE] = "I/O on the exported device",
+    [REQUEST_FOR_SPACE] = "free space or quota (see `lunfs df`)",
+    [REQUEST_FOR_RANGE] = "an fcntl or flock lock",
+    [REQUEST_FOR_RANGE_MASTER] =
+        "the master of the file's fcntl and flock locks (see `lunfs nodes`)",
+};
 
 static void describe_cause(const struct status_source *source, const struct wait *wait,
                            struct text *text)
 {
     if (wait->lock.mark != NULL)
         describe_lock(source, &wait->lock, text);
-    else if (wait->request.is_at_gate)
-        text_add(text, "the lease: I/O is suspended (see `lunfs nodes`)");
+    else if (wait->request.cause == REQUEST_FOR_RANGE && source->locks != NULL)
+        describe_range(source, wait->request.range, text);
     else
-        text_add(text, "I/O on the LUN, a commit, a thaw or the kernel (see `lunfs nodes`)");
+        text_add(text, "%s", cause_texts[wait->request.cause]);
 }
 
 static uint64_t age_ns(const struct status_source *source, const struct wait *wait)
@@ -179,17 +176,19 @@ static uint64_t age_ns(const struct status_source *source, const struct wait *wa
 static struct json_object *row_of(const struct status_source *source, const struct wait *wait)
 {
     struct json_object *row = json_object_new_object();
-    TEXT(waiter, 128);
+    TEXT(waiter, 256);
     TEXT(cause, 256);
     describe_waiter(wait, &waiter);
     describe_cause(source, wait, &cause);
     status_add_number(row, "waited_ms", age_ns(source, wait) / 1000000);
     status_add_text(row, "waiter", waiter.bytes);
     status_add_text(row, "waits_for", cause.bytes);
-    if (wait->request.operation != NULL) {
+    if (wait->request.exported != NULL)
+        status_add_text(row, "export", wait->request.exported);
+    else if (wait->request.operation != NULL)
         status_add_number(row, "pid", wait->request.pid);
+    if (wait->request.inode != 0)
         status_add_number(row, "inode", wait->request.inode);
-    }
     if (wait->lock.mark != NULL) {
         status_add_text(row, "type", lock_type_of(wait->lock.name.type)->name);
         status_add_number(row, "id", wait->lock.name.id);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Who on this node waits for whom: the requests of the mount, the operations that wait for a lock,
-// and the locks that another node has asked for and this one has not given up. Core only.
+// Who on this node waits for whom: the requests of the mount and of exports, the operations that
+// wait for a lock, and the locks that another node has asked for and this one has not given up.
+// Core only.
 #pragma once
 
 struct json_object;

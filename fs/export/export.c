@@ -538,6 +538,38 @@ void exports_visit(const struct exports *exports,
     }
 }
 
+struct wait_visit {
+    const struct export *export;
+    request_wait_visit *visit;
+    void *context;
+};
+
+// A queue does not know which disk it serves.
+static void add_disk_to_wait(void *context, const struct request_wait *of_queue)
+{
+    const struct wait_visit *self = context;
+    struct request_wait wait = *of_queue;
+    wait.exported = self->export->options.file;
+    if (self->export->served.device == NULL)
+        wait.inode = self->export->options.inode;
+    else if (wait.cause != REQUEST_FOR_SPACE)
+        wait.cause = REQUEST_ON_DEVICE;
+    self->visit(self->context, &wait);
+}
+
+void exports_visit_waits(const struct exports *exports, request_wait_visit *visit, void *context)
+{
+    uint64_t boot_ns = environment_boot_ns(exports->volume->environment);
+    const struct export *export;
+    LIST_FOREACH (export, &exports->all, link) {
+        struct wait_visit self = {export, visit, context};
+        for (unsigned i = 0; i < export->options.queues; i++) {
+            if (export->queues[i] != NULL)
+                export_queue_visit_waits(export->queues[i], boot_ns, add_disk_to_wait, &self);
+        }
+    }
+}
+
 // --- life ----------------------------------------------------------------------------------------
 
 struct exports *exports_new(const struct exports_config *config)

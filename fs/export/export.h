@@ -18,6 +18,7 @@
 #include "base/host/local_socket.h"
 #include "fs/export/export_format.h"
 #include "fs/export/queue/virtio_block.h"
+#include "fs/volume/request_wait.h"
 
 struct exports;
 struct range_locks;
@@ -112,3 +113,5 @@ void exports_keep_all(struct exports *exports, int depot);
 bool exports_may_write(const struct exports *exports);
 void exports_visit(const struct exports *exports,
                    void (*visit)(void *context, const struct export_status *status), void *context);
+// Each request of a guest that is not answered yet.
+void exports_visit_waits(const struct exports *exports, request_wait_visit *visit, void *context);

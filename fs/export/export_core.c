@@ -18,16 +18,19 @@ static const uint64_t gate_poll_ns = 20000000;
 static const uint64_t refused_ns = 5000000000;
 
 // 0: this node may touch the LUN, and answer. Else it never will, or nobody waits for it.
-static int pass_gate(const struct export_core *core)
+static int pass_gate(const struct export_core *core, struct lane_wait *wait)
 {
     struct volume *volume = core->volume;
+    enum request_cause cause = atomic_load_explicit(&wait->cause, memory_order_relaxed);
     for (;;) {
         int result = volume_check_gate(volume);
         if (result != -EAGAIN)
             return result;
         if (core->is_ending)
             return -ENOTCONN;
+        lane_wait_set_cause(wait, REQUEST_AT_GATE);
         environment_sleep(volume->environment, gate_poll_ns);
+        lane_wait_set_cause(wait, cause);
     }
 }
 
@@ -138,13 +141,15 @@ static void serve(void *argument)
 {
     struct export_request *request = argument;
     struct export_core *core = &((struct export_served *)request->disk)->core;
-    int gate = pass_gate(core);
+    request->wait->coroutine = coroutine_current(core->volume->scheduler);
+    int gate = pass_gate(core, request->wait);
     if (gate == 0) {
         run_with_space(core, request);
-        gate = pass_gate(core);
+        gate = pass_gate(core, request->wait);
     }
     if (gate != 0)
         request->result = gate;
+    request->wait->coroutine = NULL;
     export_request_return(request);
 }
 

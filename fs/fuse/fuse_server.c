@@ -399,15 +399,33 @@ void fuse_server_visit_files(const struct fuse_server *server,
     }
 }
 
-void fuse_server_visit_waits(const struct fuse_server *server,
-                             void (*visit)(void *context, const struct fuse_wait *wait),
-                             void *context)
+static struct request_wait wait_of(struct fuse_request *request)
 {
+    struct request_wait wait = {
+        .operation = request->type->name,
+        .cause = request->is_at_gate ? REQUEST_AT_GATE : REQUEST_IN_OPERATION,
+        .inode = fuse_request_inode(request),
+        .pid = request->pid,
+        .coroutine = request->coroutine,
+        .mark = &request->mark,
+    };
+    if (!request->is_at_gate)
+        fuse_server_describe_lock_wait(request, &wait);
+    return wait;
+}
+
+void fuse_server_visit_waits(struct fuse_server *server, request_wait_visit *visit, void *context)
+{
+    uint64_t boot_ns = environment_boot_ns(server->volume->environment);
     struct fuse_request *request;
+    struct request_wait wait;
     LIST_FOREACH (request, &server->alive, alive) {
+        wait = wait_of(request);
         if (!request->may_take_long)
-            visit(context, &(struct fuse_wait){request->type->name, fuse_request_inode(request),
-                                               request->pid, request->is_at_gate,
-                                               request->coroutine, &request->mark});
+            visit(context, &wait);
+    }
+    for (uint32_t i = 0; i < atomic_load(&server->lane_count); i++) {
+        if (lane_wait_read(&server->lanes[i].wait, boot_ns, &wait))
+            visit(context, &wait);
     }
 }

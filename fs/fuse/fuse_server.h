@@ -19,6 +19,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/volume/request_wait.h"
+
 struct coroutine;
 struct fuse_server;
 struct fuse_state_map;
@@ -96,17 +98,5 @@ void fuse_server_visit_files(const struct fuse_server *server,
                              void (*visit)(void *context, uint64_t inode, int flags),
                              void *context);
 
-// A request that the core has not answered yet.
-struct fuse_wait {
-    const char *operation;
-    uint64_t inode; // of the file, or of the directory with the name
-    uint32_t pid;
-    bool is_at_gate;
-    const struct coroutine *coroutine;
-    struct wait_mark *mark; // fs/locks/lock_waits.h
-};
-
-// Core thread: each of them, but for those that are long by nature.
-void fuse_server_visit_waits(const struct fuse_server *server,
-                             void (*visit)(void *context, const struct fuse_wait *wait),
-                             void *context);
+// Core thread: each request that is not answered yet, but for those that are long by nature.
+void fuse_server_visit_waits(struct fuse_server *server, request_wait_visit *visit, void *context);

@@ -316,6 +316,16 @@ static const struct fuse_request_type test_lock_type = {"getlk", run_test_lock, 
                                                         false, NULL};
 static const struct fuse_request_type flush_type = {"flush", run_flush, NULL, true, NULL};
 
+void fuse_server_describe_lock_wait(const struct fuse_request *request, struct request_wait *wait)
+{
+    const struct fuse_request_type *type = request->type;
+    if (type != &set_lock_type && type != &test_lock_type && type != &flush_type)
+        return;
+    bool blocks = type == &set_lock_type && request->in.lock.waits && !request->in.lock.unlocks;
+    wait->cause = blocks ? REQUEST_FOR_RANGE : REQUEST_FOR_RANGE_MASTER;
+    wait->range = &request->in.lock.lock;
+}
+
 // --- handlers: on a lane's thread ------------------------------------------------------------
 
 static struct fuse_request *new_lock_request(fuse_req_t fuse, const struct fuse_request_type *type,

@@ -420,6 +420,8 @@ int fuse_request_drop_privileges(struct fuse_request *request);
 void fuse_server_cancel_locks(struct fuse_server *server);
 // Whether no range lock request is in the hands of the range locks.
 bool fuse_server_locks_are_idle(const struct fuse_server *server);
+// Sets the cause and the range of `wait` if the request is about an fcntl or flock lock.
+void fuse_server_describe_lock_wait(const struct fuse_request *request, struct request_wait *wait);
 int fuse_server_locks_init(struct fuse_server *server);
 void fuse_server_locks_deinit(struct fuse_server *server);
 // Whether an open file of this inode may hold range locks. Any thread.

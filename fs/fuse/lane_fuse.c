@@ -67,24 +67,43 @@ static bool is_misaligned_probe(const struct fuse_server *server, const struct f
            (info->flags & O_DIRECT) != 0 && !fills_pages(info);
 }
 
+// The lane of this thread, on which the request is visible until end_on_lane. NULL: the request is
+// the core's.
+static struct lane *begin_on_lane(fuse_req_t fuse, const struct fuse_handle *handle,
+                                  const char *operation)
+{
+    struct lane *lane = fuse_server_lane(fuse_server_of(fuse));
+    if (lane == NULL || !has_pass(handle))
+        return NULL;
+    lane_wait_begin_for(&lane->wait, operation, handle->inode, (uint32_t)fuse_req_ctx(fuse)->pid);
+    return lane;
+}
+
+static void end_on_lane(struct lane *lane)
+{
+    if (lane != NULL)
+        lane_wait_end(&lane->wait);
+}
+
 static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t offset,
                         struct fuse_file_info *info)
 {
     struct fuse_handle *handle = fuse_handle_of(fuse, info);
-    struct lane *lane = fuse_server_lane(fuse_server_of(fuse));
+    struct lane *lane = begin_on_lane(fuse, handle, "read");
     const uint8_t *data;
     ssize_t result;
     bool is_page = fills_pages(info);
     unsigned kind = is_page && fuse_server_of(fuse)->keeps_pages ? PASS_FILL : PASS_READ;
     if (is_misaligned_probe(fuse_server_of(fuse), info, offset, length))
         fuse_reply_err(fuse, EINVAL);
-    else if (has_pass(handle) && lane != NULL &&
+    else if (lane != NULL &&
              lane_read(lane, handle->pass, kind, (info->flags & O_NOATIME) == 0, (uint64_t)offset,
                        length, &data, &result) &&
              !is_for_successor(fuse_server_of(fuse), result) && !needs_order(is_page, result))
         answer_data(fuse, data, result);
     else
         fuse_files_forward_read(fuse, node, (uint64_t)offset, length, info, is_page);
+    end_on_lane(lane);
 }
 
 // The core places an append behind the size that it finds under the lock, makes durable what was
@@ -106,9 +125,9 @@ static void handle_write(fuse_req_t fuse, fuse_ino_t node, const char *data, siz
                          off_t offset, struct fuse_file_info *info)
 {
     struct fuse_handle *handle = fuse_handle_of(fuse, info);
-    struct lane *lane = fuse_server_lane(fuse_server_of(fuse));
+    struct lane *lane = begin_on_lane(fuse, handle, "write");
     ssize_t result;
-    if (!has_pass(handle) || lane == NULL || !is_plain(fuse, info) ||
+    if (lane == NULL || !is_plain(fuse, info) ||
         !lane_write(lane, handle->pass, (uint64_t)offset, data, length, &result) ||
         is_for_successor(fuse_server_of(fuse), result) || !may_acknowledge(handle))
         fuse_files_forward_write(fuse, node, (uint64_t)offset, data, length, info);
@@ -116,6 +135,7 @@ static void handle_write(fuse_req_t fuse, fuse_ino_t node, const char *data, siz
         fuse_reply_err(fuse, (int)-result);
     else
         fuse_reply_write(fuse, (size_t)result);
+    end_on_lane(lane);
 }
 
 void fuse_server_add_lanes(struct fuse_lowlevel_ops *operations)

@@ -22,6 +22,7 @@
 #include <sys/types.h>
 
 #include "base/block/write_log.h"
+#include "fs/lanes/lane_wait.h"
 
 struct gate;
 struct lun_map;
@@ -56,6 +57,7 @@ struct lane {
     const struct lane_volume *volume;
     uint8_t *bounce; // aligned, a transfer and two sectors long
     struct lane_counters counters;
+    struct lane_wait wait; // kept by the caller of lane_read and lane_write
 };
 
 // 0 or -ENOMEM. `lane` is zeroed memory; it belongs to the calling thread, its counters to all.

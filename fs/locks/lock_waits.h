@@ -6,15 +6,10 @@
 #include <stdint.h>
 
 #include "base/lock_name.h"
+#include "fs/volume/request_wait.h"
 
 struct coroutine;
 struct lock_table;
-
-// Lives as long as the wait that it describes.
-struct wait_mark {
-    uint64_t since_ns; // boot clock
-    bool is_logged;    // the reporter's
-};
 
 struct lock_wait {
     struct lock_name name;

@@ -42,8 +42,8 @@ static void print_waiters(struct json_object *result)
         puts("nothing waits on this node");
     for (unsigned i = 0; i < tool_count(result, "waiters"); i++) {
         struct json_object *wait = tool_element(result, "waiters", i);
-        printf("%7.1f s  %s waits for %s\n", (double)tool_number(wait, "waited_ms") / 1000,
-               tool_text(wait, "waiter"), tool_text(wait, "waits_for"));
+        escape_printf("%7.1f s  %s waits for %s\n", (double)tool_number(wait, "waited_ms") / 1000,
+                      tool_text(wait, "waiter"), tool_text(wait, "waits_for"));
     }
 }
 

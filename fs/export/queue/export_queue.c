@@ -2,6 +2,7 @@
 #include "fs/export/queue/export_queue_private.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -21,6 +22,16 @@ static void settle(struct export_source *source)
     (void)written; // full: the guest has been called and has not looked yet
 }
 
+// Records are first used in ascending order, and only then touched.
+static struct lane_wait *wait_record(struct export_queue *queue, unsigned index)
+{
+    if (index == atomic_load_explicit(&queue->wait_count, memory_order_relaxed)) {
+        memset(&queue->waits[index], 0, sizeof(*queue->waits));
+        atomic_store_explicit(&queue->wait_count, index + 1, memory_order_release);
+    }
+    return &queue->waits[index];
+}
+
 // The next request of the ring; NULL: there is none, or the guest was cut off.
 static struct export_request *take(struct export_queue *queue)
 {
@@ -28,7 +39,8 @@ static struct export_request *take(struct export_queue *queue)
     // waits for their start.
     if (queue->unused == NULL && queue->in_flight < queue->ring.place.size) {
         queue->unused = &queue->requests[queue->in_flight];
-        *queue->unused = (struct export_request){.queue = queue, .disk = queue->disk};
+        *queue->unused = (struct export_request){
+            .queue = queue, .disk = queue->disk, .wait = wait_record(queue, queue->in_flight)};
     }
     struct export_request *request = queue->unused;
     if (request != NULL && virtio_ring_take(&queue->ring, &request->chain)) {
@@ -88,6 +100,7 @@ struct export_queue *export_queue_new(struct export_disk *disk, struct export_la
 void export_queue_free(struct export_queue *queue)
 {
     CHECK(!queue->is_started);
+    free(queue->waits);
     free(queue);
 }
 
@@ -99,6 +112,17 @@ bool export_queue_is_started(const struct export_queue *queue)
 const struct lane_counters *export_queue_counters(const struct export_queue *queue)
 {
     return &queue->counters;
+}
+
+void export_queue_visit_waits(struct export_queue *queue, uint64_t boot_ns,
+                              request_wait_visit *visit, void *context)
+{
+    unsigned count = atomic_load_explicit(&queue->wait_count, memory_order_acquire);
+    struct request_wait wait;
+    for (unsigned i = 0; i < count; i++) {
+        if (lane_wait_read(&queue->waits[i], boot_ns, &wait))
+            visit(context, &wait);
+    }
 }
 
 static bool start_step(void *argument)
@@ -120,6 +144,8 @@ const char *export_queue_start(struct export_queue *queue, const struct guest_me
     queue->memory = memory;
     queue->kick = kick;
     queue->call = call;
+    if (queue->waits == NULL)
+        queue->waits = memory_resize(NULL, VIRTIO_RING_SIZE_MAX, sizeof(*queue->waits));
     queue->requests = malloc(place->size * sizeof(*queue->requests));
     if (queue->requests == NULL)
         return "there is no memory for a queue";

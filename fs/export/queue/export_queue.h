@@ -52,6 +52,7 @@ struct export_request {
     struct export_queue *queue;
     struct export_disk *disk; // the queue's
     struct export_request *next_unused;
+    struct lane_wait *wait; // the queue's
     struct virtio_chain chain;
     struct virtio_block_request block;
     struct export_transfer transfer; // the one of most requests
@@ -101,3 +102,7 @@ void export_queue_set_call(struct export_queue *queue, int call);
 
 // Any thread.
 const struct lane_counters *export_queue_counters(const struct export_queue *queue);
+
+// The core's thread: each request that was taken from the ring and is not answered yet.
+void export_queue_visit_waits(struct export_queue *queue, uint64_t boot_ns,
+                              request_wait_visit *visit, void *context);

@@ -17,6 +17,10 @@ struct export_queue {
     unsigned in_flight;              // taken and not given back
     struct export_request *requests; // as many as the ring has entries
     struct export_request *unused;   // of these
+    // One for each of `requests`. The core reads the first `wait_count` at any time, so they stay
+    // from the first start until the queue is freed.
+    struct lane_wait *waits;
+    atomic_uint wait_count;
     struct export_source space_source;
     TAILQ_HEAD(, export_request) waiting; // for space, and not in the core's hands
     unsigned waiting_count;               // those in its hands included

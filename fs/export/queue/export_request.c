@@ -67,6 +67,7 @@ static void mark_written(struct export_queue *queue, const struct export_request
 void export_request_put_back(struct export_request *request)
 {
     struct export_queue *queue = request->queue;
+    lane_wait_end(request->wait);
     export_space_leave(request);
     request->next_unused = queue->unused;
     queue->unused = request;
@@ -138,6 +139,8 @@ static void forward_step(struct export_request *request)
         if (request->block.kind == VIRTIO_BLOCK_WRITE)
             copy(request, false);
     }
+    lane_wait_set_cause(request->wait,
+                        request->is_waiting ? REQUEST_FOR_SPACE : REQUEST_IN_OPERATION);
     disk->forward(request);
 }
 
@@ -387,9 +390,17 @@ static bool submit(struct export_request *request)
 
 // --- the beginning ---------------------------------------------------------------------------
 
+static const char *const operation_names[] = {
+    [VIRTIO_BLOCK_READ] = "read",         [VIRTIO_BLOCK_WRITE] = "write",
+    [VIRTIO_BLOCK_FLUSH] = "flush",       [VIRTIO_BLOCK_DISCARD] = "discard",
+    [VIRTIO_BLOCK_ZERO] = "write-zeroes", [VIRTIO_BLOCK_ANSWERED] = "request",
+};
+
 void export_request_begin(struct export_request *request)
 {
     const struct virtio_block_request *block = &request->block;
+    lane_wait_begin(request->wait, operation_names[block->kind],
+                    export_lane_now_ns(request->queue->lane));
     if (block->kind == VIRTIO_BLOCK_ANSWERED)
         export_request_answer(request, block->answer, block->written);
     else if (has_data(request) && block->length == 0)

@@ -65,6 +65,7 @@ bool export_space_wait(struct export_request *request)
     if (queue->ring.problem != NULL || !atomic_load(&queue->disk->space.is_waited_for))
         return false;
     note_waiting(request);
+    lane_wait_set_cause(request->wait, REQUEST_FOR_SPACE);
     TAILQ_INSERT_TAIL(&queue->waiting, request, waiting);
     // Those that come later do not put the next look off.
     if (!queue->space_source.is_resting)

@@ -38,6 +38,8 @@ struct signs {
     atomic_bool is_full;       // the volume
     atomic_bool must_delete;   // the export, while the client is there
     atomic_uint waiting_count; // as the export shows it
+    atomic_uint wait_count,
+        space_wait_count; // for `lunfs locks --waiters`: all, writes without space
 };
 
 static struct {
@@ -120,9 +122,31 @@ static void delete_now(void *argument)
     assert_int_equal(exports_delete(world.exports, FAKE_LUN), 0);
 }
 
+struct wait_counts {
+    unsigned all, for_space;
+};
+
+static void count_wait(void *context, const struct request_wait *wait)
+{
+    struct wait_counts *counts = context;
+    assert_int_equal(wait->inode, FAKE_LUN);
+    counts->all++;
+    counts->for_space +=
+        wait->cause == REQUEST_FOR_SPACE && strstr(wait->operation, "write") != NULL;
+}
+
+static void note_waits(void)
+{
+    struct wait_counts counts = {0, 0};
+    exports_visit_waits(world.exports, count_wait, &counts);
+    atomic_store(&world.signs->wait_count, counts.all);
+    atomic_store(&world.signs->space_wait_count, counts.for_space);
+}
+
 static void on_timer(struct environment_timer *timer)
 {
     exports_visit(world.exports, note_status, NULL);
+    note_waits();
     if (atomic_exchange(&world.signs->must_delete, false))
         coroutine_start(world.environment->scheduler, "delete", delete_now, NULL);
     if (waitpid(world.client, &world.client_status, WNOHANG) != 0)
@@ -601,10 +625,19 @@ static struct front *run_out_of_space(void)
     return front;
 }
 
+// The client's alarm ends it if that never comes.
+static void expect_listed_for_space(unsigned count)
+{
+    while (atomic_load(&world.signs->wait_count) != count ||
+           atomic_load(&world.signs->space_wait_count) != count)
+        poll(NULL, 0, 1);
+}
+
 static void client_waits_for_space(void)
 {
     struct front *front = run_out_of_space();
     expect_waiting(2);
+    expect_listed_for_space(2);
     submit(front, VIRTIO_BLK_T_IN, 0, BLOCK); // a lane serves it
     expect_answers(front, 1, VIRTIO_BLK_S_OK);
     submit(front, VIRTIO_BLK_T_FLUSH, 0, 0);
@@ -613,6 +646,7 @@ static void client_waits_for_space(void)
     atomic_store(&world.signs->is_full, false);
     expect_answers(front, 2, VIRTIO_BLK_S_OK);
     expect_waiting(0);
+    expect_listed_for_space(0);
     front_stop(front);
     front_close(front);
 }

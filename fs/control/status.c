@@ -333,8 +333,10 @@ static int handle_locks(struct status_source *source, struct json_object *argume
     if (source->locks != NULL)
         dlm_core_visit_locks_pausing(dlm_service_core(source->locks), add_lock, pause_listing,
                                      &list);
-    if (source->fuse != NULL)
-        fuse_server_visit_files(source->fuse, add_file, &list);
+    for (uint32_t step = 0;
+         source->fuse != NULL && fuse_server_visit_files_step(source->fuse, step, add_file, &list);
+         step++)
+        pause_listing(&list);
     json_object_object_add(result, "locks", list.rows);
     status_add_number(result, "count", list.count);
     status_add_flag(result, "truncated", list.count > LOCKS_MAX);

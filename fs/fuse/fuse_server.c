@@ -399,6 +399,18 @@ void fuse_server_visit_files(const struct fuse_server *server,
     }
 }
 
+bool fuse_server_visit_files_step(const struct fuse_server *server, uint32_t step,
+                                  void (*visit)(void *context, uint64_t inode, int flags),
+                                  void *context)
+{
+    const struct fuse_handle *handle;
+    LIST_FOREACH (handle, &server->handle_buckets[step], bucket_link) {
+        if (handle->file != NULL)
+            visit(context, handle->inode, handle->flags);
+    }
+    return step + 1 < FUSE_HANDLE_BUCKETS;
+}
+
 static struct request_wait wait_of(struct fuse_request *request)
 {
     struct request_wait wait = {

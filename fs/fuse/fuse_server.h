@@ -98,5 +98,11 @@ void fuse_server_visit_files(const struct fuse_server *server,
                              void (*visit)(void *context, uint64_t inode, int flags),
                              void *context);
 
+// The same in small steps, between which files may be opened and closed. `step` counts from 0.
+// False: that was the last one.
+bool fuse_server_visit_files_step(const struct fuse_server *server, uint32_t step,
+                                  void (*visit)(void *context, uint64_t inode, int flags),
+                                  void *context);
+
 // Core thread: each request that is not answered yet, but for those that are long by nature.
 void fuse_server_visit_waits(struct fuse_server *server, request_wait_visit *visit, void *context);

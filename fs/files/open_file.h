@@ -3,15 +3,18 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct open_inode;
 struct pass;
 
 struct open_file {
     struct open_inode *inode;
-    int flags;         // open(2)'s
-    bool is_impatient; // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
-    bool writes_whole; // a write of up to 1 MiB fails rather than being short
+    int flags;            // open(2)'s
+    bool is_impatient;    // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
+    bool writes_whole;    // a write of up to 1 MiB fails rather than being short
+    bool has_allocated;   // or may have: it has asked the core for a write or for space
+    uint64_t shown_block; // the last answer to SEEK_DATA under fs/files/ahead_seek.h; 0: none
 };
 
 // Takes over a handle of `inode` (open_inode.handles counts it).

@@ -13,6 +13,7 @@
 #include "base/sabotage.h"
 #include "fs/data/file_inline.h"
 #include "fs/data/written_ranges.h"
+#include "fs/files/ahead_seek.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
@@ -348,6 +349,7 @@ int operation_allocate(struct volume *volume, struct open_file *file, int mode, 
         result = live_inode_acquire(&inode, &set, volume, file->inode->number, LOCK_EXCLUSIVE);
     if (result != 0)
         return result;
+    file->has_allocated |= (mode & FALLOC_FL_PUNCH_HOLE) == 0;
     written_ranges_init(&a.given);
     result = open_inode_is_shut_out(a.open, &inode) ? -EBUSY : check_protection(&inode, mode);
     struct recent_write zeros = {.is_added = false};
@@ -355,6 +357,8 @@ int operation_allocate(struct volume *volume, struct open_file *file, int mode, 
         recent_writes_add(&a.open->recent_writes, &zeros, offset, NULL, length);
     if (result == 0)
         result = allocate_loaded(&a, mode);
+    if (result == 0 && (mode & FALLOC_FL_PUNCH_HOLE) != 0)
+        result = ahead_seek_finish_punch(file, &inode, offset, length);
     written_ranges_deinit(&a.given);
     live_inode_release(&inode, &set);
     if (result == 0 && zeros.is_added)

@@ -6,6 +6,7 @@
 #include "base/block/block_device.h"
 #include "base/sabotage.h"
 #include "fs/data/file_inline.h"
+#include "fs/files/ahead_seek.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
@@ -29,12 +30,21 @@ static int acquire_flushed(struct inode *inode, struct lock_set *set, struct vol
     return result;
 }
 
-static off_t seek_blocks(struct inode *inode, uint64_t offset, uint64_t size, int whence)
+static int find_block(struct open_file *file, struct inode *inode, uint64_t block, uint64_t end,
+                      int whence, uint64_t *found)
+{
+    if (ahead_seek_applies(file))
+        return ahead_seek(file, inode, block, end, whence == SEEK_HOLE, found);
+    return whence == SEEK_DATA ? extent_map_seek_data(inode, block, end, found)
+                               : extent_map_seek_hole(inode, block, end, found);
+}
+
+static off_t seek_blocks(struct open_file *file, struct inode *inode, uint64_t offset,
+                         uint64_t size, int whence)
 {
     uint64_t block = offset / BLOCK_BYTES, found;
     uint64_t end = (size + BLOCK_BYTES - 1) / BLOCK_BYTES;
-    int result = whence == SEEK_DATA ? extent_map_seek_data(inode, block, end, &found)
-                                     : extent_map_seek_hole(inode, block, end, &found);
+    int result = find_block(file, inode, block, end, whence, &found);
     if (result != 0)
         return result;
     uint64_t at = found <= block ? offset : found * BLOCK_BYTES;
@@ -43,7 +53,7 @@ static off_t seek_blocks(struct inode *inode, uint64_t offset, uint64_t size, in
     return at < size ? (off_t)at : (off_t)size;
 }
 
-static off_t seek_loaded(struct inode *inode, off_t offset, int whence)
+static off_t seek_loaded(struct open_file *file, struct inode *inode, off_t offset, int whence)
 {
     uint64_t size = open_inode_size(open_inode_find(inode->volume, inode->number), inode);
     if ((uint64_t)offset >= size)
@@ -53,7 +63,7 @@ static off_t seek_loaded(struct inode *inode, off_t offset, int whence)
         return is_inline;
     if (is_inline)
         return whence == SEEK_DATA ? offset : (off_t)size;
-    return seek_blocks(inode, (uint64_t)offset, size, whence);
+    return seek_blocks(file, inode, (uint64_t)offset, size, whence);
 }
 
 off_t operation_seek(struct volume *volume, struct open_file *file, off_t offset, int whence)
@@ -70,7 +80,7 @@ off_t operation_seek(struct volume *volume, struct open_file *file, off_t offset
         result = acquire_flushed(&inode, &set, volume, file->inode->number);
     if (result != 0)
         return result;
-    off_t found = seek_loaded(&inode, offset, whence);
+    off_t found = seek_loaded(file, &inode, offset, whence);
     live_inode_release(&inode, &set);
     return found;
 }

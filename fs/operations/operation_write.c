@@ -598,6 +598,7 @@ ssize_t operation_write_pages(struct volume *volume, struct open_file *file, uin
     size_t done = 0;
     if (result != 0)
         return result;
+    file->has_allocated = true;
     while (done < length) {
         ssize_t written =
             write_round(file, NULL, &offset, (const uint8_t *)buffer + done, length - done);
@@ -631,6 +632,7 @@ ssize_t operation_write(struct volume *volume, struct open_file *file, uint64_t 
     size_t done = 0;
     if (result != 0)
         return result;
+    file->has_allocated = true;
     if (operation_writes_together(file, offset, length)) {
         ssize_t written = operation_write_together(file, offset, buffer, length);
         if (written != 0)

@@ -171,6 +171,62 @@ static void test_cut_bytes_do_not_come_back(void **state)
 
 // --- allocation ------------------------------------------------------------------------------
 
+static struct open_file *open_as_kernel(struct operation_world *w, uint64_t inode, int flags)
+{
+    struct open_file *file;
+    assert_int_equal(operation_open(w->volume, inode, flags, &file), 0);
+    operation_note_opened(w->volume, file, false);
+    return file;
+}
+
+static void close_as_kernel(struct operation_world *w, struct open_file *file)
+{
+    operation_note_closed(w->volume, file, false);
+    assert_int_equal(operation_release(w->volume, file), 0);
+}
+
+static off_t first_data(struct operation_world *w, uint64_t inode, int flags)
+{
+    struct open_file *file = open_as_kernel(w, inode, flags);
+    off_t found = operation_seek(w->volume, file, 0, SEEK_DATA);
+    close_as_kernel(w, file);
+    return found;
+}
+
+// One block is written in the middle of the second MiB, and one in the last.
+static void seeking_blocks_ahead(void *argument)
+{
+    enum { MIB = 1 << 20, DATA = MIB + 8192 };
+    struct operation_world *w = argument;
+    struct attributes made, size = {.stat.st_size = 5 * MIB};
+    struct open_file *file = create_open(w, "a", &made);
+    assert_int_equal(operation_set_attributes(w->volume, made.inode, &size, SET_SIZE, &made), 0);
+    write_bytes(w, file, DATA, 5, 4096);
+    write_bytes(w, file, 4 * MIB + 8192, 5, 4096);
+    assert_int_equal(operation_release(w->volume, file), 0);
+    assert_int_equal(first_data(w, made.inode, O_RDONLY), DATA);
+    assert_int_equal(first_data(w, made.inode, O_RDWR | O_DIRECT), DATA);
+
+    file = open_as_kernel(w, made.inode, O_RDWR);
+    assert_int_equal(operation_seek(w->volume, file, 0, SEEK_DATA), MIB);
+    assert_int_equal(operation_seek(w->volume, file, 10, SEEK_HOLE), 10);
+    assert_int_equal(operation_seek(w->volume, file, MIB, SEEK_HOLE), 2 * MIB);
+    assert_int_equal(operation_seek(w->volume, file, 2 * MIB - 1, SEEK_DATA), 2 * MIB - 1);
+    assert_int_equal(operation_seek(w->volume, file, 2 * MIB, SEEK_DATA), 4 * MIB);
+    assert_int_equal(operation_seek(w->volume, file, 4 * MIB, SEEK_HOLE), 5 * MIB);
+    assert_int_equal(first_data(w, made.inode, O_RDWR), DATA); // a second writer
+
+    // As util-linux 2.38: the zeros at the end of one range and at the start of the next in one
+    // call.
+    const int punch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    assert_int_equal(operation_allocate(w->volume, file, punch, DATA + 4096, MIB - 4096), 0);
+    assert_int_equal(operation_seek(w->volume, file, DATA + 4096, SEEK_DATA), 4 * MIB + 8192);
+    expect_bytes(w, file, 4 * MIB + 8192, 5, 4096);
+    write_bytes(w, file, DATA, 6, 4096);
+    assert_int_equal(operation_seek(w->volume, file, 0, SEEK_DATA), DATA);
+    close_as_kernel(w, file);
+}
+
 static void allocating(void *argument)
 {
     struct operation_world *w = argument;
@@ -207,6 +263,11 @@ static void allocating(void *argument)
 static void test_fallocate(void **state)
 {
     operation_world_run(*state, allocating);
+}
+
+static void test_seeking_blocks_ahead(void **state)
+{
+    operation_world_run(*state, seeking_blocks_ahead);
 }
 
 static void writing_ahead(void *argument)
@@ -581,6 +642,7 @@ int main(void)
         OPERATION_TEST(test_append_and_truncate_on_open),
         OPERATION_TEST(test_cut_bytes_do_not_come_back),
         OPERATION_TEST(test_fallocate),
+        OPERATION_TEST(test_seeking_blocks_ahead),
         OPERATION_TEST(test_what_is_allocated_ahead_is_given_back),
         cmocka_unit_test_setup_teardown(test_a_full_volume, operation_world_setup_small,
                                         operation_world_teardown),

@@ -223,7 +223,7 @@ int lock_table_wait_change(struct lock_table *table, uint64_t seen, uint64_t ns,
 
 // --- the end of a mount ----------------------------------------------------------------------
 
-enum { DEMOTIONS_AT_ONCE = 64 };
+enum { DEMOTIONS_AT_ONCE = 64, LOCKS_BEFORE_PAUSE = 4096 };
 
 // Starts giving up some rights; false when none is left.
 static bool start_some_demotions(struct lock_table *table)
@@ -242,15 +242,32 @@ static bool start_some_demotions(struct lock_table *table)
     return started > 0;
 }
 
+// For a walk over all locks (rule P4): the reference keeps `lock` in the table during the pause.
+// Returns the lock behind it, and `lock` may be gone.
+static struct cluster_lock *pause_at(struct cluster_lock *lock)
+{
+    lock->references++;
+    coroutine_pause(lock->table->volume->scheduler);
+    lock->references--;
+    struct cluster_lock *next = lock->by_key.next;
+    cluster_lock_settle(lock);
+    return next;
+}
+
 // What was asked for ahead and not answered yet: the table must not be gone when the answer comes.
 static bool is_asking(struct lock_table *table)
 {
     struct lock_service *service = table->service;
     struct cluster_lock *lock, *next;
     bool is_any = false;
-    HASH_ITER (by_key, table->by_key, lock, next) {
-        if (lock->wanted == RIGHT_NONE)
+    size_t seen = 0;
+    for (lock = table->by_key; lock != NULL && table->failure == 0; lock = next) {
+        next = lock->by_key.next;
+        if (lock->wanted == RIGHT_NONE) {
+            if (++seen % LOCKS_BEFORE_PAUSE == 0)
+                next = pause_at(lock);
             continue;
+        }
         is_any = true;
         if (lock->is_cancelled)
             continue;

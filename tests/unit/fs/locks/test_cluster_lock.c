@@ -560,6 +560,32 @@ static void test_release_all_leaves_nothing(void **state)
     world_free(world);
 }
 
+static void note_demotions(void *argument)
+{
+    struct job *job = argument;
+    job->result = (int)job->node->volume.locks->demoting_count;
+}
+
+// Without a pause the first demotions would have begun before another coroutine runs.
+static void test_release_all_pauses_among_many(void **state)
+{
+    (void)state;
+    struct world *world = world_new(6);
+    for (uint64_t id = 0; id < 5000; id++) {
+        struct job job = job_on(world, 0, id, LOCK_SHARED);
+        job.keeps = false;
+        start_job(&job);
+        settle_world(world);
+    }
+    struct job other = {.node = &world->nodes[0], .result = -1};
+    coroutine_start(world->scheduler, "release", release_all, &world->nodes[0]);
+    coroutine_start(world->scheduler, "other", note_demotions, &other);
+    settle_world(world);
+    assert_int_equal(other.result, 0);
+    assert_int_equal(dlm_core_status_get(dlm_service_core(world->nodes[0].service)).lock_count, 0);
+    world_free(world);
+}
+
 static void test_ended_waits_do_not_pile_up(void **state)
 {
     (void)state;
@@ -797,6 +823,7 @@ int main(void)
         cmocka_unit_test(test_open_file_survives_who_gave_up),
         cmocka_unit_test(test_random_holders),
         cmocka_unit_test(test_release_all_leaves_nothing),
+        cmocka_unit_test(test_release_all_pauses_among_many),
         cmocka_unit_test(test_ended_waits_do_not_pile_up),
         cmocka_unit_test(test_prefetch_asks_ahead),
         cmocka_unit_test(test_prefetch_denied_at_once),

@@ -37,11 +37,15 @@ static bool pass_over(struct search *search, uint64_t count, bool is_hole)
     return !search->is_found;
 }
 
-static bool end_stretch(struct search *search)
+// Where a range of data ends in zeros, util-linux 2.38 punches one block more, also at the end of
+// its
+// --length. So the last block before written data stays a hole: that is the one that it then hits.
+static bool end_stretch(struct search *search, bool is_before_data)
 {
-    uint64_t count = search->unwritten;
+    uint64_t count = search->unwritten, margin = count > 0 && is_before_data ? 1 : 0;
     search->unwritten = 0;
-    return pass_over(search, count, count > STRETCH_BLOCKS_MAX);
+    return pass_over(search, count - margin, count > STRETCH_BLOCKS_MAX) &&
+           pass_over(search, margin, true);
 }
 
 static bool visit(void *context, const struct extent *extent)
@@ -50,8 +54,9 @@ static bool visit(void *context, const struct extent *extent)
     uint64_t first = search->at + search->unwritten, end = extent->file_block + extent->block_count;
     if (first >= search->end_block)
         return false;
+    bool is_hole = extent->state == EXTENT_HOLE;
     if (extent->state != EXTENT_UNWRITTEN_RUN)
-        return end_stretch(search) && pass_over(search, end - first, extent->state == EXTENT_HOLE);
+        return end_stretch(search, !is_hole) && pass_over(search, end - first, is_hole);
     search->unwritten += end - first;
     return !search->seeks_hole || search->unwritten <= STRETCH_BLOCKS_MAX;
 }
@@ -64,7 +69,7 @@ int ahead_seek(struct open_file *file, struct inode *inode, uint64_t file_block,
     if (result != 0)
         return result;
     if (!search.is_found)
-        end_stretch(&search);
+        end_stretch(&search, false);
     *found = search.at < end_block ? search.at : end_block;
     if (seeks_hole)
         return 0;

@@ -210,10 +210,12 @@ static void seeking_blocks_ahead(void *argument)
     file = open_as_kernel(w, made.inode, O_RDWR);
     assert_int_equal(operation_seek(w->volume, file, 0, SEEK_DATA), MIB);
     assert_int_equal(operation_seek(w->volume, file, 10, SEEK_HOLE), 10);
-    assert_int_equal(operation_seek(w->volume, file, MIB, SEEK_HOLE), 2 * MIB);
+    assert_int_equal(operation_seek(w->volume, file, MIB, SEEK_HOLE), DATA - 4096);
+    assert_int_equal(operation_seek(w->volume, file, DATA - 4096, SEEK_DATA), DATA);
+    assert_int_equal(operation_seek(w->volume, file, DATA, SEEK_HOLE), 2 * MIB);
     assert_int_equal(operation_seek(w->volume, file, 2 * MIB - 1, SEEK_DATA), 2 * MIB - 1);
     assert_int_equal(operation_seek(w->volume, file, 2 * MIB, SEEK_DATA), 4 * MIB);
-    assert_int_equal(operation_seek(w->volume, file, 4 * MIB, SEEK_HOLE), 5 * MIB);
+    assert_int_equal(operation_seek(w->volume, file, 4 * MIB + 8192, SEEK_HOLE), 5 * MIB);
     assert_int_equal(first_data(w, made.inode, O_RDWR), DATA); // a second writer
 
     // As util-linux 2.38: the zeros at the end of one range and at the start of the next in one

@@ -168,7 +168,10 @@ void cli_print_candidates(const struct cli_program *program, int argc, char **ar
     int operand_count = -(int)path.depth;
     cli_scanner_init(&scanner, program, command, argc - 1, argv);
     while ((token = cli_scanner_next(&scanner)).kind != CLI_TOKEN_END) {
-        operand_count += token.kind == CLI_TOKEN_OPERAND;
+        // A group does not know its subcommands' options, so the word after one may be its value.
+        bool may_be_value = last.kind == CLI_TOKEN_UNKNOWN_OPTION && operand_count == 0 &&
+                            command->subcommands != NULL;
+        operand_count += token.kind == CLI_TOKEN_OPERAND && !may_be_value;
         last = token;
     }
     bool is_option = word[0] == '-' && !scanner.is_past_options;

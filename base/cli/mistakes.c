@@ -113,6 +113,14 @@ static int refuse_long_option(const struct cli_call *call, const char *typed)
                       nearest.name);
 }
 
+// Then the mistake may well be in the subcommand that follows the option.
+static bool is_of_a_subcommand(const struct cli_call *call, const char *typed)
+{
+    TEXT(name, CLI_NAME_BYTES_MAX);
+    text_add(&name, "%.*s", (int)strcspn(typed, "="), typed);
+    return cli_command_is_group(call->command) && cli_program_has_option(call->program, name.bytes);
+}
+
 int cli_refuse_token(const struct cli_call *call, const struct cli_token *token)
 {
     const char *word = token->word;
@@ -120,6 +128,9 @@ int cli_refuse_token(const struct cli_call *call, const struct cli_token *token)
         return cli_refuse(call, "option '%s' needs a value: %s", word, token->option->value);
     if (token->kind == CLI_TOKEN_UNWANTED_VALUE)
         return cli_refuse(call, "option '%.*s' takes no value", (int)strcspn(word, "="), word);
+    if (token->letter == 0 && is_of_a_subcommand(call, word + 2))
+        return cli_refuse(call, "option '%.*s' needs a subcommand that accepts it",
+                          (int)strcspn(word, "="), word);
     if (token->letter == 0)
         return refuse_long_option(call, word + 2);
     if (strlen(word) == 2)

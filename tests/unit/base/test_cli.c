@@ -183,6 +183,8 @@ static void test_mistakes_are_named(void **state)
          "unknown option '--user'; did you mean '--users'? (see 'demo quota on --help')\n"},
         {"create a --for",
          "ambiguous option '--for': --force, --format (see 'demo create --help')\n"},
+        {"quota --user x shw",
+         "option '--user' needs a subcommand that accepts it (see 'demo quota --help')\n"},
         {"create a -x", "unknown option '-x' (see 'demo create --help')\n"},
         {"create a -f:", "unknown option '-:' in '-f:' (see 'demo create --help')\n"},
         {"create a -\xe4", "unknown option '-\\xe4' (see 'demo create --help')\n"},
@@ -273,6 +275,7 @@ static void test_completion_candidates(void **state)
 {
     static const char *const cases[][2] = {
         {"", "words\ncreate\tCreate a disk\nquota\tManage quotas\nfence\tFence a node\n"},
+        {"quota --user x s", "words\non\tEnable\nshow\tShow\n"},
         {"quota s", "words\non\tEnable\nshow\tShow\n"},
         {"quota on --", "words\n--users\tOnly users\n--help\tShow the help and exit\n"
                         "--version\tShow the version and exit\n"},

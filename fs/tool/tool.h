@@ -3,7 +3,9 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
+#include "base/cli/cli.h"
 #include "fs/tool/tool_target.h"
 
 // Exit codes of all verbs.
@@ -15,72 +17,57 @@ enum tool_exit {
     TOOL_EXIT_DAMAGED = 4, // `scrub` has found something, as fsck.lunfs -n
 };
 
-// A verb is called with argv[0] its own name ("info"). Each knows --help.
-struct tool_verb {
-    const char *name;
-    const char *arguments; // as the usage line shows them
-    const char *summary;
-    const char *examples; // lines, each beginning with two blanks
-    int (*run)(const struct tool_verb *verb, int argc, char **argv);
-};
-
-int tool_info(const struct tool_verb *verb, int argc, char **argv);
-int tool_nodes(const struct tool_verb *verb, int argc, char **argv);
-int tool_locks(const struct tool_verb *verb, int argc, char **argv);
-int tool_df(const struct tool_verb *verb, int argc, char **argv);
-int tool_stat(const struct tool_verb *verb, int argc, char **argv);
-int tool_clone(const struct tool_verb *verb, int argc, char **argv);
-int tool_du(const struct tool_verb *verb, int argc, char **argv);
-int tool_fence(const struct tool_verb *verb, int argc, char **argv);
-int tool_freeze(const struct tool_verb *verb, int argc, char **argv);
-int tool_thaw(const struct tool_verb *verb, int argc, char **argv);
-int tool_image(const struct tool_verb *verb, int argc, char **argv);
-int tool_dump(const struct tool_verb *verb, int argc, char **argv);
-int tool_scrub(const struct tool_verb *verb, int argc, char **argv);
-int tool_quota(const struct tool_verb *verb, int argc, char **argv);
-int tool_export(const struct tool_verb *verb, int argc, char **argv);
-int tool_label(const struct tool_verb *verb, int argc, char **argv);
-int tool_grow(const struct tool_verb *verb, int argc, char **argv);
-int tool_device(const struct tool_verb *verb, int argc, char **argv);
-int tool_superblocks(const struct tool_verb *verb, int argc, char **argv);
-int tool_slots(const struct tool_verb *verb, int argc, char **argv);
-int tool_trim(const struct tool_verb *verb, int argc, char **argv);
-int tool_allocate(const struct tool_verb *verb, int argc, char **argv);
-int tool_defrag(const struct tool_verb *verb, int argc, char **argv);
-int tool_uuid(const struct tool_verb *verb, int argc, char **argv);
-int tool_unreserve(const struct tool_verb *verb, int argc, char **argv);
-int tool_snapshot(const struct tool_verb *verb, int argc, char **argv);
-int tool_restart(const struct tool_verb *verb, int argc, char **argv);
-int tool_probe(const struct tool_verb *verb, int argc, char **argv);
-int tool_protect(const struct tool_verb *verb, int argc, char **argv);
+// The table of each subcommand is in the file that implements it.
+extern const struct cli_command tool_allocate_command;
+extern const struct cli_command tool_clone_command;
+extern const struct cli_command tool_defrag_command;
+extern const struct cli_command tool_device_command;
+extern const struct cli_command tool_df_command;
+extern const struct cli_command tool_du_command;
+extern const struct cli_command tool_dump_command;
+extern const struct cli_command tool_export_command;
+extern const struct cli_command tool_fence_command;
+extern const struct cli_command tool_freeze_command;
+extern const struct cli_command tool_grow_command;
+extern const struct cli_command tool_image_command;
+extern const struct cli_command tool_info_command;
+extern const struct cli_command tool_label_command;
+extern const struct cli_command tool_locks_command;
+extern const struct cli_command tool_nodes_command;
+extern const struct cli_command tool_probe_command;
+extern const struct cli_command tool_protect_command;
+extern const struct cli_command tool_quota_command;
+extern const struct cli_command tool_restart_command;
+extern const struct cli_command tool_scrub_command;
+extern const struct cli_command tool_slots_command;
+extern const struct cli_command tool_snapshot_command;
+extern const struct cli_command tool_stat_command;
+extern const struct cli_command tool_superblocks_command;
+extern const struct cli_command tool_thaw_command;
+extern const struct cli_command tool_trim_command;
+extern const struct cli_command tool_unreserve_command;
+extern const struct cli_command tool_uuid_command;
 
 // "lunfs: ..." on standard error; returns `exit_code`.
 int tool_fail(int exit_code, const char *format, ...) __attribute__((format(printf, 2, 3)));
-// The verb's usage: on standard output for --help (TOOL_EXIT_OK), else on standard error.
-int tool_usage(const struct tool_verb *verb, bool was_asked);
 
 // --- shared by verbs that show something -----------------------------------------------------
 
 struct json_object;
 
-struct tool_options {
-    bool json, all, yes, scramble, zeroed, force, waiters;
-    const char *timeout; // of --timeout; NULL: not given
-    const char *rate;    // of --rate; likewise
-    int argument_count;
-    char **arguments;
-};
-
-// Takes --json, --all, --yes, --scramble, --zeroed, --force, --timeout VALUE, --rate VALUE and
-// --help in any place; the rest are arguments, of which there must be `least` to `most`. -1 to go
-// on, else the exit code.
-int tool_parse(const struct tool_verb *verb, int argc, char **argv, int least, int most,
-               struct tool_options *options);
-// The same for a verb whose one argument is a mount or a device: finds it too.
-int tool_begin(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options,
-               struct tool_target *target);
+// As tool_target_find(), but prints the error.
+bool tool_find(const char *what, struct tool_target *target);
 // Prints an answer as JSON and releases it.
 int tool_print_json(struct json_object *result);
+// Prints `result` if --json was given, else the line, escaped. Releases `result`. TOOL_EXIT_OK.
+int tool_report(const struct cli_call *call, struct json_object *result, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+// Each returns a new result with one member.
+struct json_object *tool_result_text(const char *name, const char *text);
+struct json_object *tool_result_number(const char *name, uint64_t number);
+struct json_object *tool_result_flag(const char *name, bool flag);
+// Reports the size of a volume that has grown.
+int tool_report_size(const struct cli_call *call, const char *volume, uint64_t bytes);
 
 // A line about the answer's member "freeze", if there is anything to say.
 void tool_print_freeze(struct json_object *result);

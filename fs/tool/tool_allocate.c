@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "fs/tool/tool.h"
@@ -34,21 +35,49 @@ static int allocate(struct tool_file *file, bool is_new, uint64_t bytes, bool is
     return tool_file_work(file, "zero") ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
-int tool_allocate(const struct tool_verb *verb, int argc, char **argv)
+// A relative size counts from the file's size, so the size is parsed again once the file is open.
+static bool parse_size(const struct cli_call *call, uint64_t current_bytes, uint64_t *bytes)
 {
-    struct tool_options options;
+    const struct value_rule rule = {.example = "40G", .min = 1, .max = INT64_MAX};
+    TEXT(why, VALUE_WHY_BYTES);
+    bool is_valid = value_parse_new_size(call->operands[1], &rule, current_bytes, bytes, &why);
+    if (!is_valid)
+        cli_refuse(call, "%s", why.bytes);
+    return is_valid;
+}
+
+static int run_allocate(const struct cli_call *call)
+{
     struct tool_file file;
     uint64_t bytes;
-    int exit_code = tool_parse(verb, argc, argv, 2, 2, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    const char *name = options.arguments[0];
-    if (!text_parse_size(options.arguments[1], &bytes) || bytes == 0 || bytes > INT64_MAX)
-        return tool_fail(TOOL_EXIT_USAGE, "%s: no size; 40G is one", options.arguments[1]);
+    const char *name = call->operands[0];
+    if (!parse_size(call, 0, &bytes))
+        return TOOL_EXIT_USAGE;
     bool is_new = access(name, F_OK) != 0;
     if (!tool_file_open(name, O_RDWR | O_CREAT, &file))
         return TOOL_EXIT_FAILURE;
-    exit_code = allocate(&file, is_new, bytes, options.zeroed);
+    int exit_code = parse_size(call, (uint64_t)file.found.st_size, &bytes)
+                        ? allocate(&file, is_new, bytes, cli_has(call, "zeroed"))
+                        : TOOL_EXIT_USAGE;
     close(file.descriptor);
     return exit_code;
 }
+
+static const struct cli_option allocate_options[] = {
+    {.name = "zeroed",
+     .help = "Also write zeros, so that first writes run at full speed",
+     .details = "The LUN writes the zeros itself if it can."},
+    {0},
+};
+
+const struct cli_command tool_allocate_command = {
+    .name = "allocate",
+    .operands = "FILE SIZE",
+    .summary = "Create or extend a file with all of its space allocated",
+    .notes = "SIZE is the new size, or +SIZE to add that much.",
+    .examples = "lunfs allocate /vm/disk.img 40G\n"
+                "lunfs allocate /vm/disk.img +10G\n"
+                "lunfs allocate /vm/database.img 40G --zeroed\n",
+    .options = {allocate_options},
+    .run = run_allocate,
+};

@@ -165,22 +165,30 @@ static bool clone_any(struct request *request)
     return S_ISDIR(status.st_mode) ? clone_directory(request) : clone_file(request, found);
 }
 
-int tool_clone(const struct tool_verb *verb, int argc, char **argv)
+static int run_clone(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_path_parts target;
     TEXT(why, TOOL_TREE_WHY_BYTES);
-    int exit_code = tool_parse(verb, argc, argv, 2, 2, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    struct request request = {options.arguments[0], {.fd = -1}, target.name, .why = &why};
-    if (!tool_locks_init(&request.locks, options.timeout))
+    struct request request = {call->operands[0], {.fd = -1}, target.name, .why = &why};
+    if (!tool_locks_init(&request.locks, call))
         return TOOL_EXIT_USAGE;
-    if (tool_path_split(options.arguments[1], &target) != 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", options.arguments[1], strerror(errno));
+    if (tool_path_split(call->operands[1], &target) != 0)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", call->operands[1], strerror(errno));
     bool is_made =
         tool_tree_open(target.parent, false, &request.parent, &why) && clone_any(&request);
     tool_tree_close(&request.parent);
     tool_locks_deinit(&request.locks);
     return is_made ? TOOL_EXIT_OK : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
 }
+
+const struct cli_command tool_clone_command = {
+    .name = "clone",
+    .operands = "FILE|DIRECTORY NEW",
+    .summary = "Clone a file or a directory tree (reflink)",
+    .notes = "The clone shares its blocks with the original until either is written. All files of "
+             "a directory are cloned at one point in time.",
+    .examples = "lunfs clone /vm/template.img /vm/guest1.img\n"
+                "lunfs clone /vm/templates /vm/guests\n",
+    .options = {tool_locks_options},
+    .run = run_clone,
+};

@@ -5,47 +5,65 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/escape.h"
+#include "base/cli/json.h"
 #include "base/text.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_file_job.h"
 
-// "812 extents of 1.3 MiB on average"; false: the reason was printed.
-static bool look(const struct tool_file *file, struct text *text)
+// Adds "812 extents of 1.3 MiB on average" to `text`, and the figures to `result` as its member
+// `name`. False: the reason was printed.
+static bool look(const struct tool_file *file, struct text *text, struct json_object *result,
+                 const char *name)
 {
     struct json_object *answer = tool_file_ask(file, "stat", "look");
     if (answer == NULL)
         return false;
-    text_add(text, "%llu extents of ", tool_number(answer, "extent_count"));
-    text_add_size(text, tool_number(answer, "mean_extent_bytes"));
-    text_add(text, " on average");
+    unsigned long long count = tool_number(answer, "extent_count");
+    unsigned long long mean_bytes = tool_number(answer, "mean_extent_bytes");
     json_object_put(answer);
+    text_add(text, "%llu extents of ", count);
+    text_add_size(text, mean_bytes);
+    text_add(text, " on average");
+    struct json_object *figures = tool_result_number("extent_count", count);
+    cli_json_add_number(figures, "mean_extent_bytes", mean_bytes);
+    json_object_object_add(result, name, figures);
     return true;
 }
 
-static bool defragment(const struct tool_file *file)
+static bool defragment(const struct cli_call *call, const struct tool_file *file,
+                       struct json_object *result)
 {
     TEXT(before, 64);
     TEXT(after, 64);
-    if (!look(file, &before))
+    if (!look(file, &before, result, "before"))
         return false;
     bool is_good = tool_file_work(file, "defrag");
-    if (!look(file, &after))
+    if (!look(file, &after, result, "after"))
         return false;
-    escape_printf("%s: %s before, %s now\n", file->name, before.bytes, after.bytes);
+    cli_json_add_flag(result, "complete", is_good);
+    tool_report(call, json_object_get(result), "%s: %s before, %s now", file->name, before.bytes,
+                after.bytes);
     return is_good;
 }
 
-int tool_defrag(const struct tool_verb *verb, int argc, char **argv)
+static int run_defrag(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_file file;
-    int exit_code = tool_parse(verb, argc, argv, 1, 1, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    if (!tool_file_open(options.arguments[0], O_RDONLY, &file))
+    if (!tool_file_open(call->operands[0], O_RDONLY, &file))
         return TOOL_EXIT_FAILURE;
-    bool is_good = defragment(&file);
+    struct json_object *result = tool_result_text("file", file.name);
+    bool is_good = defragment(call, &file, result);
+    json_object_put(result);
     close(file.descriptor);
     return is_good ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
+
+const struct cli_command tool_defrag_command = {
+    .name = "defrag",
+    .operands = "FILE",
+    .summary = "Defragment a file, even while it is in use",
+    .notes = "Ctrl-C stops it; the work done until then is kept.",
+    .examples = "lunfs defrag /vm/guest1.img\n",
+    .options = {cli_json_options},
+    .run = run_defrag,
+};

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "base/block/block_device_file.h"
+#include "base/cli/table.h"
 #include "base/error.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
@@ -40,41 +41,35 @@ static struct json_object *list_device(const struct tool_target *target)
     return result;
 }
 
-static void print_device(struct json_object *device)
+static void add_device(struct cli_table *table, struct json_object *device)
 {
-    TEXT(size, 32);
     const char *path = tool_text(device, "device"), *id = tool_text(device, "id");
-    text_add_size(&size, tool_number(device, "size_bytes"));
-    printf("%-10s  %-16s  %s%s\n", size.bytes, id[0] != '\0' ? id : "first",
-           path[0] != '\0' ? path : "not here",
-           tool_flag(device, "joins")    ? "  (is being added)"
-           : tool_flag(device, "leaves") ? "  (is being removed)"
-                                         : "");
+    cli_table_add_size(table, tool_number(device, "size_bytes"));
+    cli_table_add(table, "%s", id[0] != '\0' ? id : "first");
+    cli_table_add(table, "%s%s", path[0] != '\0' ? path : "not here",
+                  tool_flag(device, "joins")    ? "  (is being added)"
+                  : tool_flag(device, "leaves") ? "  (is being removed)"
+                                                : "");
 }
 
-static int list(const struct tool_target *target, const struct tool_options *options)
+static int list(const struct tool_target *target, const struct cli_call *call)
 {
     struct json_object *result =
         target->is_mounted ? tool_target_ask(target, "device-list", NULL) : list_device(target);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    if (options->json)
+    if (cli_has(call, "json"))
         return tool_print_json(result);
+    struct cli_table table;
+    cli_table_init(&table, "\t\t");
     for (unsigned i = 0; i < tool_count(result, "devices"); i++)
-        print_device(tool_element(result, "devices", i));
+        add_device(&table, tool_element(result, "devices", i));
+    cli_table_finish(&table, stdout);
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
 
 // --- to a device -------------------------------------------------------------------------------
-
-static int print_size(const char *name, unsigned long long bytes)
-{
-    TEXT(size, 32);
-    text_add_size(&size, bytes);
-    printf("%s has %s now\n", name, size.bytes);
-    return TOOL_EXIT_OK;
-}
 
 struct device_change {
     struct tool_change change; // first
@@ -109,13 +104,16 @@ static int take_lun(struct tool_change *change, struct geometry *geometry, struc
     return result;
 }
 
-static int add_to_device(const struct tool_target *target, struct tool_lun *lun, bool is_forced)
+static int add_to_device(const struct cli_call *call, const struct tool_target *target,
+                         struct tool_lun *lun)
 {
-    struct device_change change = {.change.run = take_lun, .lun = lun, .is_forced = is_forced};
+    struct device_change change = {
+        .change.run = take_lun, .lun = lun, .is_forced = cli_has(call, "force")};
     struct geometry geometry;
     int exit_code = tool_change_device(target->name, &change.change, &geometry);
-    return exit_code == TOOL_EXIT_OK ? print_size(target->name, geometry_size_bytes(&geometry))
-                                     : exit_code;
+    return exit_code == TOOL_EXIT_OK
+               ? tool_report_size(call, target->name, geometry_size_bytes(&geometry))
+               : exit_code;
 }
 
 // --- to a mount --------------------------------------------------------------------------------
@@ -182,7 +180,8 @@ static int blame(const struct tool_target *target, const struct tool_lun *lun,
                      tool_text(state, "ended_by"));
 }
 
-static int add_to_mount(const struct tool_target *target, struct tool_lun *lun, bool is_forced)
+static int add_to_mount(const struct cli_call *call, const struct tool_target *target,
+                        struct tool_lun *lun)
 {
     uint8_t format_id[16];
     int exit_code = TOOL_EXIT_FAILURE;
@@ -196,7 +195,7 @@ static int add_to_mount(const struct tool_target *target, struct tool_lun *lun, 
         return tool_fail(TOOL_EXIT_FAILURE, "%s: " MUST_GROW, target->name);
     if (!tool_device_format_id(target, format_id))
         return TOOL_EXIT_FAILURE;
-    if (tool_lun_prepare(lun, format_id, is_forced, &why) != 0)
+    if (tool_lun_prepare(lun, format_id, cli_has(call, "force"), &why) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     struct json_object *answer = tool_device_begin(target, lun, NULL);
     if (answer == NULL) {
@@ -208,7 +207,7 @@ static int add_to_mount(const struct tool_target *target, struct tool_lun *lun, 
     if (state == NULL) // nobody knows: the label stays
         return TOOL_EXIT_FAILURE;
     if (tool_text(state, "ended_by")[0] == '\0') {
-        exit_code = print_size(target->name, size_of(state));
+        exit_code = tool_report_size(call, target->name, size_of(state));
     } else {
         exit_code = blame(target, lun, state);
         if (tool_flag(state, "free"))
@@ -231,33 +230,79 @@ static int cancel(const struct tool_target *target)
     return TOOL_EXIT_OK;
 }
 
-static bool asks(const struct tool_options *options, const char *word, int least, int most)
+enum action { LIST, ADD, REMOVE, CANCEL };
+
+static int run_device(const struct cli_call *call)
 {
-    int count = (int)options->argument_count - 2;
-    return strcmp(options->arguments[0], word) == 0 && count >= least && count <= most;
+    struct tool_target target;
+    struct tool_lun lun = {.path = call->operands[1]};
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
+    switch (call->command->id) {
+    case ADD:
+        return target.is_mounted ? add_to_mount(call, &target, &lun)
+                                 : add_to_device(call, &target, &lun);
+    case REMOVE:
+        return tool_device_remove(call, &target, call->operands[1], call->operands[2]);
+    case CANCEL:
+        return cancel(&target);
+    default:
+        return list(&target, call);
+    }
 }
 
-int tool_device(const struct tool_verb *verb, int argc, char **argv)
-{
-    struct tool_options options;
-    struct tool_target target;
-    TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 2, 4, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    bool adds = asks(&options, "add", 1, 1), removes = asks(&options, "remove", 1, 2);
-    bool cancels = asks(&options, "cancel", 0, 0);
-    if (!adds && !removes && !cancels && !asks(&options, "list", 0, 0))
-        return tool_usage(verb, false);
-    if (!tool_target_find(options.arguments[1], &target, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    if (removes)
-        return tool_device_remove(&target, options.arguments[2],
-                                  options.argument_count > 3 ? options.arguments[3] : NULL,
-                                  options.force);
-    if (!adds)
-        return cancels ? cancel(&target) : list(&target, &options);
-    struct tool_lun lun = {.path = options.arguments[2]};
-    return target.is_mounted ? add_to_mount(&target, &lun, options.force)
-                             : add_to_device(&target, &lun, options.force);
-}
+static const struct cli_option force_options[] = {
+    {.name = "force",
+     .help = "Overwrite a new LUN that holds other data",
+     .details = "A LUN of a lunfs volume that this node can see is refused even so."},
+    {0},
+};
+
+static const struct cli_command list_command = {
+    .name = "list",
+    .operands = "MOUNT|DEVICE",
+    .summary = "List the LUNs of a volume",
+    .examples = "lunfs device list /vm\n",
+    .options = {cli_json_options},
+    .run = run_device,
+    .id = LIST,
+};
+
+static const struct cli_command add_command = {
+    .name = "add",
+    .operands = "MOUNT|DEVICE LUN",
+    .summary = "Add a LUN to a volume",
+    .notes = "Every node must see the new LUN. The volume may be mounted.",
+    .examples = "lunfs device add /vm /dev/mapper/lun1\n"
+                "lunfs device add /dev/mapper/lun0 /dev/mapper/lun1\n",
+    .options = {force_options, cli_json_options},
+    .run = run_device,
+    .id = ADD,
+};
+
+static const struct cli_command remove_command = {
+    .name = "remove",
+    .operands = "MOUNT LUN [NEWLUN]",
+    .summary = "Move a LUN's data elsewhere and remove the LUN",
+    .notes = "The data moves to the volume's other LUNs, or to NEWLUN, which replaces LUN.",
+    .examples = "lunfs device remove /vm /dev/mapper/lun1\n"
+                "lunfs device remove /vm /dev/mapper/lun1 /dev/mapper/lun2\n",
+    .options = {force_options, cli_json_options},
+    .run = run_device,
+    .id = REMOVE,
+};
+
+static const struct cli_command cancel_command = {
+    .name = "cancel",
+    .operands = "MOUNT",
+    .summary = "Cancel the removal of a LUN",
+    .examples = "lunfs device cancel /vm\n",
+    .run = run_device,
+    .id = CANCEL,
+};
+
+const struct cli_command tool_device_command = {
+    .name = "device",
+    .summary = "Manage a volume's LUNs",
+    .subcommands = CLI_COMMANDS(&list_command, &add_command, &remove_command, &cancel_command),
+};

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/block/block_device_file.h"
+#include "base/cli/json.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "fs/tool/tool.h"
@@ -144,13 +145,22 @@ static bool prepare(const struct tool_target *target, struct tool_lun *new, bool
             tool_fail(0, "%s", why.bytes));
 }
 
+static int report_removed(const struct cli_call *call, const struct tool_target *target,
+                          const char *path, const char *onto)
+{
+    struct json_object *result = tool_result_text("removed", path);
+    cli_json_add_text(result, "replaced_by", onto);
+    return tool_report(call, result, "%s holds nothing of %s any more: its data is on %s", path,
+                       target->name, onto != NULL ? onto : "the other LUNs");
+}
+
 // `new` has no path if the data moves to the volume's other LUNs.
-static int remove_found(const struct tool_target *target, struct tool_lun *old,
-                        struct tool_lun *new, const char *id, bool is_forced)
+static int remove_found(const struct cli_call *call, const struct tool_target *target,
+                        struct tool_lun *old, struct tool_lun *new, const char *id)
 {
     const char *onto = new->path != NULL ? new->path : "the room on the other LUNs";
     struct stop_request stop;
-    if (new->path != NULL && !prepare(target, new, is_forced))
+    if (new->path != NULL && !prepare(target, new, cli_has(call, "force")))
         return TOOL_EXIT_FAILURE;
     stop_request_init(&stop);
     struct json_object *answer = tool_device_begin(target, new, id);
@@ -165,16 +175,14 @@ static int remove_found(const struct tool_target *target, struct tool_lun *old,
     bool is_done = tool_text(state, "ended_by")[0] == '\0';
     if (tool_flag(state, "free") && (is_done || new->path != NULL))
         tool_lun_give_back(is_done ? old : new);
-    int exit_code = is_done ? TOOL_EXIT_OK : blame(target, old->path, onto, state);
-    if (is_done)
-        printf("%s holds nothing of %s any more: its data is on %s\n", old->path, target->name,
-               new->path != NULL ? new->path : "the other LUNs");
+    int exit_code = is_done ? report_removed(call, target, old->path, new->path)
+                            : blame(target, old->path, onto, state);
     json_object_put(state);
     return exit_code;
 }
 
-int tool_device_remove(const struct tool_target *target, const char *path, const char *onto,
-                       bool is_forced)
+int tool_device_remove(const struct cli_call *call, const struct tool_target *target,
+                       const char *path, const char *onto)
 {
     struct tool_lun old = {.path = path}, new = {.path = onto};
     if (!target->is_mounted)
@@ -190,11 +198,12 @@ int tool_device_remove(const struct tool_target *target, const char *path, const
     if (device == NULL || (tool_flag(device, "joins") && tool_flag(state, "adding")))
         exit_code = refuse(target, path);
     else if (tool_flag(device, "joins"))
-        exit_code = take_back(target, state, path) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+        exit_code = take_back(target, state, path) ? report_removed(call, target, path, NULL)
+                                                   : TOOL_EXIT_FAILURE;
     else if (onto != NULL && !take_back(target, state, onto))
         exit_code = TOOL_EXIT_FAILURE;
     else
-        exit_code = remove_found(target, &old, &new, tool_text(device, "id"), is_forced);
+        exit_code = remove_found(call, target, &old, &new, tool_text(device, "id"));
     json_object_put(state);
     return exit_code;
 }

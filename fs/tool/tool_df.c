@@ -6,6 +6,7 @@
 
 #include "base/block/block_device.h"
 #include "base/cleanup.h"
+#include "base/cli/table.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
@@ -97,15 +98,14 @@ static void print_df(const struct tool_target *target, struct json_object *resul
 {
     unsigned long long size = tool_number(result, "size_bytes");
     unsigned long long available = tool_number(result, "available_bytes");
-    TEXT(total, 32);
-    TEXT(used, 32);
-    TEXT(left, 32);
-    text_add_size(&total, size);
-    text_add_size(&used, size - tool_number(result, "free_bytes"));
-    text_add_size(&left, available);
-    printf("%-24s %12s %12s %12s %5s\n", "volume", "size", "used", "available", "use%");
-    printf("%-24s %12s %12s %12s %4llu%%\n", target->name, total.bytes, used.bytes, left.bytes,
-           size > 0 ? (size - available) * 100 / size : 0);
+    struct cli_table table;
+    cli_table_init(&table, "volume\t>size\t>used\t>available\t>use%");
+    cli_table_add(&table, "%s", target->name);
+    cli_table_add_size(&table, size);
+    cli_table_add_size(&table, size - tool_number(result, "free_bytes"));
+    cli_table_add_size(&table, available);
+    cli_table_add(&table, "%llu%%", size > 0 ? (size - available) * 100 / size : 0);
+    cli_table_finish(&table, stdout);
     if (tool_number(result, "bad_groups") > 0)
         printf("%llu groups could not be read: run fsck.lunfs\n",
                tool_number(result, "bad_groups"));
@@ -130,22 +130,20 @@ static void print_promised(const struct tool_target *target, struct json_object 
         printf("of these, the files in VM directories are promised %s\n", of_vms.bytes);
 }
 
-int tool_df(const struct tool_verb *verb, int argc, char **argv)
+static int run_df(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
     struct json_object *result =
         target.is_mounted ? tool_target_ask(&target, "df", NULL) : df_of_device(&target);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    bool walks = options.all && target.is_mounted;
+    bool walks = cli_has(call, "all") && target.is_mounted;
     int error = walks ? tool_promised_add(result, target.name) : 0;
     if (error != 0)
         tool_fail(0, "%s: not all files were seen: %s", target.name, error_text(error));
-    if (options.json)
+    if (cli_has(call, "json"))
         return tool_print_json(result);
     print_df(&target, result);
     if (walks)
@@ -153,3 +151,22 @@ int tool_df(const struct tool_verb *verb, int argc, char **argv)
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
+
+static const struct cli_option df_options[] = {
+    {.name = "all",
+     .help = "Also show the space provisioned to the files of a mount",
+     .details = "Examines every file, and adds up their sizes (for an image, the capacity of its "
+                "disk) and their allocated space. If more is provisioned than the volume has, thin "
+                "files can run out of space."},
+    {0},
+};
+
+const struct cli_command tool_df_command = {
+    .name = "df",
+    .operands = "MOUNT|DEVICE",
+    .summary = "Show used and free space",
+    .examples = "lunfs df /vm --all\n"
+                "lunfs df /dev/mapper/lun0\n",
+    .options = {df_options, cli_json_options},
+    .run = run_df,
+};

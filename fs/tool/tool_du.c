@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <json-c/json.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -71,27 +70,31 @@ static unsigned walk(char **paths, struct json_object *rows, struct lunfs_usage 
     return failed;
 }
 
-int tool_du(const struct tool_verb *verb, int argc, char **argv)
+static int run_du(const struct cli_call *call)
 {
-    struct tool_options options;
     struct lunfs_usage total = {0, 0};
     TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 1, INT_MAX, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    for (int i = 0; i < options.argument_count; i++) {
+    for (int i = 0; i < call->operand_count; i++) {
         struct tool_target target;
-        if (!tool_target_of_file(options.arguments[i], &target, &why))
+        if (!tool_target_of_file(call->operands[i], &target, &why))
             return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     }
-    options.arguments[options.argument_count] = NULL; // argv has room for it: the verb was first
-    struct json_object *rows = options.json ? json_object_new_array() : NULL;
-    if (!options.json)
+    struct json_object *rows = cli_has(call, "json") ? json_object_new_array() : NULL;
+    if (!cli_has(call, "json"))
         printf("%16s %16s\n", "exclusive bytes", "shared bytes");
-    unsigned failed = walk(options.arguments, rows, &total);
-    if (options.json)
+    unsigned failed = walk(call->operands, rows, &total);
+    if (cli_has(call, "json"))
         tool_print_json(rows);
     else
         show("in all", &total, NULL);
     return failed == 0 ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
+
+const struct cli_command tool_du_command = {
+    .name = "du",
+    .operands = "FILE|DIRECTORY...",
+    .summary = "Show the exclusive and shared space of files",
+    .examples = "lunfs du /vm/guests\n",
+    .options = {cli_json_options},
+    .run = run_du,
+};

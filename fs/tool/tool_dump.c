@@ -167,14 +167,14 @@ static int read_geometry(struct dump *dump, const char *path)
     return -1;
 }
 
-static int dump_block(struct dump *dump, const char *path, const struct tool_options *options)
+static int dump_block(struct dump *dump, const char *path, const struct cli_call *call)
 {
     int exit_code = read_geometry(dump, path);
     if (exit_code >= 0)
         return exit_code;
-    if (!find_block(&dump->geometry, options->arguments[1], &dump->block))
+    if (!find_block(&dump->geometry, call->operands[1], &dump->block))
         return tool_fail(TOOL_EXIT_USAGE, "there is no block '%s' on this volume",
-                         options->arguments[1]);
+                         call->operands[1]);
     dump->bytes = block_buffer_new(BLOCK_BYTES);
     int result =
         block_device_read(dump->device, NULL, dump->block * BLOCK_BYTES, dump->bytes, BLOCK_BYTES);
@@ -183,26 +183,35 @@ static int dump_block(struct dump *dump, const char *path, const struct tool_opt
                               (unsigned long long)dump->block, error_text(result));
     } else {
         dump->verified = verify(dump);
-        exit_code = options->json ? print_json(dump) : print_text(dump);
+        exit_code = cli_has(call, "json") ? print_json(dump) : print_text(dump);
     }
     free(dump->bytes);
     return exit_code;
 }
 
-int tool_dump(const struct tool_verb *verb, int argc, char **argv)
+static int run_dump(const struct cli_call *call)
 {
-    struct tool_options options;
     struct dump dump = {.device = NULL};
     char path[PATH_MAX];
-    int exit_code = tool_parse(verb, argc, argv, 2, 2, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    if (!tool_target_device(options.arguments[0], path))
+    if (!tool_target_device(call->operands[0], path))
         return TOOL_EXIT_FAILURE;
     dump.device = tool_open_volume(path);
     if (dump.device == NULL)
         return TOOL_EXIT_FAILURE;
-    exit_code = dump_block(&dump, path, &options);
+    int exit_code = dump_block(&dump, path, call);
     block_device_close(dump.device);
     return exit_code;
 }
+
+const struct cli_command tool_dump_command = {
+    .name = "dump",
+    .operands = "DEVICE BLOCK",
+    .summary = "Print a metadata block field by field",
+    .notes = "BLOCK is a block number, or superblock, claim, map, root, slot:N, mailbox:N, "
+             "state:N, quota:N, ledger:N, journal:N or group:N.",
+    .examples = "lunfs dump /dev/mapper/lun0 superblock\n"
+                "lunfs dump /dev/mapper/lun0 slot:3 --json\n"
+                "lunfs dump /dev/mapper/lun0 8241\n",
+    .options = {cli_json_options},
+    .run = run_dump,
+};

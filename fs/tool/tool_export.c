@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Exported disks: the daemon serves them, this verb asks for it.
 #include <errno.h>
-#include <grp.h>
 #include <json-c/json.h>
 #include <libgen.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/value.h"
 #include "base/escape.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
@@ -20,130 +19,16 @@
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 #include "fs/tool/tool_export_names.h"
+#include "fs/tool/tool_export_options.h"
 
 struct request {
-    const char *action, *what; // what: a file, or for `list` and with a device a mount
-    const char *device;        // of --device; NULL: the disk is a file
-    const char *foreign;       // of --foreign; NULL: the file is the disk, and no stand-in
+    const struct cli_call *call;
+    const char *what;    // a file, or for `list` and with a device a mount
+    const char *device;  // of --device; NULL: the disk is a file
+    const char *foreign; // of --foreign; NULL: the file is the disk, and no stand-in
     struct json_object *arguments;
-    bool json;
     char file[PATH_MAX]; // `what` without symbolic links, once it is known to be a file; else ""
 };
-
-// --- the command line ----------------------------------------------------------------------------
-
-// Options with a value: the member of the request that it becomes. Numbers may be sizes: 20G.
-static const struct {
-    const char *option, *member;
-    bool is_number;
-} options[] = {
-    {"--queues", "queues", true},         {"--socket", "socket", false},
-    {"--serial", "serial", false},        {"--iops", "requests_per_s", true},
-    {"--bandwidth", "bytes_per_s", true}, {"--burst-ms", "burst_ms", true},
-    {"--size", "size_bytes", true},       {"--format", "format", false},
-    {"--generation", "generation", true}, {"--ticket", "ticket", true},
-    {"--changes", "changes", false},      {"--while-locked", "while_locked", false},
-};
-
-static bool take_no_space(struct request *request, const char *value)
-{
-    bool is_known = strcmp(value, "wait") == 0 || strcmp(value, "fail") == 0;
-    if (is_known)
-        status_add_text(request->arguments, "no_space", value);
-    return is_known;
-}
-
-static bool parse_number(const char *text, int base, uint64_t most, uint64_t *number)
-{
-    char *end;
-    *number = strtoull(text, &end, base);
-    return *text >= '0' && *text <= '9' && *end == '\0' && *number <= most;
-}
-
-// USER, USER:GROUP or :GROUP, by name or number. A user's name alone brings the login group.
-static bool take_owner(struct request *request, const char *value)
-{
-    CLEANUP_FREE char *user_name = strndup(value, strcspn(value, ":"));
-    const char *group_name = strchr(value, ':') != NULL ? strchr(value, ':') + 1 : NULL;
-    const struct passwd *user = user_name != NULL ? getpwnam(user_name) : NULL;
-    uint64_t owner = user != NULL ? user->pw_uid : 0, group = user != NULL ? user->pw_gid : 0;
-    if (user == NULL && *value != ':' &&
-        (user_name == NULL || !parse_number(user_name, 10, UINT32_MAX - 1, &owner))) {
-        tool_fail(0, "--owner %s: no such user", value);
-        return false;
-    }
-    const struct group *named = group_name != NULL ? getgrnam(group_name) : NULL;
-    if (named == NULL && group_name != NULL &&
-        !parse_number(group_name, 10, UINT32_MAX - 1, &group)) {
-        tool_fail(0, "--owner %s: no such group", value);
-        return false;
-    }
-    status_add_number(request->arguments, "socket_owner", owner);
-    status_add_number(request->arguments, "socket_group", named != NULL ? named->gr_gid : group);
-    return true;
-}
-
-static bool take_mode(struct request *request, const char *value)
-{
-    uint64_t mode;
-    bool is_valid = parse_number(value, 8, 0777, &mode);
-    if (is_valid)
-        status_add_number(request->arguments, "socket_mode", mode);
-    else
-        tool_fail(0, "invalid --mode '%s' (example: 0660)", value);
-    return is_valid;
-}
-
-static bool take_value(struct request *request, const char *option, const char *value)
-{
-    uint64_t number = 0;
-    if (strcmp(option, "--no-space") == 0)
-        return take_no_space(request, value);
-    if (strcmp(option, "--owner") == 0)
-        return take_owner(request, value);
-    if (strcmp(option, "--mode") == 0)
-        return take_mode(request, value);
-    for (unsigned i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
-        if (strcmp(option, options[i].option) != 0)
-            continue;
-        if (options[i].is_number && !text_parse_size(value, &number))
-            return false;
-        if (options[i].is_number)
-            status_add_number(request->arguments, options[i].member, number);
-        else
-            status_add_text(request->arguments, options[i].member, value);
-        return true;
-    }
-    return false;
-}
-
-static bool parse(struct request *request, int argc, char **argv)
-{
-    for (int i = 1; i < argc; i++) {
-        bool has_value = i + 1 < argc;
-        if (strcmp(argv[i], "--json") == 0)
-            request->json = true;
-        else if (strcmp(argv[i], "--read-only") == 0)
-            status_add_flag(request->arguments, "read_only", true);
-        else if (strcmp(argv[i], "--force") == 0)
-            status_add_flag(request->arguments, "force", true);
-        else if (strcmp(argv[i], "--device") == 0 && has_value)
-            request->device = argv[++i];
-        else if (strcmp(argv[i], "--foreign") == 0 && has_value)
-            request->foreign = argv[++i];
-        else if (argv[i][0] == '-' && has_value && take_value(request, argv[i], argv[i + 1]))
-            i++;
-        else if (argv[i][0] == '-' || request->what != NULL)
-            return false;
-        else if (request->action == NULL)
-            request->action = argv[i];
-        else
-            request->what = argv[i];
-    }
-    return request->action != NULL &&
-           (request->foreign != NULL) ==
-               json_object_object_get_ex(request->arguments, "changes", NULL);
-}
 
 // --- asking --------------------------------------------------------------------------------------
 
@@ -280,7 +165,7 @@ static int create(struct request *request)
         json_object_put(result);
         return TOOL_EXIT_FAILURE;
     }
-    if (request->json)
+    if (cli_has(request->call, "json"))
         return tool_print_json(result);
     escape_printf("%s\n", tool_text(result, "socket"));
     json_object_put(result);
@@ -330,24 +215,54 @@ static int delete (struct request *request)
     return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
-// Of a verb that needs one more `member` besides the file.
-static int change(struct request *request, const char *verb, const char *member, const char *option)
+static int change(struct request *request, const char *verb)
 {
-    if (!json_object_object_get_ex(request->arguments, member, NULL))
-        return tool_fail(TOOL_EXIT_USAGE, "export %s needs %s", request->action, option);
-    struct json_object *result = name_file(request) ? ask(request, verb) : NULL;
+    struct json_object *result = ask(request, verb);
     json_object_put(result);
     return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
+// The size that the guest sees, which for a device may be less than the device has. 0 if the disk
+// is not exported: the daemon then refuses the resize.
+static bool find_exported_size(struct request *request, uint64_t *bytes)
+{
+    const char *member = request->device != NULL ? "device" : "inode";
+    struct json_object *exports = ask(request, "export-list");
+    if (exports == NULL)
+        return false;
+    *bytes = 0;
+    for (unsigned i = 0; i < tool_count(exports, "exports"); i++) {
+        struct json_object *row = tool_element(exports, "exports", i);
+        if (tool_number(row, member) == tool_number(request->arguments, member))
+            *bytes = tool_number(row, "size_bytes");
+    }
+    json_object_put(exports);
+    return true;
+}
+
 static int resize(struct request *request)
 {
-    return change(request, "export-resize", "size_bytes", "--size");
+    const struct value_rule rule = {.name = "--size", .example = "80G"};
+    const char *size = cli_value(request->call, "size");
+    uint64_t current_bytes, bytes;
+    TEXT(why, VALUE_WHY_BYTES);
+    if (size == NULL)
+        return cli_refuse(request->call, "export resize needs --size");
+    if (!value_parse_new_size(size, &rule, 0, &bytes, &why))
+        return cli_refuse(request->call, "%s", why.bytes);
+    if (!name_file(request) || !find_exported_size(request, &current_bytes))
+        return TOOL_EXIT_FAILURE;
+    if (!value_parse_new_size(size, &rule, current_bytes, &bytes, &why))
+        return cli_refuse(request->call, "%s", why.bytes);
+    status_add_number(request->arguments, "size_bytes", bytes);
+    return change(request, "export-resize");
 }
 
 static int offer(struct request *request)
 {
-    return change(request, "export-offer", "generation", "--generation");
+    if (!cli_has(request->call, "generation"))
+        return cli_refuse(request->call, "export offer needs --generation");
+    return name_file(request) ? change(request, "export-offer") : TOOL_EXIT_FAILURE;
 }
 
 static void print_export(struct json_object *row)
@@ -377,7 +292,7 @@ static int list(struct request *request)
     struct json_object *result = ask(request, "export-list");
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    if (request->json)
+    if (cli_has(request->call, "json"))
         return tool_print_json(result);
     tool_export_names_update(json_object_object_get(result, "exports"));
     for (unsigned i = 0; i < tool_count(result, "exports"); i++)
@@ -386,26 +301,105 @@ static int list(struct request *request)
     return TOOL_EXIT_OK;
 }
 
-static const struct {
-    const char *name;
-    int (*run)(struct request *request);
-    bool needs_file;
-} actions[] = {
-    {"create", create, true}, {"delete", delete, true},   {"resize", resize, true},
-    {"offer", offer, true},   {"resolve", resolve, true}, {"list", list, false},
+// --- the subcommands -----------------------------------------------------------------------------
+
+enum action { CREATE, LIST, RESIZE, DELETE, OFFER, RESOLVE };
+
+static int (*const actions[])(struct request *request) = {
+    [CREATE] = create, [LIST] = list,   [RESIZE] = resize,
+    [DELETE] = delete, [OFFER] = offer, [RESOLVE] = resolve,
 };
 
-int tool_export(const struct tool_verb *verb, int argc, char **argv)
+static int run_export(const struct cli_call *call)
 {
-    struct request request = {.arguments = json_object_new_object()};
-    int exit_code = TOOL_EXIT_USAGE;
-    bool is_good = parse(&request, argc, argv);
-    for (unsigned i = 0; is_good && i < sizeof(actions) / sizeof(actions[0]); i++) {
-        if (strcmp(request.action, actions[i].name) == 0 &&
-            (request.what != NULL || request.device != NULL || !actions[i].needs_file))
-            exit_code = actions[i].run(&request);
-    }
+    struct request request = {.call = call,
+                              .what = call->operands[0],
+                              .device = cli_value(call, "device"),
+                              .foreign = cli_value(call, "foreign")};
+    if (request.what == NULL && request.device == NULL && call->command->id != LIST)
+        return cli_refuse(call, "missing operand FILE, or --device");
+    request.arguments = tool_export_arguments(call);
+    if (request.arguments == NULL)
+        return TOOL_EXIT_USAGE;
+    int exit_code = actions[call->command->id](&request);
     json_object_put(request.arguments);
-    bool asks_help = argc > 1 && strcmp(argv[argc - 1], "--help") == 0;
-    return exit_code == TOOL_EXIT_USAGE ? tool_usage(verb, asks_help) : exit_code;
+    return exit_code;
 }
+
+static const struct cli_command create_command = {
+    .name = "create",
+    .operands = "[FILE|MOUNT]",
+    .summary = "Export a disk and print the path of its socket",
+    .notes = "The operand is the file to export. With --device it is the mount whose daemon serves "
+             "the device, and is needed only if there are several.",
+    .examples = "lunfs export create /vm/guest1.img\n"
+                "lunfs export create /vm/guest1.img --socket /run/guest1.sock --read-only\n"
+                "lunfs export create /vm/guest1.img --owner qemu:kvm --mode 0660\n"
+                "lunfs export create /vm/guest1.img --iops 5000 --bandwidth 200M\n"
+                "lunfs export create --device /dev/disk/by-id/wwn-0x6001 /vm\n",
+    .options = {tool_export_device_options, tool_export_create_options, cli_json_options},
+    .run = run_export,
+    .id = CREATE,
+};
+
+static const struct cli_command list_command = {
+    .name = "list",
+    .operands = "[MOUNT]",
+    .summary = "List the exports of this node",
+    .examples = "lunfs export list /vm\n",
+    .options = {cli_json_options},
+    .run = run_export,
+    .id = LIST,
+};
+
+static const struct cli_command resize_command = {
+    .name = "resize",
+    .operands = "[FILE|MOUNT]",
+    .summary = "Grow an exported raw disk; the guest sees it at once",
+    .examples = "lunfs export resize /vm/guest1.img --size 80G\n"
+                "lunfs export resize /vm/guest1.img --size +10G\n",
+    .options = {tool_export_device_options, tool_export_resize_options},
+    .run = run_export,
+    .id = RESIZE,
+};
+
+static const struct cli_command delete_command = {
+    .name = "delete",
+    .operands = "[FILE|MOUNT]",
+    .summary = "Remove an export, even if a VM is using it",
+    .examples = "lunfs export delete /vm/guest1.img\n"
+                "lunfs export delete /vm --socket /run/guest1.sock\n",
+    .options = {tool_export_device_options, tool_export_delete_options},
+    .run = run_export,
+    .id = DELETE,
+};
+
+static const struct cli_command offer_command = {
+    .name = "offer",
+    .operands = "[FILE|MOUNT]",
+    .summary = "End an export and offer the disk to another node",
+    .notes =
+        "This is for a live migration. The destination takes the disk with the second example.",
+    .examples = "lunfs export offer /vm/guest1.img --generation 5\n"
+                "lunfs export create /vm/guest1.img --generation 5 --ticket 4711\n",
+    .options = {tool_export_device_options, tool_export_offer_options},
+    .run = run_export,
+    .id = OFFER,
+};
+
+static const struct cli_command resolve_command = {
+    .name = "resolve",
+    .operands = "[FILE|MOUNT]",
+    .summary = "Print the request that create would send, as JSON",
+    .examples = "lunfs export resolve /vm/guest1.img --queues 4\n",
+    .options = {tool_export_device_options, tool_export_create_options, cli_json_options},
+    .run = run_export,
+    .id = RESOLVE,
+};
+
+const struct cli_command tool_export_command = {
+    .name = "export",
+    .summary = "Serve disks to VMs through vhost-user-blk",
+    .subcommands = CLI_COMMANDS(&create_command, &list_command, &resize_command, &delete_command,
+                                &offer_command, &resolve_command),
+};

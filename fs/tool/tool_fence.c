@@ -47,12 +47,12 @@ static bool is_sure(bool is_confirm, const char *node)
     return strcmp(line, node) == 0;
 }
 
-static bool find_target(const struct tool_options *options, int mount_index,
-                        struct tool_target *target, struct text *why)
+static bool find_target(const struct cli_call *call, int mount_index, struct tool_target *target,
+                        struct text *why)
 {
-    if (options->argument_count <= mount_index)
+    if (call->operand_count <= mount_index)
         return tool_target_only(target, why);
-    if (!tool_target_find(options->arguments[mount_index], target, why))
+    if (!tool_target_find(call->operands[mount_index], target, why))
         return false;
     if (!target->is_mounted)
         text_add(why, "%s is not mounted on this node: fence from one that has it mounted",
@@ -90,63 +90,101 @@ static bool is_known(const struct tool_target *target, const char *node)
     return found == 1;
 }
 
-// fence test [NODE] [MOUNT]. Returns -1 if that means a node whose name is "test".
-static int run_test(const struct tool_options *options)
+static int fence(const struct cli_call *call, const struct tool_target *target, const char *node,
+                 bool is_confirm)
+{
+    if (!is_known(target, node))
+        return TOOL_EXIT_FAILURE;
+    if (!cli_has(call, "yes") && !is_sure(is_confirm, node))
+        return tool_fail(TOOL_EXIT_FAILURE, "not done");
+    struct json_object *arguments = tool_result_text("node", node);
+    struct json_object *answer =
+        tool_target_ask(target, is_confirm ? "fence-confirm" : "fence", arguments);
+    json_object_put(arguments);
+    if (answer == NULL)
+        return TOOL_EXIT_FAILURE;
+    json_object_put(answer);
+    struct json_object *result = tool_result_text("node", node);
+    status_add_text(result, "state", is_confirm ? "fenced" : "fencing");
+    return tool_report(call, result,
+                       is_confirm ? "%s counts as fenced" : "%s is being fenced: see lunfs nodes",
+                       node);
+}
+
+// Without a NODE, "test" is the node's name if the cluster has such a node.
+static int run_test(const struct cli_call *call)
 {
     struct tool_target target;
     char name[NAME_BYTES];
     TEXT(why, 512);
-    bool has_node = options->argument_count == 3 ||
-                    (options->argument_count == 2 && strpbrk(options->arguments[1], "/=") == NULL &&
-                     access(options->arguments[1], F_OK) != 0);
-    if (!find_target(options, 1 + has_node, &target, &why))
+    bool has_node = call->operand_count == 2 ||
+                    (call->operand_count == 1 && strpbrk(call->operands[0], "/=") == NULL &&
+                     access(call->operands[0], F_OK) != 0);
+    if (!find_target(call, has_node, &target, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     int found = has_node ? 0 : find_node(&target, "test", name);
     if (found != 0)
-        return found == 1 ? -1 : TOOL_EXIT_FAILURE;
-    const char *node = has_node ? options->arguments[1] : name;
+        return found == 1 ? fence(call, &target, "test", false) : TOOL_EXIT_FAILURE;
+    const char *node = has_node ? call->operands[0] : name;
     if (has_node && !is_known(&target, node))
         return TOOL_EXIT_FAILURE;
     if (!has_node && find_node(&target, NULL, name) != 1)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: the fence test needs a second node", target.name);
-    if (!options->yes) {
+    if (!cli_has(call, "yes")) {
         fputs("This test really fences a node. A fence command may power it off.\n", stderr);
         if (!is_sure(false, node))
             return tool_fail(TOOL_EXIT_FAILURE, "not done");
     }
-    return tool_fence_test(&target, node);
+    return tool_fence_test(call, &target, node);
 }
 
-int tool_fence(const struct tool_verb *verb, int argc, char **argv)
+enum { FENCE, CONFIRM };
+
+static int run_fence(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
     TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 1, 3, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    if (strcmp(options.arguments[0], "test") == 0)
-        exit_code = run_test(&options);
-    if (exit_code >= 0)
-        return exit_code;
-    bool is_confirm = strcmp(options.arguments[0], "confirm") == 0;
-    if (options.argument_count < 1 + is_confirm || options.argument_count > 2 + is_confirm)
-        return tool_usage(verb, false);
-    const char *node = options.arguments[is_confirm];
-    if (!find_target(&options, 1 + is_confirm, &target, &why))
+    if (!find_target(call, 1, &target, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    if (!is_known(&target, node))
-        return TOOL_EXIT_FAILURE;
-    if (!options.yes && !is_sure(is_confirm, node))
-        return tool_fail(TOOL_EXIT_FAILURE, "not done");
-    struct json_object *arguments = json_object_new_object();
-    status_add_text(arguments, "node", node);
-    struct json_object *result =
-        tool_target_ask(&target, is_confirm ? "fence-confirm" : "fence", arguments);
-    json_object_put(arguments);
-    if (result == NULL)
-        return TOOL_EXIT_FAILURE;
-    json_object_put(result);
-    printf(is_confirm ? "%s counts as fenced\n" : "%s is being fenced: see lunfs nodes\n", node);
-    return TOOL_EXIT_OK;
+    return fence(call, &target, call->operands[0], call->command->id == CONFIRM);
 }
+
+static const struct cli_option yes_options[] = {
+    {.name = "yes", .help = "Do not ask for the node's name as confirmation"},
+    {0},
+};
+
+static const struct cli_command confirm_command = {
+    .name = "confirm",
+    .operands = "NODE [MOUNT]",
+    .summary = "Confirm that a node is down, so that recovery can start",
+    .notes = "If the node can still write, data is destroyed. Cut its power or its access to the "
+             "LUN first.",
+    .examples = "lunfs fence confirm n2\n",
+    .options = {yes_options, cli_json_options},
+    .run = run_fence,
+    .id = CONFIRM,
+};
+
+static const struct cli_command test_command = {
+    .name = "test",
+    .operands = "[NODE] [MOUNT]",
+    .summary = "Fence a node and check that its writes stop",
+    .notes = "The default NODE is the first other node. Run this on an idle cluster: a fence "
+             "command may power the node off.",
+    .examples = "lunfs fence test n2\n",
+    .options = {yes_options, cli_json_options},
+    .run = run_test,
+};
+
+const struct cli_command tool_fence_command = {
+    .name = "fence",
+    .operands = "NODE [MOUNT]",
+    .summary = "Remove a node from the cluster",
+    .notes = "MOUNT is needed only if this node has several lunfs mounts.",
+    .examples = "lunfs fence n2\n",
+    .options = {yes_options, cli_json_options},
+    .subcommands = CLI_COMMANDS(&confirm_command, &test_command),
+    .run = run_fence,
+    .id = FENCE,
+};

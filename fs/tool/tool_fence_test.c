@@ -24,6 +24,7 @@
 enum { STEP_MS = 250, BEATS_WATCHED = 3, PATIENCE_MS = 120000 };
 
 struct test {
+    const struct cli_call *call;
     const struct tool_target *mount;
     struct tool_target lun;
     struct block_device *device;
@@ -217,8 +218,21 @@ static int run_command(const struct test *test)
 
 static int expire_lease(const struct test *test)
 {
-    puts("note: a lease depends on the node itself, so this shows nothing about a frozen host");
+    if (!cli_has(test->call, "json"))
+        puts("note: a lease depends on the node itself, so this shows nothing about a frozen host");
     return expel(test) == TOOL_EXIT_OK ? wait_until_fenced(test) : TOOL_EXIT_FAILURE;
+}
+
+static int report_success(const struct test *test, const char *method)
+{
+    struct json_object *result = tool_result_text("node", test->victim.name);
+    status_add_text(result, "method", method);
+    status_add_number(result, "watched_ms", test->watch_ms);
+    return tool_report(
+        test->call, result,
+        "fence test passed: no write of %s's heartbeat reached the LUN in the %u ms after "
+        "the fence, and the cluster has fenced the node",
+        test->victim.name, test->watch_ms);
 }
 
 static int run(struct test *test, const char *method, int (*fence)(const struct test *test))
@@ -228,7 +242,8 @@ static int run(struct test *test, const char *method, int (*fence)(const struct 
     if (result != 1)
         return tool_fail(TOOL_EXIT_FAILURE, "cannot see the heartbeat of %s on %s: %s", name,
                          test->lun.name, result < 0 ? error_text(result) : "it does not change");
-    printf("%s writes to the LUN; fencing it by %s\n", name, method);
+    if (!cli_has(test->call, "json"))
+        printf("%s writes to the LUN; fencing it by %s\n", name, method);
     fflush(stdout);
     if (fence(test) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
@@ -245,10 +260,7 @@ static int run(struct test *test, const char *method, int (*fence)(const struct 
     }
     if (wait_until_fenced(test) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
-    printf("fence test passed: no write of %s's heartbeat reached the LUN in the %u ms after "
-           "the fence, and the cluster has fenced the node\n",
-           name, test->watch_ms);
-    return TOOL_EXIT_OK;
+    return report_success(test, method);
 }
 
 // The strongest means comes first in the list.
@@ -266,9 +278,9 @@ static int run_strongest(struct test *test)
                      "fence test failed: no safe fence is configured (see lunfs nodes)");
 }
 
-int tool_fence_test(const struct tool_target *mount, const char *node)
+int tool_fence_test(const struct cli_call *call, const struct tool_target *mount, const char *node)
 {
-    struct test test = {.mount = mount};
+    struct test test = {.call = call, .mount = mount};
     int exit_code = prepare(&test, node);
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;

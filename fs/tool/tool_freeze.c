@@ -3,10 +3,10 @@
 // let anybody wait, so both ask again until it is done.
 #include <json-c/json.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "base/cli/value.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
@@ -49,30 +49,31 @@ static bool wait_out(const struct tool_target *target, const char *first, const 
     }
 }
 
-static bool parse_seconds(const char *text, unsigned *seconds)
+static bool parse_timeout(const struct cli_call *call, uint64_t *ms)
 {
-    char *end;
-    unsigned long value = strtoul(text, &end, 10);
-    *seconds = (unsigned)value;
-    return *text >= '0' && *text <= '9' && *end == '\0' && value > 0 && value <= TIMEOUT_S_MAX;
+    const struct value_rule rule = {
+        .name = "--timeout", .min = 1000, .max = UINT64_C(1000) * TIMEOUT_S_MAX, .step = 1000};
+    const char *timeout = cli_value(call, "timeout");
+    TEXT(why, VALUE_WHY_BYTES);
+    *ms = UINT64_C(1000) * TIMEOUT_S_DEFAULT;
+    bool is_valid = timeout == NULL || value_parse_duration(timeout, &rule, ms, &why);
+    if (!is_valid)
+        cli_refuse(call, "%s", why.bytes);
+    return is_valid;
 }
 
-int tool_freeze(const struct tool_verb *verb, int argc, char **argv)
+static int run_freeze(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
-    unsigned seconds = TIMEOUT_S_DEFAULT;
+    uint64_t timeout_ms;
     TEXT(state, 64);
     TEXT(ended, 256);
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
-    if (options.timeout != NULL && !parse_seconds(options.timeout, &seconds))
-        return tool_usage(verb, false);
-    if (!is_live(&target))
+    if (!parse_timeout(call, &timeout_ms))
+        return TOOL_EXIT_USAGE;
+    if (!tool_find(call->operands[0], &target) || !is_live(&target))
         return TOOL_EXIT_FAILURE;
     struct json_object *arguments = json_object_new_object();
-    status_add_number(arguments, "timeout_ms", (uint64_t)seconds * 1000);
+    status_add_number(arguments, "timeout_ms", timeout_ms);
     struct json_object *result = tool_target_ask(&target, "freeze", arguments);
     json_object_put(arguments);
     if (result == NULL)
@@ -82,20 +83,28 @@ int tool_freeze(const struct tool_verb *verb, int argc, char **argv)
         return TOOL_EXIT_FAILURE;
     if (strcmp(state.bytes, "holds") != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: not frozen: %s", target.name, ended.bytes);
-    printf("%s is frozen for at most %u s: copy the LUN now, then lunfs thaw %s\n", target.name,
-           seconds, target.name);
-    return TOOL_EXIT_OK;
+    return tool_report(call, tool_result_number("timeout_ms", timeout_ms),
+                       "%s is frozen for at most %u s: copy the LUN now, then lunfs thaw %s",
+                       target.name, (unsigned)(timeout_ms / 1000), target.name);
 }
 
-int tool_thaw(const struct tool_verb *verb, int argc, char **argv)
+static int report_held(const struct cli_call *call, const struct tool_target *target,
+                       unsigned long long for_ms)
 {
-    struct tool_options options;
+    struct json_object *result = tool_result_flag("held", true);
+    status_add_number(result, "for_ms", for_ms);
+    return tool_report(call, result,
+                       "%s was frozen for %llu.%llu s: what was copied meanwhile is whole",
+                       target->name, for_ms / 1000, for_ms % 1000 / 100);
+}
+
+static int run_thaw(const struct cli_call *call)
+{
     struct tool_target target;
     TEXT(state, 64);
     TEXT(ended, 256);
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
     if (!is_live(&target))
         return TOOL_EXIT_FAILURE;
     struct json_object *result = tool_target_ask(&target, "thaw", NULL);
@@ -109,15 +118,42 @@ int tool_thaw(const struct tool_verb *verb, int argc, char **argv)
     if (is_own && ended.length > 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: the freeze may not have held: %s", target.name,
                          ended.bytes);
-    if (is_own) {
-        printf("%s was frozen for %llu.%llu s: what was copied meanwhile is whole\n", target.name,
-               for_ms / 1000, for_ms % 1000 / 100);
-        return TOOL_EXIT_OK;
-    }
+    if (is_own)
+        return report_held(call, &target, for_ms);
     if (!wait_out(&target, "other", "other", &state, &ended))
         return TOOL_EXIT_FAILURE;
-    printf("%s is thawed. It was another node that had frozen it: a copy is whole only if\n"
-           "lunfs thaw there said so\n",
-           target.name);
-    return TOOL_EXIT_OK;
+    return tool_report(
+        call, tool_result_flag("held", false),
+        "%s is thawed. It was another node that had frozen it: a copy is whole only if\n"
+        "lunfs thaw there said so",
+        target.name);
 }
+
+static const struct cli_option freeze_options[] = {
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Thaw automatically after this time, 1 s to 1 h (default: 60 s)",
+     .details = "The time counts from the start of the command."},
+    {0},
+};
+
+const struct cli_command tool_freeze_command = {
+    .name = "freeze",
+    .operands = "MOUNT",
+    .summary = "Block changes on all nodes while the LUN is copied",
+    .examples = "lunfs freeze /vm && make-the-copy && lunfs thaw /vm\n"
+                "lunfs freeze /vm --timeout 5min\n",
+    .options = {freeze_options, cli_json_options},
+    .run = run_freeze,
+};
+
+const struct cli_command tool_thaw_command = {
+    .name = "thaw",
+    .operands = "MOUNT",
+    .summary = "End a freeze",
+    .notes =
+        "Fails if the freeze had ended earlier; a copy made meanwhile may then be inconsistent.",
+    .examples = "lunfs thaw /vm\n",
+    .options = {cli_json_options},
+    .run = run_thaw,
+};

@@ -13,14 +13,6 @@
 
 enum { POLL_MS = 250, PATIENCE_MS = 6000 };
 
-static int print_size(const char *name, unsigned long long bytes)
-{
-    TEXT(size, 32);
-    text_add_size(&size, bytes);
-    printf("%s has %s now\n", name, size.bytes);
-    return TOOL_EXIT_OK;
-}
-
 // --- a device --------------------------------------------------------------------------------
 
 static int set_size(struct tool_change *change, struct geometry *geometry, struct text *why)
@@ -33,13 +25,14 @@ static int set_size(struct tool_change *change, struct geometry *geometry, struc
                        : format_ag_map_extend(change->device, NULL, &clock, geometry, map_blocks);
 }
 
-static int grow_device(const struct tool_target *target)
+static int grow_device(const struct cli_call *call, const struct tool_target *target)
 {
     struct tool_change change = {.run = set_size};
     struct geometry geometry;
     int exit_code = tool_change_device(target->name, &change, &geometry);
-    return exit_code == TOOL_EXIT_OK ? print_size(target->name, geometry_size_bytes(&geometry))
-                                     : exit_code;
+    return exit_code == TOOL_EXIT_OK
+               ? tool_report_size(call, target->name, geometry_size_bytes(&geometry))
+               : exit_code;
 }
 
 // --- a mount ---------------------------------------------------------------------------------
@@ -55,7 +48,7 @@ static int blame(const struct tool_target *target, struct json_object *result)
                      target->name, node, seen.bytes);
 }
 
-static int grow_mount(const struct tool_target *target)
+static int grow_mount(const struct cli_call *call, const struct tool_target *target)
 {
     const struct timespec pause = {0, POLL_MS * 1000000L};
     for (unsigned waited_ms = 0;; waited_ms += POLL_MS) {
@@ -65,7 +58,7 @@ static int grow_mount(const struct tool_target *target)
         bool waits = tool_text(result, "waits_for")[0] != '\0';
         int exit_code = TOOL_EXIT_OK;
         if (!waits)
-            exit_code = print_size(target->name, tool_number(result, "size_bytes"));
+            exit_code = tool_report_size(call, target->name, tool_number(result, "size_bytes"));
         else if (waited_ms >= PATIENCE_MS)
             exit_code = blame(target, result);
         json_object_put(result);
@@ -75,12 +68,21 @@ static int grow_mount(const struct tool_target *target)
     }
 }
 
-int tool_grow(const struct tool_verb *verb, int argc, char **argv)
+static int run_grow(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
-    return target.is_mounted ? grow_mount(&target) : grow_device(&target);
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
+    return target.is_mounted ? grow_mount(call, &target) : grow_device(call, &target);
 }
+
+const struct cli_command tool_grow_command = {
+    .name = "grow",
+    .operands = "MOUNT|DEVICE",
+    .summary = "Grow a volume to the new size of its LUN",
+    .notes = "Every node must see the new size first. The volume may be mounted.",
+    .examples = "lunfs grow /vm\n"
+                "lunfs grow /dev/mapper/lun0\n",
+    .options = {cli_json_options},
+    .run = run_grow,
+};

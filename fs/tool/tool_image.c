@@ -6,13 +6,22 @@
 #include <unistd.h>
 
 #include "base/block/block_device.h"
+#include "base/cli/json.h"
 #include "base/error.h"
 #include "base/host/path_beneath.h"
 #include "fs/check/dump/image.h"
 #include "fs/format/format_find.h"
 #include "fs/tool/tool.h"
 
-static int save_to(struct image_request *request, const char *path)
+static int print_json(const struct image_report *report)
+{
+    struct json_object *result = tool_result_number("saved_blocks", report->saved_count);
+    cli_json_add_number(result, "skipped_blocks", report->skipped_count);
+    cli_json_add_number(result, "misplaced_names", report->misplaced_count);
+    return tool_print_json(result);
+}
+
+static int save_to(const struct cli_call *call, struct image_request *request, const char *path)
 {
     struct image_report report;
     request->out = path_named_open(path, O_RDWR | O_CREAT | O_EXCL, 0600);
@@ -24,6 +33,8 @@ static int save_to(struct image_request *request, const char *path)
         path_named_unlink(path);
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, error_text(result));
     }
+    if (cli_has(call, "json"))
+        return print_json(&report);
     printf("%llu blocks saved, %llu could not be\n", (unsigned long long)report.saved_count,
            (unsigned long long)report.skipped_count);
     if (report.misplaced_count > 0)
@@ -32,23 +43,39 @@ static int save_to(struct image_request *request, const char *path)
     return TOOL_EXIT_OK;
 }
 
-int tool_image(const struct tool_verb *verb, int argc, char **argv)
+static int run_image(const struct cli_call *call)
 {
-    struct tool_options options;
     struct format_superblock_finding finding;
     char path[PATH_MAX];
-    int exit_code = tool_parse(verb, argc, argv, 2, 2, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    if (!tool_target_device(options.arguments[0], path))
+    if (!tool_target_device(call->operands[0], path))
         return TOOL_EXIT_FAILURE;
-    struct image_request request = {.path = path, .is_scrambled = options.scramble};
+    struct image_request request = {.path = path, .is_scrambled = cli_has(call, "scramble")};
     request.device = tool_open_volume(path);
     if (request.device == NULL)
         return TOOL_EXIT_FAILURE;
     int result = format_superblock_find(request.device, NULL, &finding);
-    exit_code = result == 0 ? save_to(&request, options.arguments[1])
-                            : tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, error_text(result));
+    int exit_code = result == 0 ? save_to(call, &request, call->operands[1])
+                                : tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, error_text(result));
     block_device_close(request.device);
     return exit_code;
 }
+
+static const struct cli_option image_options[] = {
+    {.name = "scramble",
+     .help = "Replace all names with others of the same length",
+     .details = "This covers the names of files, attributes, nodes and hosts, the label, the "
+                "targets of symbolic links and the values of attributes. The image is then that of "
+                "the volume after its journals were replayed. A check finds the same on it, and it "
+                "can be mounted. The structure, sizes, times, modes, owner IDs, access control "
+                "lists and the volume's UUID are kept."},
+    {0},
+};
+
+const struct cli_command tool_image_command = {
+    .name = "image",
+    .operands = "DEVICE FILE",
+    .summary = "Save a volume's metadata, without data, for a bug report",
+    .examples = "lunfs image /dev/mapper/lun0 /tmp/lun0.image --scramble\n",
+    .options = {image_options, cli_json_options},
+    .run = run_image,
+};

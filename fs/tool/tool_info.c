@@ -54,14 +54,12 @@ static void print_mount(struct json_object *info)
            tool_number(counters, "core_slice_cpu_us_max"));
 }
 
-int tool_info(const struct tool_verb *verb, int argc, char **argv)
+static int run_info(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
     struct json_object *info;
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
     if (target.is_mounted) {
         info = tool_target_ask(&target, "info", NULL);
     } else {
@@ -71,7 +69,7 @@ int tool_info(const struct tool_verb *verb, int argc, char **argv)
     }
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
-    if (options.json)
+    if (cli_has(call, "json"))
         return tool_print_json(info);
     print_volume(info);
     if (target.is_mounted)
@@ -82,3 +80,13 @@ int tool_info(const struct tool_verb *verb, int argc, char **argv)
     json_object_put(info);
     return TOOL_EXIT_OK;
 }
+
+const struct cli_command tool_info_command = {
+    .name = "info",
+    .operands = "MOUNT|DEVICE",
+    .summary = "Show a volume and the state of its mount",
+    .examples = "lunfs info /vm\n"
+                "lunfs info /dev/mapper/lun0 --json\n",
+    .options = {cli_json_options},
+    .run = run_info,
+};

@@ -3,7 +3,6 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
-#include "base/escape.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
 #include "fs/tool/tool.h"
@@ -29,37 +28,52 @@ static int ask_for_label(const struct tool_target *target, const char *text)
     return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
-static int show(const struct tool_target *target)
+static int report(const struct cli_call *call, const char *label)
 {
-    if (!target->is_mounted) {
-        escape_printf("%s\n", target->geometry.label);
-        return TOOL_EXIT_OK;
-    }
+    return tool_report(call, tool_result_text("label", label), "%s", label);
+}
+
+static int show(const struct cli_call *call, const struct tool_target *target)
+{
+    if (!target->is_mounted)
+        return report(call, target->geometry.label);
     struct json_object *info = tool_target_ask(target, "info", NULL);
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
-    escape_printf("%s\n", tool_text(info, "label"));
+    report(call, tool_text(info, "label"));
     json_object_put(info);
     return TOOL_EXIT_OK;
 }
 
-int tool_label(const struct tool_verb *verb, int argc, char **argv)
+static int run_label(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
     struct geometry geometry;
     char label[FORMAT_LABEL_BYTES];
     TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 1, 2, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    if (options.argument_count == 2 && format_label_set(label, options.arguments[1], &why) != 0)
+    if (call->operand_count == 2 && format_label_set(label, call->operands[1], &why) != 0)
         return tool_fail(TOOL_EXIT_USAGE, "%s", why.bytes);
-    if (!tool_target_find(options.arguments[0], &target, &why))
+    if (!tool_target_find(call->operands[0], &target, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    if (options.argument_count == 1)
-        return show(&target);
-    struct labelling labelling = {.change.run = set_label, .text = options.arguments[1]};
-    return target.is_mounted ? ask_for_label(&target, options.arguments[1])
-                             : tool_change_device(target.name, &labelling.change, &geometry);
+    if (call->operand_count == 1)
+        return show(call, &target);
+    struct labelling labelling = {.change.run = set_label, .text = call->operands[1]};
+    int exit_code = target.is_mounted
+                        ? ask_for_label(&target, call->operands[1])
+                        : tool_change_device(target.name, &labelling.change, &geometry);
+    return exit_code == TOOL_EXIT_OK && cli_has(call, "json") ? report(call, labelling.text)
+                                                              : exit_code;
 }
+
+const struct cli_command tool_label_command = {
+    .name = "label",
+    .operands = "MOUNT|DEVICE [TEXT]",
+    .summary = "Show or change the label of a volume",
+    .notes = "TEXT is at most 63 bytes of UTF-8; an empty TEXT removes the label. The volume may "
+             "be mounted.",
+    .examples = "lunfs label /vm\n"
+                "lunfs label /vm production\n"
+                "lunfs label /dev/mapper/lun0 \"\"\n",
+    .options = {cli_json_options},
+    .run = run_label,
+};

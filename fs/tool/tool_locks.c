@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "base/escape.h"
+#include "base/cli/table.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
@@ -18,22 +18,27 @@ static void print_range(struct json_object *lock, struct text *text)
     text_add(text, " pid %llu", tool_number(lock, "pid"));
 }
 
-static void print_lock(struct json_object *lock)
+static void add_lock(struct cli_table *table, struct json_object *lock)
 {
     TEXT(detail, 128);
     print_range(lock, &detail);
     if (tool_text(lock, "held_for")[0] != '\0')
         text_add(&detail, "held for a %s", tool_text(lock, "held_for"));
-    escape_printf("%-10s %12llu  %7llu  %-6s %-7s %s\n", tool_text(lock, "type"),
-                  tool_number(lock, "id"), tool_number(lock, "node_id"), tool_text(lock, "granted"),
-                  tool_flag(lock, "waiting") ? tool_text(lock, "requested") : "-", detail.bytes);
+    cli_table_add(table, "%s", tool_text(lock, "type"));
+    cli_table_add(table, "%llu", tool_number(lock, "id"));
+    cli_table_add(table, "%llu", tool_number(lock, "node_id"));
+    cli_table_add(table, "%s", tool_text(lock, "granted"));
+    cli_table_add(table, "%s", tool_flag(lock, "waiting") ? tool_text(lock, "requested") : "-");
+    cli_table_add(table, "%s", detail.bytes);
 }
 
 static void print_locks(struct json_object *result)
 {
-    printf("%-10s %12s  %7s  %-6s %-7s\n", "lock", "id", "node id", "holds", "wants");
+    struct cli_table table;
+    cli_table_init(&table, "lock\t>id\t>node id\tholds\twants\t");
     for (unsigned i = 0; i < tool_count(result, "locks"); i++)
-        print_lock(tool_element(result, "locks", i));
+        add_lock(&table, tool_element(result, "locks", i));
+    cli_table_finish(&table, stdout);
 }
 
 static void print_waiters(struct json_object *result)
@@ -47,26 +52,24 @@ static void print_waiters(struct json_object *result)
     }
 }
 
-int tool_locks(const struct tool_verb *verb, int argc, char **argv)
+static int run_locks(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
     if (!target.is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE,
                          "%s is not mounted on this node: locks live in the daemons", target.name);
     struct json_object *arguments = json_object_new_object();
-    status_add_flag(arguments, "all", options.all);
-    status_add_flag(arguments, "waiters", options.waiters);
+    status_add_flag(arguments, "all", cli_has(call, "all"));
+    status_add_flag(arguments, "waiters", cli_has(call, "waiters"));
     struct json_object *result = tool_target_ask(&target, "locks", arguments);
     json_object_put(arguments);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    if (options.json)
+    if (cli_has(call, "json"))
         return tool_print_json(result);
-    if (options.waiters)
+    if (cli_has(call, "waiters"))
         print_waiters(result);
     else
         print_locks(result);
@@ -75,3 +78,24 @@ int tool_locks(const struct tool_verb *verb, int argc, char **argv)
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
+
+static const struct cli_option locks_options[] = {
+    {.name = "all",
+     .help = "Also show cached locks that are not in use",
+     .details = "A node keeps these until another node requests them."},
+    {.name = "waiters",
+     .help = "Show what is waiting on this node instead, and for what",
+     .details = "Lists, oldest first, the unanswered requests and lock waits of this node, and the "
+                "locks that other nodes wait for here."},
+    {0},
+};
+
+const struct cli_command tool_locks_command = {
+    .name = "locks",
+    .operands = "MOUNT",
+    .summary = "Show open files, locks and lock waits",
+    .examples = "lunfs locks /vm\n"
+                "lunfs locks /vm --waiters\n",
+    .options = {locks_options, cli_json_options},
+    .run = run_locks,
+};

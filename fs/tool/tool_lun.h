@@ -10,6 +10,8 @@
 #include "fs/format/lun_label.h"
 #include "fs/tool/tool_target.h"
 
+struct cli_call;
+
 struct tool_lun {
     const char *path;
     struct block_device *device;
@@ -33,5 +35,5 @@ struct json_object *tool_device_begin(const struct tool_target *target, const st
                                       const char *leaving_id);
 
 // lunfs device remove.
-int tool_device_remove(const struct tool_target *target, const char *path, const char *onto,
-                       bool is_forced);
+int tool_device_remove(const struct cli_call *call, const struct tool_target *target,
+                       const char *path, const char *onto);

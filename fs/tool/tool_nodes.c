@@ -9,6 +9,7 @@
 
 #include "base/block/block_device.h"
 #include "base/cleanup.h"
+#include "base/cli/table.h"
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/text.h"
@@ -161,18 +162,25 @@ static struct json_object *nodes_of_mount(const struct tool_target *target)
 
 // --- printing --------------------------------------------------------------------------------
 
+static void add_node(struct cli_table *table, struct json_object *node)
+{
+    unsigned long long age = tool_number(node, "heartbeat_age_ms");
+    cli_table_add(table, "%llu", tool_number(node, "slot"));
+    cli_table_add(table, "%s", tool_text(node, "name"));
+    cli_table_add(table, "%llu", tool_number(node, "node_id"));
+    cli_table_add(table, "%s", tool_text(node, "state"));
+    cli_table_add(table, "%llu.%llu s ago%s", age / 1000, age % 1000 / 100,
+                  tool_flag(node, "self") ? "  (this node)" : "");
+}
+
 static void print_nodes(struct json_object *result, bool is_mounted)
 {
     unsigned count = tool_count(result, "nodes");
-    printf("%4s  %-16s %7s  %-34s %s\n", "slot", "node", "node id", "state", "heartbeat");
-    for (unsigned i = 0; i < count; i++) {
-        struct json_object *node = tool_element(result, "nodes", i);
-        unsigned long long age = tool_number(node, "heartbeat_age_ms");
-        escape_printf("%4llu  %-16s %7llu  %-34s %llu.%llu s ago%s\n", tool_number(node, "slot"),
-                      tool_text(node, "name"), tool_number(node, "node_id"),
-                      tool_text(node, "state"), age / 1000, age % 1000 / 100,
-                      tool_flag(node, "self") ? "  (this node)" : "");
-    }
+    struct cli_table table;
+    cli_table_init(&table, ">slot\tnode\t>node id\tstate\theartbeat");
+    for (unsigned i = 0; i < count; i++)
+        add_node(&table, tool_element(result, "nodes", i));
+    cli_table_finish(&table, stdout);
     if (count == 0)
         puts(is_mounted ? "this node is joining the volume and knows no members yet"
                         : "no slot is in use");
@@ -186,20 +194,28 @@ static void print_nodes(struct json_object *result, bool is_mounted)
     tool_print_freeze(result);
 }
 
-int tool_nodes(const struct tool_verb *verb, int argc, char **argv)
+static int run_nodes(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
     struct json_object *result =
         target.is_mounted ? nodes_of_mount(&target) : nodes_of_device(&target);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    if (options.json)
+    if (cli_has(call, "json"))
         return tool_print_json(result);
     print_nodes(result, target.is_mounted);
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
+
+const struct cli_command tool_nodes_command = {
+    .name = "nodes",
+    .operands = "MOUNT|DEVICE",
+    .summary = "Show the nodes and what the cluster is waiting for",
+    .examples = "lunfs nodes /vm\n"
+                "lunfs nodes UUID=0b9c2d4e-...\n",
+    .options = {cli_json_options},
+    .run = run_nodes,
+};

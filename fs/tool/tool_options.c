@@ -1,66 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the verbs share: their options, and looking into answers.
+// What the subcommands share: finding the volume, reporting results, and reading answers.
 #include <json-c/json.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/cli/json.h"
 #include "base/escape.h"
 #include "base/text.h"
 #include "fs/tool/tool.h"
 
-int tool_parse(const struct tool_verb *verb, int argc, char **argv, int least, int most,
-               struct tool_options *options)
-{
-    *options = (struct tool_options){.arguments = argv + 1};
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
-            return tool_usage(verb, true);
-        if (strcmp(argv[i], "--json") == 0)
-            options->json = true;
-        else if (strcmp(argv[i], "--all") == 0)
-            options->all = true;
-        else if (strcmp(argv[i], "--yes") == 0)
-            options->yes = true;
-        else if (strcmp(argv[i], "--zeroed") == 0)
-            options->zeroed = true;
-        else if (strcmp(argv[i], "--scramble") == 0)
-            options->scramble = true;
-        else if (strcmp(argv[i], "--force") == 0)
-            options->force = true;
-        else if (strcmp(argv[i], "--waiters") == 0 && strcmp(verb->name, "locks") == 0)
-            options->waiters = true;
-        else if (strcmp(argv[i], "--timeout") == 0 && i + 1 < argc)
-            options->timeout = argv[++i];
-        else if (strcmp(argv[i], "--rate") == 0 && i + 1 < argc)
-            options->rate = argv[++i];
-        else if (argv[i][0] == '-')
-            return tool_usage(verb, false);
-        else
-            options->arguments[options->argument_count++] = argv[i];
-    }
-    if (options->argument_count < least || options->argument_count > most)
-        return tool_usage(verb, false);
-    return -1;
-}
-
-int tool_begin(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options,
-               struct tool_target *target)
+bool tool_find(const char *what, struct tool_target *target)
 {
     TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 1, 1, options);
-    if (exit_code >= 0)
-        return exit_code;
-    if (!tool_target_find(options->arguments[0], target, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-    return -1;
+    bool is_found = tool_target_find(what, target, &why);
+    if (!is_found)
+        tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    return is_found;
 }
 
 int tool_print_json(struct json_object *result)
 {
-    escape_puts_json(json_object_to_json_string_ext(result, JSON_C_TO_STRING_PRETTY |
-                                                                JSON_C_TO_STRING_NOSLASHESCAPE));
+    cli_json_print(result);
     json_object_put(result);
     return TOOL_EXIT_OK;
+}
+
+int tool_report(const struct cli_call *call, struct json_object *result, const char *format, ...)
+{
+    va_list arguments;
+    if (cli_has(call, "json"))
+        return tool_print_json(result);
+    va_start(arguments, format);
+    escape_vfprintf(stdout, format, arguments);
+    va_end(arguments);
+    putchar('\n');
+    json_object_put(result);
+    return TOOL_EXIT_OK;
+}
+
+struct json_object *tool_result_text(const char *name, const char *text)
+{
+    struct json_object *result = json_object_new_object();
+    cli_json_add_text(result, name, text);
+    return result;
+}
+
+struct json_object *tool_result_number(const char *name, uint64_t number)
+{
+    struct json_object *result = json_object_new_object();
+    cli_json_add_number(result, name, number);
+    return result;
+}
+
+struct json_object *tool_result_flag(const char *name, bool flag)
+{
+    struct json_object *result = json_object_new_object();
+    cli_json_add_flag(result, name, flag);
+    return result;
+}
+
+int tool_report_size(const struct cli_call *call, const char *volume, uint64_t bytes)
+{
+    TEXT(size, 32);
+    text_add_size(&size, bytes);
+    return tool_report(call, tool_result_number("size_bytes", bytes), "%s has %s now", volume,
+                       size.bytes);
 }
 
 void tool_print_freeze(struct json_object *result)

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells whether a device holds a lunfs volume: for udev, whose blkid does not know it, and scripts.
+#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/cli/json.h"
 #include "base/error.h"
-#include "base/escape.h"
 #include "base/text.h"
 #include "fs/probe/volume_probe.h"
 #include "fs/tool/tool.h"
@@ -45,51 +46,59 @@ static void print_udev(const struct geometry *geometry)
         printf("ID_FS_LABEL=%s\nID_FS_LABEL_ENC=%s\n", label.bytes, encoded.bytes);
 }
 
-static void print_words(const char *device, const struct geometry *geometry)
+static int report_volume(const struct cli_call *call, const char *device,
+                         const struct geometry *geometry)
 {
     TEXT(uuid, 40);
     text_add_uuid(&uuid, geometry->uuid);
-    escape_printf("%s: lunfs UUID=%s", device, uuid.bytes);
-    if (geometry->label[0] != '\0')
-        escape_printf(" LABEL=%s", geometry->label);
-    putchar('\n');
+    struct json_object *result = tool_result_text("device", device);
+    cli_json_add_text(result, "type", "lunfs");
+    cli_json_add_text(result, "uuid", uuid.bytes);
+    cli_json_add_text(result, "label", geometry->label);
+    return tool_report(call, result, "%s: lunfs UUID=%s%s%s", device, uuid.bytes,
+                       geometry->label[0] != '\0' ? " LABEL=" : "", geometry->label);
 }
 
 // Nothing to mount, and nothing that is free: as members of other volumes are shown.
-static int print_lun(const char *device, bool for_udev)
+static int report_lun(const struct cli_call *call, const char *device)
 {
-    if (for_udev)
+    if (cli_has(call, "udev")) {
         printf("ID_FS_TYPE=lunfs_member\nID_FS_USAGE=raid\nID_FS_VERSION=%u\n", FORMAT_VERSION);
-    else
-        escape_printf("%s: a further LUN of a lunfs volume\n", device);
+        return TOOL_EXIT_OK;
+    }
+    struct json_object *result = tool_result_text("device", device);
+    cli_json_add_text(result, "type", "lunfs_member");
+    return tool_report(call, result, "%s: a further LUN of a lunfs volume", device);
+}
+
+static int run_probe(const struct cli_call *call)
+{
+    struct geometry geometry;
+    const char *device = call->operands[0];
+    if (cli_has(call, "udev") && cli_has(call, "json"))
+        return cli_refuse(call, "--udev and --json cannot be used together");
+    int result = volume_probe(device, &geometry);
+    if (result == -ERROR_LUN_FURTHER)
+        return report_lun(call, device);
+    if (result != 0)
+        return TOOL_EXIT_NOTHING;
+    if (!cli_has(call, "udev"))
+        return report_volume(call, device, &geometry);
+    print_udev(&geometry);
     return TOOL_EXIT_OK;
 }
 
-int tool_probe(const struct tool_verb *verb, int argc, char **argv)
-{
-    struct geometry geometry;
-    const char *device = NULL;
-    bool for_udev = false;
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--udev") == 0)
-            for_udev = true;
-        else if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
-            return tool_usage(verb, true);
-        else if (device != NULL || argv[i][0] == '-')
-            return tool_usage(verb, false);
-        else
-            device = argv[i];
-    }
-    if (device == NULL)
-        return tool_usage(verb, false);
-    int result = volume_probe(device, &geometry);
-    if (result == -ERROR_LUN_FURTHER)
-        return print_lun(device, for_udev);
-    if (result != 0)
-        return TOOL_EXIT_NOTHING;
-    if (for_udev)
-        print_udev(&geometry);
-    else
-        print_words(device, &geometry);
-    return TOOL_EXIT_OK;
-}
+static const struct cli_option probe_options[] = {
+    {.name = "udev", .help = "Print the result as ID_FS_* properties for udev"},
+    {0},
+};
+
+const struct cli_command tool_probe_command = {
+    .name = "probe",
+    .operands = "DEVICE",
+    .summary = "Test whether a device holds a lunfs volume",
+    .notes = "If it does not, nothing is printed and the exit status is 3.",
+    .examples = "lunfs probe /dev/sdb\n",
+    .options = {probe_options, cli_json_options},
+    .run = run_probe,
+};

@@ -3,7 +3,6 @@
 // holds remains of an earlier file system, which a mount leaves alone. Nodes never use these
 // blocks, so the volume may be mounted.
 #include <stdio.h>
-#include <string.h>
 
 #include "base/block/block_device_file.h"
 #include "base/error.h"
@@ -33,16 +32,23 @@ static int protect(struct block_device *device, const char *path)
                        : tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, error_text(result));
 }
 
-int tool_protect(const struct tool_verb *verb, int argc, char **argv)
+static int run_protect(const struct cli_call *call)
 {
     struct block_device *device;
-    if (argc != 2 || argv[1][0] == '-')
-        return tool_usage(verb, argc == 2 &&
-                                    (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0));
-    int result = block_device_file_open(argv[1], BLOCK_DEVICE_ALLOW_BUFFERED, &device);
+    const char *path = call->operands[0];
+    int result = block_device_file_open(path, BLOCK_DEVICE_ALLOW_BUFFERED, &device);
     if (result != 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", argv[1], error_text(result));
-    int exit_code = protect(device, argv[1]);
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, error_text(result));
+    int exit_code = protect(device, path);
     block_device_close(device);
     return exit_code;
 }
+
+const struct cli_command tool_protect_command = {
+    .name = "protect",
+    .operands = "DEVICE",
+    .summary = "Mark a LUN as in use for mkfs, pvcreate and partitioners",
+    .notes = "Only a LUN that an older mkfs.lunfs formatted needs this.",
+    .examples = "lunfs protect /dev/mapper/san1\n",
+    .run = run_protect,
+};

@@ -11,8 +11,8 @@
 #include <time.h>
 
 #include "base/cleanup.h"
+#include "base/cli/table.h"
 #include "base/error.h"
-#include "base/escape.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/control_client.h"
@@ -24,6 +24,7 @@ enum { PATIENCE_S = 60, POLL_MS = 50 };
 static const char projects_path[] = "/etc/projid"; // lines of NAME:NUMBER
 
 struct asking {
+    const struct cli_call *call;
     struct tool_target target;
     struct tool_quota_request request;
 };
@@ -172,7 +173,7 @@ static void add_name(struct json_object *object, enum quota_kind kind)
     status_add_text(object, "name", name.bytes);
 }
 
-static void print_row(struct json_object *object)
+static void add_row(struct cli_table *table, struct json_object *object)
 {
     const struct tool_quota_row row = {
         .owner = tool_text(object, "name"),
@@ -185,16 +186,7 @@ static void print_row(struct json_object *object)
         .inodes_hard = tool_number(object, "inodes_hard"),
         .inodes_until_s = tool_number(object, "inodes_until_s"),
     };
-    TEXT(line, 512);
-    tool_quota_row_to_text(&row, (uint64_t)time(NULL), &line);
-    escape_printf("%s\n", line.bytes);
-}
-
-static void print_head(enum quota_kind kind)
-{
-    TEXT(head, 256);
-    tool_quota_head_to_text(kind, &head);
-    puts(head.bytes);
+    tool_quota_table_add(table, &row, (uint64_t)time(NULL));
 }
 
 // --- report and show -----------------------------------------------------------------------------
@@ -236,11 +228,13 @@ static struct json_object *rows_of(const struct asking *asking, enum quota_kind 
 
 static void print_rows(enum quota_kind kind, struct json_object *rows, bool is_first)
 {
+    struct cli_table table;
     if (!is_first)
         puts("");
-    print_head(kind);
+    tool_quota_table_init(&table, kind);
     for (size_t i = 0; i < json_object_array_length(rows); i++)
-        print_row(json_object_array_get_idx(rows, i));
+        add_row(&table, json_object_array_get_idx(rows, i));
+    cli_table_finish(&table, stdout);
 }
 
 static int report(const struct asking *asking)
@@ -298,8 +292,10 @@ static int show(const struct asking *asking)
     add_name(answer, request->kind);
     if (request->json)
         return tool_print_json(answer);
-    print_head(request->kind);
-    print_row(answer);
+    struct cli_table table;
+    tool_quota_table_init(&table, request->kind);
+    add_row(&table, answer);
+    cli_table_finish(&table, stdout);
     json_object_put(answer);
     return TOOL_EXIT_OK;
 }
@@ -338,6 +334,14 @@ static struct json_object *wait_for_end(const struct asking *asking)
     }
 }
 
+static struct json_object *switch_result(const char *phase, bool is_changed, uint64_t counted)
+{
+    struct json_object *result = tool_result_text("phase", phase);
+    status_add_flag(result, "changed", is_changed);
+    status_add_number(result, "counted", counted);
+    return result;
+}
+
 static int turn(const struct asking *asking, bool on)
 {
     const char *wanted = on ? "on" : "off";
@@ -345,22 +349,23 @@ static int turn(const struct asking *asking, bool on)
     status_add_flag(arguments, "on", on);
     int error = ask(asking, "quota-switch", arguments, &answer);
     json_object_put(answer);
-    if (error == -EALREADY) {
-        printf("quotas of %s are %s already\n", asking->target.name, wanted);
-        return TOOL_EXIT_OK;
-    }
+    if (error == -EALREADY)
+        return tool_report(asking->call, switch_result(wanted, false, 0),
+                           "quotas of %s are %s already", asking->target.name, wanted);
     answer = error == 0 ? wait_for_end(asking) : NULL;
     if (answer == NULL)
         return TOOL_EXIT_FAILURE;
+    unsigned long long counted = tool_number(answer, "counted");
     bool is_done = strcmp(tool_text(answer, "phase"), wanted) == 0;
     if (!is_done)
         tool_fail(0, "quotas of %s could not be turned %s: %s", asking->target.name, wanted,
                   tool_text(answer, "ended"));
     else if (on)
-        printf("quotas of %s are on: %llu files counted\n", asking->target.name,
-               tool_number(answer, "counted"));
+        tool_report(asking->call, switch_result(wanted, true, counted),
+                    "quotas of %s are on: %llu files counted", asking->target.name, counted);
     else
-        printf("quotas of %s are off; limits are kept\n", asking->target.name);
+        tool_report(asking->call, switch_result(wanted, true, 0),
+                    "quotas of %s are off; limits are kept", asking->target.name);
     json_object_put(answer);
     return is_done ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
@@ -381,18 +386,11 @@ static int run(const struct asking *asking)
     }
 }
 
-int tool_quota(const struct tool_verb *verb, int argc, char **argv)
+int tool_quota_run(const struct cli_call *call, const struct tool_quota_request *request)
 {
-    struct asking asking;
-    TEXT(why, 512);
-    if (!tool_quota_parse(argc - 1, argv + 1, &asking.request, &why)) {
-        tool_fail(0, "quota: %s", why.bytes);
-        return tool_usage(verb, false);
-    }
-    if (asking.request.is_help)
-        return tool_usage(verb, true);
-    if (!tool_target_find(asking.request.mount, &asking.target, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    struct asking asking = {.call = call, .request = *request};
+    if (!tool_find(request->mount, &asking.target))
+        return TOOL_EXIT_FAILURE;
     if (!asking.target.is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE, "%s is not mounted on this node", asking.target.name);
     return run(&asking);

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/tool_quota_request.h"
 
-#include <stdlib.h>
-#include <string.h>
+#include <strings.h>
 
+#include "base/cli/value.h"
 #include "base/text.h"
-
-static const char *const actions[TOOL_QUOTA_ACTION_COUNT] = {"report", "show", "set", "on", "off"};
+#include "fs/tool/tool.h"
 
 enum limit_unit { UNIT_BYTES, UNIT_INODES, UNIT_TIME };
 
@@ -36,122 +35,66 @@ const char *tool_quota_limit_word(enum tool_quota_limit limit)
 
 // --- values --------------------------------------------------------------------------------------
 
-bool tool_quota_parse_time(const char *string, uint64_t *seconds)
-{
-    static const struct {
-        char letter;
-        uint32_t seconds;
-    } units[] = {{'s', 1}, {'m', 60}, {'h', 3600}, {'d', 24 * 3600}, {'w', 7 * 24 * 3600}};
-    char *end;
-    if (*string < '0' || *string > '9' || strlen(string) > 11) // no number that wraps
-        return false;
-    *seconds = strtoull(string, &end, 10);
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-        if (*end == units[i].letter && end[1] == '\0') {
-            *seconds *= units[i].seconds;
-            end++;
-        }
-    }
-    return *end == '\0' && *seconds <= UINT32_MAX;
-}
-
 // More than 64 bits of bytes hold cannot be said, so no limit of bytes is out of range.
-static bool parse_limit(enum limit_unit unit, const char *value, uint64_t *number)
+static bool parse_limit(enum tool_quota_limit limit, const char *value, uint64_t *number,
+                        struct text *why)
 {
-    if (strcmp(value, "none") == 0 && unit != UNIT_TIME) {
-        *number = 0;
-        return true;
-    }
-    if (unit == UNIT_TIME)
-        return tool_quota_parse_time(value, number);
-    if (unit == UNIT_BYTES)
-        return text_parse_size(value, number);
-    return strspn(value, "0123456789") == strlen(value) && text_parse_size(value, number) &&
-           *number < FORMAT_QUOTA_MAX;
-}
-
-static const char *form_of(enum limit_unit unit)
-{
-    static const char *const forms[] = {
-        [UNIT_BYTES] = "a size as 500M, 20G or 1T, or none",
-        [UNIT_INODES] = "a number of files, or none",
-        [UNIT_TIME] = "a time as 90s, 30m, 12h, 7d or 2w",
+    static const struct value_rule rules[] = {
+        [UNIT_BYTES] = {.example = "20G or none"},
+        [UNIT_INODES] = {.example = "10000 or none", .max = FORMAT_QUOTA_MAX - 1},
+        [UNIT_TIME] = {.example = "7d", .max = UINT64_C(1000) * UINT32_MAX, .step = 1000},
     };
-    return forms[unit];
+    enum limit_unit unit = limits[limit].unit;
+    struct value_rule rule = rules[unit];
+    uint64_t ms;
+    rule.name = limits[limit].option;
+    *number = 0;
+    if (unit == UNIT_BYTES)
+        return strcasecmp(value, "none") == 0 || value_parse_size(value, &rule, number, why);
+    if (unit == UNIT_INODES)
+        return strcasecmp(value, "none") == 0 || value_parse_number(value, &rule, number, why);
+    if (!value_parse_duration(value, &rule, &ms, why))
+        return false;
+    *number = ms / 1000;
+    return true;
 }
 
 // --- options -------------------------------------------------------------------------------------
 
-// True if it was one; then the number of arguments that it took is in `taken`, 0: its value is bad.
-static bool take_limit(const char *option, const char *value, struct tool_quota_request *request,
-                       struct text *why, int *taken)
+// An option's id is one of these plus a limit or a kind of owner.
+enum {
+    ID_LIMIT = 0,
+    ID_OWNER = ID_LIMIT + TOOL_QUOTA_LIMIT_COUNT,
+    ID_KIND = ID_OWNER + QUOTA_KIND_COUNT,
+};
+
+static bool take_owner(enum quota_kind kind, const char *owner, struct tool_quota_request *request,
+                       struct text *why)
 {
-    for (int i = 0; i < TOOL_QUOTA_LIMIT_COUNT; i++) {
-        if (strcmp(option, limits[i].option) != 0)
-            continue;
-        *taken = value != NULL && parse_limit(limits[i].unit, value, &request->limits[i]) ? 2 : 0;
-        request->is_given[i] = true;
-        if (*taken == 0)
-            text_add(why, "%s needs %s, not '%s'", option, form_of(limits[i].unit),
-                     value != NULL ? value : "");
-        return true;
+    if (*owner == '\0' || request->owner != NULL) {
+        text_add(why,
+                 *owner == '\0' ? "--%s needs a name or a number"
+                                : "--%s names a second owner; give only one",
+                 kinds[kind]);
+        return false;
     }
-    return false;
+    request->kind = kind;
+    request->owner = owner;
+    return true;
 }
 
-static bool take_owner(const char *option, const char *value, struct tool_quota_request *request,
-                       struct text *why, int *taken)
+static bool take_option(const struct cli_given *given, struct tool_quota_request *request,
+                        struct text *why)
 {
-    for (int i = 0; i < QUOTA_KIND_COUNT && strncmp(option, "--", 2) == 0; i++) {
-        if (strcmp(option + 2, kinds[i]) != 0)
-            continue;
-        *taken = 0;
-        if (value == NULL || *value == '\0')
-            text_add(why, "%s needs a name or a number", option);
-        else if (request->owner != NULL)
-            text_add(why, "one owner at a time: %s is one too many", option);
-        else
-            *taken = 2;
-        request->kind = (enum quota_kind)i;
-        request->owner = value;
-        return true;
-    }
-    return false;
-}
-
-static bool take_kind(const char *option, struct tool_quota_request *request)
-{
-    size_t length = strlen(option);
-    for (int i = 0; i < QUOTA_KIND_COUNT; i++) {
-        if (length == strlen(kinds[i]) + 3 && strncmp(option, "--", 2) == 0 &&
-            strncmp(option + 2, kinds[i], length - 3) == 0 && option[length - 1] == 's') {
-            request->kinds[i] = true;
-            return true;
-        }
-    }
-    return false;
-}
-
-// How many arguments it took; 0: it is wrong.
-static int take_argument(const char *argument, const char *value,
-                         struct tool_quota_request *request, struct text *why)
-{
-    int taken = 1;
-    if (take_limit(argument, value, request, why, &taken) ||
-        take_owner(argument, value, request, why, &taken) || take_kind(argument, request))
-        return taken;
-    if (strcmp(argument, "--json") == 0) {
-        request->json = true;
-    } else if (argument[0] == '-') {
-        text_add(why, "there is no option %s", argument);
-        return 0;
-    } else if (request->mount != NULL) {
-        text_add(why, "one mount at a time: '%s' is one too many", argument);
-        return 0;
-    } else {
-        request->mount = argument;
-    }
-    return 1;
+    int id = given->option->id;
+    if (id == CLI_ID_JSON)
+        return request->json = true;
+    if (id >= ID_KIND)
+        return request->kinds[id - ID_KIND] = true;
+    if (id >= ID_OWNER)
+        return take_owner((enum quota_kind)(id - ID_OWNER), given->value, request, why);
+    request->is_given[id] = true;
+    return parse_limit((enum tool_quota_limit)id, given->value, &request->limits[id], why);
 }
 
 // --- what goes together --------------------------------------------------------------------------
@@ -175,17 +118,6 @@ static bool pair_fits(const struct tool_quota_request *request, enum tool_quota_
 static const char *misfit(const struct tool_quota_request *request)
 {
     bool has_limits = any(request->is_given, TOOL_QUOTA_LIMIT_COUNT);
-    if (request->mount == NULL)
-        return "the mount is missing";
-    if (has_limits && request->action != TOOL_QUOTA_SET)
-        return "limits go with set alone";
-    if (any(request->kinds, QUOTA_KIND_COUNT) && request->action != TOOL_QUOTA_REPORT)
-        return "--users, --groups and --projects go with report alone";
-    if (request->owner != NULL && request->action != TOOL_QUOTA_SET &&
-        request->action != TOOL_QUOTA_SHOW)
-        return "an owner goes with show and set alone";
-    if (request->json && request->action > TOOL_QUOTA_SHOW)
-        return "--json goes with report and show alone";
     if (request->action == TOOL_QUOTA_SET && request->owner == NULL)
         return "set needs --user, --group or --project";
     if (request->action == TOOL_QUOTA_SET && !has_limits)
@@ -196,47 +128,137 @@ static const char *misfit(const struct tool_quota_request *request)
     return NULL;
 }
 
-static bool find_action(const char *word, enum tool_quota_action *action)
+static int run_quota(const struct cli_call *call)
 {
-    for (int i = 0; i < TOOL_QUOTA_ACTION_COUNT; i++) {
-        if (strcmp(word, actions[i]) == 0) {
-            *action = (enum tool_quota_action)i;
-            return true;
-        }
+    struct tool_quota_request request = {.action = (enum tool_quota_action)call->command->id,
+                                         .mount = call->operands[0]};
+    TEXT(why, VALUE_WHY_BYTES);
+    for (int i = 0; i < call->given_count; i++) {
+        if (!take_option(&call->given[i], &request, &why))
+            return cli_refuse(call, "%s", why.bytes);
     }
-    return false;
-}
-
-static bool asks_for_help(int count, char **arguments)
-{
-    for (int i = 0; i < count; i++) {
-        if (strcmp(arguments[i], "--help") == 0 || strcmp(arguments[i], "-h") == 0)
-            return true;
-    }
-    return false;
-}
-
-bool tool_quota_parse(int count, char **arguments, struct tool_quota_request *request,
-                      struct text *why)
-{
-    *request = (struct tool_quota_request){.is_help = asks_for_help(count, arguments)};
-    if (request->is_help)
-        return true;
-    if (count == 0 || !find_action(arguments[0], &request->action)) {
-        text_add(why, "quota knows report, show, set, on and off");
-        return false;
-    }
-    for (int i = 1, taken; i < count; i += taken) {
-        const char *value = i + 1 < count ? arguments[i + 1] : NULL;
-        taken = take_argument(arguments[i], value, request, why);
-        if (taken == 0)
-            return false;
-    }
-    const char *wrong = misfit(request);
+    const char *wrong = misfit(&request);
     if (wrong != NULL)
-        text_add(why, "%s", wrong);
-    if (!any(request->kinds, QUOTA_KIND_COUNT))
-        request->kinds[QUOTA_USER] = request->kinds[QUOTA_GROUP] = request->kinds[QUOTA_PROJECT] =
+        return cli_refuse(call, "%s", wrong);
+    if (!any(request.kinds, QUOTA_KIND_COUNT))
+        request.kinds[QUOTA_USER] = request.kinds[QUOTA_GROUP] = request.kinds[QUOTA_PROJECT] =
             true;
-    return wrong == NULL;
+    return tool_quota_run(call, &request);
 }
+
+// --- the subcommands -----------------------------------------------------------------------------
+
+static const struct cli_option owner_options[] = {
+    {.name = "user",
+     .value = "USER",
+     .help = "The user, by name or number",
+     .id = ID_OWNER + QUOTA_USER},
+    {.name = "group",
+     .value = "GROUP",
+     .help = "The group, by name or number",
+     .id = ID_OWNER + QUOTA_GROUP},
+    {.name = "project",
+     .value = "PROJECT",
+     .help = "The project, by number or by its name in /etc/projid",
+     .id = ID_OWNER + QUOTA_PROJECT},
+    {0},
+};
+
+static const struct cli_option limit_options[] = {
+    {.name = "hard",
+     .value = "SIZE",
+     .help = "Hard limit on space, or none",
+     .id = ID_LIMIT + TOOL_QUOTA_HARD},
+    {.name = "soft",
+     .value = "SIZE",
+     .help = "Soft limit on space, or none",
+     .id = ID_LIMIT + TOOL_QUOTA_SOFT},
+    {.name = "grace",
+     .value = "DURATION",
+     .help = "How long the soft limit on space may be exceeded; 0 for the default of 7 days",
+     .id = ID_LIMIT + TOOL_QUOTA_GRACE},
+    {.name = "inodes-hard",
+     .value = "N",
+     .help = "Hard limit on the number of files, or none",
+     .id = ID_LIMIT + TOOL_QUOTA_INODES_HARD},
+    {.name = "inodes-soft",
+     .value = "N",
+     .help = "Soft limit on the number of files, or none",
+     .id = ID_LIMIT + TOOL_QUOTA_INODES_SOFT},
+    {.name = "inodes-grace",
+     .value = "DURATION",
+     .help = "How long the soft limit on files may be exceeded; 0 for the default of 7 days",
+     .id = ID_LIMIT + TOOL_QUOTA_INODES_GRACE},
+    {0},
+};
+
+static const struct cli_command on_command = {
+    .name = "on",
+    .operands = "MOUNT",
+    .summary = "Turn quotas on",
+    .notes = "All files are counted once; changes wait meanwhile.",
+    .examples = "lunfs quota on /vm\n",
+    .options = {cli_json_options},
+    .run = run_quota,
+    .id = TOOL_QUOTA_ON,
+};
+
+static const struct cli_command off_command = {
+    .name = "off",
+    .operands = "MOUNT",
+    .summary = "Turn quotas off; the limits are kept",
+    .examples = "lunfs quota off /vm\n",
+    .options = {cli_json_options},
+    .run = run_quota,
+    .id = TOOL_QUOTA_OFF,
+};
+
+static const struct cli_command set_command = {
+    .name = "set",
+    .operands = "MOUNT",
+    .summary = "Set the limits of a user, group or project",
+    .notes = "Name one owner and at least one limit. Other limits stay as they are.",
+    .examples = "lunfs quota set /vm --project 7 --hard 500G --soft 450G --grace 3d\n"
+                "lunfs quota set /vm --group kvm --inodes-hard 10000 --inodes-soft none\n",
+    .options = {owner_options, limit_options},
+    .run = run_quota,
+    .id = TOOL_QUOTA_SET,
+};
+
+static const struct cli_command show_command = {
+    .name = "show",
+    .operands = "MOUNT",
+    .summary = "Show one owner's usage and limits",
+    .notes = "Without an owner, shows whether quotas are on.",
+    .examples = "lunfs quota show /vm --user alice\n",
+    .options = {owner_options, cli_json_options},
+    .run = run_quota,
+    .id = TOOL_QUOTA_SHOW,
+};
+
+static const struct cli_option report_options[] = {
+    {.name = "users",
+     .help = "List the users (default: all kinds of owner)",
+     .id = ID_KIND + QUOTA_USER},
+    {.name = "groups", .help = "List the groups", .id = ID_KIND + QUOTA_GROUP},
+    {.name = "projects", .help = "List the projects", .id = ID_KIND + QUOTA_PROJECT},
+    {0},
+};
+
+static const struct cli_command report_command = {
+    .name = "report",
+    .operands = "MOUNT",
+    .summary = "Show the usage and limits of all owners",
+    .examples = "lunfs quota report /vm --projects\n",
+    .options = {report_options, cli_json_options},
+    .run = run_quota,
+    .id = TOOL_QUOTA_REPORT,
+};
+
+const struct cli_command tool_quota_command = {
+    .name = "quota",
+    .summary = "Manage quotas",
+    .notes = "Quotas limit the space and the number of files of users, groups and projects.",
+    .subcommands =
+        CLI_COMMANDS(&on_command, &off_command, &set_command, &show_command, &report_command),
+};

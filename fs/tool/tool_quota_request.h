@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The command line of `lunfs quota`, and the words of its table. Pure: names of owners are looked
-// up by whoever asks.
+// The command line of `lunfs quota`, and the words of its table. Names of owners are looked up by
+// the caller.
 #pragma once
 
 #include <stdbool.h>
@@ -8,6 +8,8 @@
 
 #include "fs/format/format_quota.h"
 
+struct cli_call;
+struct cli_table;
 struct text;
 
 enum tool_quota_action {
@@ -33,7 +35,7 @@ enum tool_quota_limit {
 struct tool_quota_request {
     enum tool_quota_action action;
     const char *mount;
-    bool is_help, json;
+    bool json;
     bool kinds[QUOTA_KIND_COUNT]; // of a report; none named: all are set
     enum quota_kind kind;         // of `owner`
     const char *owner;            // a name or a number; NULL: none was named
@@ -42,17 +44,14 @@ struct tool_quota_request {
         limits[TOOL_QUOTA_LIMIT_COUNT]; // bytes, inodes, seconds; 0: none, or the default grace
 };
 
-// `arguments` are those behind "quota". False with a sentence in `why` if they are none of ours.
-bool tool_quota_parse(int count, char **arguments, struct tool_quota_request *request,
-                      struct text *why);
+// Of tool_quota.c: carries out a request that has been checked. Returns the exit code.
+int tool_quota_run(const struct cli_call *call, const struct tool_quota_request *request);
 
 // The members of the control protocol: "user", "bytes_hard".
 const char *tool_quota_kind_word(enum quota_kind kind);
 const char *tool_quota_limit_word(enum tool_quota_limit limit);
 
-// A number of seconds with s, m, h, d or w behind it; none: seconds.
-bool tool_quota_parse_time(const char *string, uint64_t *seconds);
-// Its two largest units: "6d23h", "59m59s".
+// The two largest units of a duration: "6d23h", "59m59s".
 void tool_quota_time_to_text(uint64_t seconds, struct text *text);
 
 // A row of the table. Until when: wall clock in seconds; 0: the soft limit is not exceeded.
@@ -62,5 +61,6 @@ struct tool_quota_row {
     uint64_t bytes_soft, bytes_hard, bytes_until_s;
     uint64_t inodes_soft, inodes_hard, inodes_until_s;
 };
-void tool_quota_head_to_text(enum quota_kind kind, struct text *text);
-void tool_quota_row_to_text(const struct tool_quota_row *row, uint64_t now_s, struct text *text);
+void tool_quota_table_init(struct cli_table *table, enum quota_kind kind);
+void tool_quota_table_add(struct cli_table *table, const struct tool_quota_row *row,
+                          uint64_t now_s);

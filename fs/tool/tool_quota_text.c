@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
+#include "base/cli/table.h"
 #include "base/text.h"
 #include "fs/tool/tool_quota_request.h"
 
@@ -20,10 +21,12 @@ void tool_quota_time_to_text(uint64_t seconds, struct text *text)
                  units[first + 1].letter);
 }
 
-void tool_quota_head_to_text(enum quota_kind kind, struct text *text)
+void tool_quota_table_init(struct cli_table *table, enum quota_kind kind)
 {
-    text_add(text, "%-16s %10s %10s %10s %7s  %10s %10s %10s %7s", tool_quota_kind_word(kind),
-             "used", "soft", "hard", "grace", "files", "soft", "hard", "grace");
+    TEXT(titles, 128);
+    text_add(&titles, "%s\t>used\t>soft\t>hard\t>grace\t>files\t>soft\t>hard\t>grace",
+             tool_quota_kind_word(kind));
+    cli_table_init(table, titles.bytes);
 }
 
 // --- columns -------------------------------------------------------------------------------------
@@ -36,49 +39,47 @@ static void size_to_text(int64_t bytes, struct text *text)
     text_add_size(text, bytes < 0 ? 0 - (uint64_t)bytes : (uint64_t)bytes);
 }
 
-static void add_sizes(int64_t used, uint64_t soft, uint64_t hard, struct text *text)
+static void add_sizes(int64_t used, uint64_t soft, uint64_t hard, struct cli_table *table)
 {
     const uint64_t limits[] = {soft, hard};
     TEXT(column, 32);
     size_to_text(used, &column);
-    text_add(text, " %10s", column.bytes);
+    cli_table_add(table, "%s", column.bytes);
     for (int i = 0; i < 2; i++) {
-        TEXT(limit, 32);
         if (limits[i] == 0)
-            text_add(&limit, "none");
+            cli_table_add(table, "none");
         else
-            text_add_size(&limit, limits[i]);
-        text_add(text, " %10s", limit.bytes);
+            cli_table_add_size(table, limits[i]);
     }
 }
 
-static void add_counts(int64_t used, uint64_t soft, uint64_t hard, struct text *text)
+static void add_counts(int64_t used, uint64_t soft, uint64_t hard, struct cli_table *table)
 {
     const uint64_t limits[] = {soft, hard};
-    text_add(text, "  %10" PRId64, used);
+    cli_table_add(table, "%" PRId64, used);
     for (int i = 0; i < 2; i++) {
         if (limits[i] == 0)
-            text_add(text, " %10s", "none");
+            cli_table_add(table, "none");
         else
-            text_add(text, " %10" PRIu64, limits[i]);
+            cli_table_add(table, "%" PRIu64, limits[i]);
     }
 }
 
-static void add_grace(uint64_t until_s, uint64_t now_s, struct text *text)
+static void add_grace(uint64_t until_s, uint64_t now_s, struct cli_table *table)
 {
     TEXT(left, 32);
     if (until_s > now_s)
         tool_quota_time_to_text(until_s - now_s, &left);
     else
         text_add(&left, until_s != 0 ? "over" : "-");
-    text_add(text, " %7s", left.bytes);
+    cli_table_add(table, "%s", left.bytes);
 }
 
-void tool_quota_row_to_text(const struct tool_quota_row *row, uint64_t now_s, struct text *text)
+void tool_quota_table_add(struct cli_table *table, const struct tool_quota_row *row, uint64_t now_s)
 {
-    text_add(text, "%-16s", row->owner);
-    add_sizes(row->bytes, row->bytes_soft, row->bytes_hard, text);
-    add_grace(row->bytes_until_s, now_s, text);
-    add_counts(row->inodes, row->inodes_soft, row->inodes_hard, text);
-    add_grace(row->inodes_until_s, now_s, text);
+    cli_table_add(table, "%s", row->owner);
+    add_sizes(row->bytes, row->bytes_soft, row->bytes_hard, table);
+    add_grace(row->bytes_until_s, now_s, table);
+    add_counts(row->inodes, row->inodes_soft, row->inodes_hard, table);
+    add_grace(row->inodes_until_s, now_s, table);
 }

@@ -16,7 +16,7 @@
 
 enum { SILENCE_MS = 3000 };
 
-static int ask(const struct tool_target *target, bool is_forced)
+static int ask(const struct cli_call *call, const struct tool_target *target)
 {
     char path[sizeof(target->socket) + sizeof(SUPERVISOR_SOCKET_SUFFIX)], answer[600] = "";
     int stem = (int)(strlen(target->socket) - strlen(CONTROL_SOCKET_SUFFIX));
@@ -30,7 +30,7 @@ static int ask(const struct tool_target *target, bool is_forced)
             target->name);
     if (socket < 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, strerror(-socket));
-    const char *request = is_forced ? SUPERVISOR_REQUEST_FORCED : SUPERVISOR_REQUEST;
+    const char *request = cli_has(call, "force") ? SUPERVISOR_REQUEST_FORCED : SUPERVISOR_REQUEST;
     // A supervisor that is busy may have answered and closed already.
     send(socket, request, 1, MSG_NOSIGNAL);
     if (poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, SILENCE_MS) == 0)
@@ -44,18 +44,35 @@ static int ask(const struct tool_target *target, bool is_forced)
     answer[strcspn(answer, "\n")] = '\0';
     if (strcmp(answer, SUPERVISOR_RESTARTED) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: restart failed: %s", target->name, answer);
-    printf("%s: the daemon was restarted\n", target->name);
-    return TOOL_EXIT_OK;
+    return tool_report(call, tool_result_flag("restarted", true), "%s: the daemon was restarted",
+                       target->name);
 }
 
-int tool_restart(const struct tool_verb *verb, int argc, char **argv)
+static int run_restart(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
     if (!target.is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE, "%s is not mounted on this node", target.name);
-    return ask(&target, options.force);
+    return ask(call, &target);
 }
+
+static const struct cli_option restart_options[] = {
+    {.name = "force",
+     .help = "Restart even if open files may return EIO afterwards",
+     .details = "Without it, the restart is refused while I/O is suspended on any node, the "
+                "cluster waits or the volume is frozen, while a deleted file is open, or while "
+                "locks are held and a node of an earlier release is mounted."},
+    {0},
+};
+
+const struct cli_command tool_restart_command = {
+    .name = "restart",
+    .operands = "MOUNT",
+    .summary = "Replace the daemon with the installed one while VMs run",
+    .notes = "After an upgrade, run this on one node at a time.",
+    .examples = "lunfs restart /vm\n",
+    .options = {restart_options, cli_json_options},
+    .run = run_restart,
+};

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/block/block_device.h"
+#include "base/cli/value.h"
 #include "base/escape.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
@@ -19,13 +20,13 @@ enum {
     LOOK_EVERY_MS = 250,
     RATE_MIB_DEFAULT = 20,
     RATE_MIB_MAX = 1 << 20,
-    MIB_BLOCKS = (1 << 20) / BLOCK_BYTES,
+    MIB = 1 << 20,
 };
 
 struct scrubbing {
     struct tool_target target;
-    struct tool_options options;
-    uint64_t rate_mib;
+    bool is_json;
+    uint64_t bytes_per_s;
     struct stop_request stop;
     struct progress progress;
     char what[64];             // is looked at
@@ -38,7 +39,7 @@ static struct json_object *ask(struct scrubbing *scrubbing, const char *action)
     struct json_object *arguments = json_object_new_object();
     status_add_text(arguments, "action", action);
     status_add_number(arguments, "from", scrubbing->seen);
-    status_add_number(arguments, "blocks_per_second", scrubbing->rate_mib * MIB_BLOCKS);
+    status_add_number(arguments, "blocks_per_second", scrubbing->bytes_per_s / BLOCK_BYTES);
     struct json_object *answer = tool_target_ask(&scrubbing->target, "scrub", arguments);
     json_object_put(arguments);
     return answer;
@@ -52,7 +53,7 @@ static void show_lines(struct scrubbing *scrubbing, struct json_object *answer)
     for (unsigned i = 0; i < count; i++) {
         struct json_object *line = tool_element(answer, "lines", i);
         json_object_array_add(scrubbing->lines, json_object_get(line));
-        if (!scrubbing->options.json)
+        if (!scrubbing->is_json)
             escape_printf("%s\n", json_object_get_string(line));
     }
     scrubbing->seen += count;
@@ -138,7 +139,7 @@ static int end(struct scrubbing *scrubbing, struct json_object *answer)
     if (!is_whole)
         tool_fail(0, "%s: not all was looked at: %s", scrubbing->target.name,
                   tool_text(answer, "ended_by"));
-    if (scrubbing->options.json) {
+    if (scrubbing->is_json) {
         json_object_object_add(answer, "lines", json_object_get(scrubbing->lines));
         tool_print_json(json_object_get(answer));
     } else {
@@ -147,24 +148,30 @@ static int end(struct scrubbing *scrubbing, struct json_object *answer)
     return has_problems ? TOOL_EXIT_DAMAGED : is_whole ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
-static bool take_rate(const char *value, uint64_t *rate_mib)
+static bool take_rate(const struct cli_call *call, uint64_t *bytes_per_s)
 {
-    char *end;
-    *rate_mib = RATE_MIB_DEFAULT;
-    if (value == NULL)
-        return true;
-    *rate_mib = strtoul(value, &end, 10);
-    return value[0] >= '0' && value[0] <= '9' && *end == '\0' && *rate_mib <= RATE_MIB_MAX;
+    const struct value_rule rule = {.name = "--rate",
+                                    .example = "20M",
+                                    .bare_unit = MIB,
+                                    .min = BLOCK_BYTES,
+                                    .max = (uint64_t)RATE_MIB_MAX * MIB,
+                                    .allows_zero = true};
+    const char *rate = cli_value(call, "rate");
+    TEXT(why, VALUE_WHY_BYTES);
+    *bytes_per_s = (uint64_t)RATE_MIB_DEFAULT * MIB;
+    bool is_valid = rate == NULL || value_parse_rate(rate, &rule, bytes_per_s, &why);
+    if (!is_valid)
+        cli_refuse(call, "%s", why.bytes);
+    return is_valid;
 }
 
-int tool_scrub(const struct tool_verb *verb, int argc, char **argv)
+static int run_scrub(const struct cli_call *call)
 {
-    struct scrubbing scrubbing = {.what = ""};
-    int exit_code = tool_begin(verb, argc, argv, &scrubbing.options, &scrubbing.target);
-    if (exit_code >= 0)
-        return exit_code;
-    if (!take_rate(scrubbing.options.rate, &scrubbing.rate_mib))
-        return tool_usage(verb, false);
+    struct scrubbing scrubbing = {.is_json = cli_has(call, "json"), .what = ""};
+    if (!take_rate(call, &scrubbing.bytes_per_s))
+        return TOOL_EXIT_USAGE;
+    if (!tool_find(call->operands[0], &scrubbing.target))
+        return TOOL_EXIT_FAILURE;
     if (!scrubbing.target.is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE,
                          "%s is not mounted on this node: fsck.lunfs -n checks a volume that is "
@@ -174,8 +181,26 @@ int tool_scrub(const struct tool_verb *verb, int argc, char **argv)
     progress_init(&scrubbing.progress);
     scrubbing.lines = json_object_new_array();
     struct json_object *answer = watch(&scrubbing);
-    exit_code = answer != NULL ? end(&scrubbing, answer) : (int)TOOL_EXIT_FAILURE;
+    int exit_code = answer != NULL ? end(&scrubbing, answer) : (int)TOOL_EXIT_FAILURE;
     json_object_put(answer);
     json_object_put(scrubbing.lines);
     return exit_code;
 }
+
+static const struct cli_option scrub_options[] = {
+    {.name = "rate",
+     .value = "RATE",
+     .help = "Read at most this much per second, in MiB if it has no unit; 0 for no limit "
+             "(default: 20M)"},
+    {0},
+};
+
+const struct cli_command tool_scrub_command = {
+    .name = "scrub",
+    .operands = "MOUNT",
+    .summary = "Check all metadata of a mounted volume",
+    .examples = "lunfs scrub /vm\n"
+                "lunfs scrub /vm --rate 5M\n",
+    .options = {scrub_options, cli_json_options},
+    .run = run_scrub,
+};

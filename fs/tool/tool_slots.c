@@ -3,23 +3,14 @@
 // slots that there shall be, so that asking again does no harm.
 #include <json-c/json.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
+#include "base/cli/value.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
 #include "fs/tool/tool.h"
 
-static bool parse_count(const char *text, unsigned long *count)
-{
-    char *end;
-    *count = strtoul(text, &end, 10);
-    return text[0] >= '0' && text[0] <= '9' && *end == '\0' && *count > 0 &&
-           *count < FORMAT_SLOT_COUNT_MAX;
-}
-
-static int add(const struct tool_target *target, unsigned long count)
+static int add(const struct cli_call *call, const struct tool_target *target, uint64_t count)
 {
     struct json_object *info = tool_target_ask(target, "info", NULL);
     if (info == NULL)
@@ -31,28 +22,42 @@ static int add(const struct tool_target *target, unsigned long count)
     json_object_put(arguments);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    printf("%s has %llu node slots now\n", target->name, tool_number(result, "slot_count"));
+    unsigned long long total = tool_number(result, "slot_count");
     json_object_put(result);
-    return TOOL_EXIT_OK;
+    return tool_report(call, tool_result_number("slot_count", total), "%s has %llu node slots now",
+                       target->name, total);
 }
 
-int tool_slots(const struct tool_verb *verb, int argc, char **argv)
+static int run_slots(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
-    unsigned long count;
-    TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 3, 3, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    if (strcmp(options.arguments[0], "add") != 0 || !parse_count(options.arguments[1], &count))
-        return tool_usage(verb, false);
-    if (!tool_target_find(options.arguments[2], &target, &why))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    const struct value_rule rule = {
+        .name = "slot count", .example = "4", .min = 1, .max = FORMAT_SLOT_COUNT_MAX - 1};
+    uint64_t count;
+    TEXT(why, VALUE_WHY_BYTES);
+    if (!value_parse_number(call->operands[0], &rule, &count, &why))
+        return cli_refuse(call, "%s", why.bytes);
+    if (!tool_find(call->operands[1], &target))
+        return TOOL_EXIT_FAILURE;
     if (!target.is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE,
                          "%s is not mounted on this node: slots are added to a volume in use, by "
                          "one node (mount it with -o local if it has no cluster)",
                          target.name);
-    return add(&target, count);
+    return add(call, &target, count);
 }
+
+static const struct cli_command add_command = {
+    .name = "add",
+    .operands = "COUNT MOUNT",
+    .summary = "Let COUNT more nodes mount the volume at once",
+    .examples = "lunfs slots add 4 /vm\n",
+    .options = {cli_json_options},
+    .run = run_slots,
+};
+
+const struct cli_command tool_slots_command = {
+    .name = "slots",
+    .summary = "Manage a volume's node slots",
+    .subcommands = CLI_COMMANDS(&add_command),
+};

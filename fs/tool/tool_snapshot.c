@@ -27,7 +27,7 @@
 enum { CHOSEN_NAME_BYTES = 40 };
 
 struct snapshot {
-    const struct tool_options *options;
+    const struct cli_call *call;
     struct tool_directory directory; // that the snapshots are of
     struct tool_directory snapshots; // in it; not open if there is none
     const char *only;                // the file, if it is one
@@ -194,7 +194,7 @@ static bool create(struct snapshot *snapshot)
     const char *name = snapshot->name != NULL ? snapshot->name : chosen;
     if (!create_locked(snapshot, name))
         return false;
-    escape_printf("%s\n", name);
+    tool_report(snapshot->call, tool_result_text("name", name), "%s", name);
     return true;
 }
 
@@ -254,7 +254,7 @@ static bool revert(struct snapshot *snapshot)
         .snapshot = &named,
         .only = snapshot->only,
         .lock = snapshot->lock,
-        .is_forced = snapshot->options->force,
+        .is_forced = cli_has(snapshot->call, "force"),
         .why = snapshot->why,
     };
     return tool_clone_survey(&clone, &snapshot->locks) && tool_revert_run(&revert);
@@ -283,7 +283,7 @@ static void show(const struct snapshot *snapshot, const char *name, time_t made,
     char text[32];
     struct tm utc;
     strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&made, &utc));
-    if (!snapshot->options->json) {
+    if (!cli_has(snapshot->call, "json")) {
         escape_printf("%s  %s\n", text, name);
         return;
     }
@@ -327,7 +327,7 @@ static bool list(struct snapshot *snapshot)
     int count = show_all(snapshot, rows);
     bool is_good = count > 0 || (count == 0 && tool_clone_check_mount(directory, snapshot->why) &&
                                  check_source(snapshot));
-    if (is_good && snapshot->options->json)
+    if (is_good && cli_has(snapshot->call, "json"))
         return tool_print_json(rows) == TOOL_EXIT_OK;
     json_object_put(rows);
     return is_good;
@@ -335,16 +335,10 @@ static bool list(struct snapshot *snapshot)
 
 // --- the verb ------------------------------------------------------------------------------------
 
-static const struct {
-    const char *name;
-    bool (*run)(struct snapshot *snapshot);
-    bool needs_name, takes_name;
-} verbs[] = {
-    {"create", create, false, true},
-    {"list", list, false, false},
-    {"revert", revert, true, true},
-    {"delete", delete_one, true, true},
-};
+enum action { CREATE, LIST, REVERT, DELETE };
+
+static bool (*const actions[])(struct snapshot *snapshot) = {
+    [CREATE] = create, [LIST] = list, [REVERT] = revert, [DELETE] = delete_one};
 
 // A file is looked for in the directory that it stands in.
 static bool find_target(const char *target, struct tool_path_parts *parts,
@@ -362,10 +356,10 @@ static bool find_target(const char *target, struct tool_path_parts *parts,
 static int run_verb(struct snapshot *snapshot, bool (*run)(struct snapshot *snapshot))
 {
     struct tool_path_parts parts;
-    if (!tool_locks_init(&snapshot->locks, snapshot->options->timeout))
+    if (!tool_locks_init(&snapshot->locks, snapshot->call))
         return TOOL_EXIT_USAGE;
     descriptors_reserve(1); // raises the limit: each level of the tree takes descriptors
-    bool is_done = find_target(snapshot->options->arguments[1], &parts, snapshot) && run(snapshot);
+    bool is_done = find_target(snapshot->call->operands[0], &parts, snapshot) && run(snapshot);
     unlock(snapshot);
     tool_locks_deinit(&snapshot->locks);
     tool_tree_close(&snapshot->snapshots);
@@ -378,27 +372,73 @@ static bool is_name(const char *name)
     return name[0] != '\0' && name[0] != '.' && strchr(name, '/') == NULL && strlen(name) <= 200;
 }
 
-int tool_snapshot(const struct tool_verb *verb, int argc, char **argv)
+static int run_snapshot(const struct cli_call *call)
 {
-    struct tool_options options;
     TEXT(why, TOOL_TREE_WHY_BYTES);
     struct snapshot snapshot = {
-        .options = &options, .directory.fd = -1, .snapshots.fd = -1, .lock = -1, .why = &why};
-    int exit_code = tool_parse(verb, argc, argv, 2, 3, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    snapshot.name = options.argument_count == 3 ? options.arguments[2] : NULL;
+        .call = call, .directory.fd = -1, .snapshots.fd = -1, .lock = -1, .why = &why};
+    snapshot.name = call->operands[1];
     if (snapshot.name != NULL && !is_name(snapshot.name))
         return tool_fail(TOOL_EXIT_USAGE,
                          "%s: a name has no '/', does not begin with '.' and has at "
                          "most 200 bytes",
                          snapshot.name);
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
-        bool has_name = snapshot.name != NULL;
-        if (strcmp(verbs[i].name, options.arguments[0]) != 0 || has_name > verbs[i].takes_name ||
-            has_name < verbs[i].needs_name)
-            continue;
-        return run_verb(&snapshot, verbs[i].run);
-    }
-    return tool_usage(verb, false);
+    return run_verb(&snapshot, actions[call->command->id]);
 }
+
+static const struct cli_command create_command = {
+    .name = "create",
+    .operands = "DIRECTORY|FILE [NAME]",
+    .summary = "Create a snapshot and print its name",
+    .notes = "The default NAME is the current time.",
+    .examples = "lunfs snapshot create /vm/guest1 before-update\n",
+    .options = {tool_locks_options, cli_json_options},
+    .run = run_snapshot,
+    .id = CREATE,
+};
+
+static const struct cli_command list_command = {
+    .name = "list",
+    .operands = "DIRECTORY|FILE",
+    .summary = "List the snapshots",
+    .examples = "lunfs snapshot list /vm/guest1\n",
+    .options = {cli_json_options},
+    .run = run_snapshot,
+    .id = LIST,
+};
+
+static const struct cli_option revert_options[] = {
+    {.name = "force",
+     .help = "Revert even if that separates a differencing VHD or VHDX image from its parent, or "
+             "replaces another owner's file with one that a user may have added to the snapshot"},
+    {0},
+};
+
+static const struct cli_command revert_command = {
+    .name = "revert",
+    .operands = "DIRECTORY|FILE NAME",
+    .summary = "Replace the files with those of a snapshot",
+    .notes = "Shut the guest down first.",
+    .examples = "lunfs snapshot revert /vm/guest1 before-update\n",
+    .options = {revert_options, tool_locks_options},
+    .run = run_snapshot,
+    .id = REVERT,
+};
+
+static const struct cli_command delete_command = {
+    .name = "delete",
+    .operands = "DIRECTORY|FILE NAME",
+    .summary = "Delete a snapshot",
+    .examples = "lunfs snapshot delete /vm/guest1 before-update\n",
+    .options = {tool_locks_options},
+    .run = run_snapshot,
+    .id = DELETE,
+};
+
+const struct cli_command tool_snapshot_command = {
+    .name = "snapshot",
+    .summary = "Manage snapshots",
+    .notes = "A snapshot keeps the files of a directory, or one file, as they were at one point in "
+             "time.",
+    .subcommands = CLI_COMMANDS(&create_command, &list_command, &revert_command, &delete_command),
+};

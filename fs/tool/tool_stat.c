@@ -5,22 +5,32 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/cli/table.h"
+#include "base/cli/value.h"
 #include "base/escape.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"
 
+static void add_extent(struct cli_table *table, struct json_object *extent)
+{
+    bool is_unwritten = tool_flag(extent, "unwritten"), is_shared = tool_flag(extent, "shared");
+    cli_table_add(table, "%llu", tool_number(extent, "file_offset"));
+    cli_table_add(table, "%llu", tool_number(extent, "volume_offset"));
+    cli_table_add(table, "%llu", tool_number(extent, "length"));
+    cli_table_add(table, "%s%s%s", is_unwritten ? "unwritten" : "",
+                  is_unwritten && is_shared ? "  " : "", is_shared ? "shared" : "");
+}
+
 static void print_extents(struct json_object *result)
 {
     unsigned count = tool_count(result, "extents");
-    if (count > 0)
-        printf("%16s %16s %16s\n", "file offset", "LUN offset", "bytes");
-    for (unsigned i = 0; i < count; i++) {
-        struct json_object *extent = tool_element(result, "extents", i);
-        printf("%16llu %16llu %16llu%s%s\n", tool_number(extent, "file_offset"),
-               tool_number(extent, "volume_offset"), tool_number(extent, "length"),
-               tool_flag(extent, "unwritten") ? "  unwritten" : "",
-               tool_flag(extent, "shared") ? "  shared" : "");
+    if (count > 0) {
+        struct cli_table table;
+        cli_table_init(&table, ">file offset\t>LUN offset\t>bytes\t");
+        for (unsigned i = 0; i < count; i++)
+            add_extent(&table, tool_element(result, "extents", i));
+        cli_table_finish(&table, stdout);
     }
     if (tool_flag(result, "truncated"))
         printf("... and more: name an offset behind the file\n");
@@ -41,20 +51,16 @@ static void print_stat(const char *file, struct json_object *result)
     print_extents(result);
 }
 
-int tool_stat(const struct tool_verb *verb, int argc, char **argv)
+static int run_stat(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
     struct stat found;
     TEXT(why, 512);
-    int exit_code = tool_parse(verb, argc, argv, 1, 2, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    const char *file = options.arguments[0];
+    const char *file = call->operands[0];
     uint64_t from = 0;
-    if (options.argument_count == 2 && !text_parse_size(options.arguments[1], &from))
-        return tool_fail(TOOL_EXIT_USAGE, "%s: an offset is a number of bytes, or like 20G",
-                         options.arguments[1]);
+    const struct value_rule rule = {.name = "offset", .example = "20G"};
+    if (call->operand_count == 2 && !value_parse_size(call->operands[1], &rule, &from, &why))
+        return cli_refuse(call, "%s", why.bytes);
     if (!tool_target_of_file(file, &target, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     if (lstat(file, &found) != 0)
@@ -66,9 +72,20 @@ int tool_stat(const struct tool_verb *verb, int argc, char **argv)
     json_object_put(arguments);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    if (options.json)
+    if (cli_has(call, "json"))
         return tool_print_json(result);
     print_stat(file, result);
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
+
+const struct cli_command tool_stat_command = {
+    .name = "stat",
+    .operands = "FILE [OFFSET]",
+    .summary = "Show a file's inode and its extents on the LUN",
+    .notes = "Lists at most 20000 extents, starting at OFFSET.",
+    .examples = "lunfs stat /vm/guest1.img\n"
+                "lunfs stat /vm/guest1.img 20G\n",
+    .options = {cli_json_options},
+    .run = run_stat,
+};

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -18,16 +19,26 @@
 
 enum { TIMEOUT_S_DEFAULT = 600, TIMEOUT_S_MAX = 1000000 };
 
-bool tool_locks_init(struct tool_locks *locks, const char *timeout)
+const struct cli_option tool_locks_options[] = {
+    {.name = "timeout",
+     .value = "DURATION",
+     .help =
+         "Maximum wait for another clone or snapshot command on the same tree (default: 600 s)"},
+    {0},
+};
+
+bool tool_locks_init(struct tool_locks *locks, const struct cli_call *call)
 {
-    char *end = NULL;
-    unsigned long seconds = timeout != NULL ? strtoul(timeout, &end, 10) : TIMEOUT_S_DEFAULT;
-    *locks = (struct tool_locks){.timeout_s = (unsigned)seconds};
-    if (timeout == NULL || (end != timeout && *end == '\0' && seconds <= TIMEOUT_S_MAX))
-        return true;
-    tool_fail(TOOL_EXIT_USAGE, "invalid --timeout '%s': give 0 to %d seconds", timeout,
-              TIMEOUT_S_MAX);
-    return false;
+    const struct value_rule rule = {
+        .name = "--timeout", .max = UINT64_C(1000) * TIMEOUT_S_MAX, .step = 1000};
+    const char *timeout = cli_value(call, "timeout");
+    uint64_t ms = UINT64_C(1000) * TIMEOUT_S_DEFAULT;
+    TEXT(why, VALUE_WHY_BYTES);
+    bool is_valid = timeout == NULL || value_parse_duration(timeout, &rule, &ms, &why);
+    *locks = (struct tool_locks){.timeout_s = (unsigned)(ms / 1000)};
+    if (!is_valid)
+        cli_refuse(call, "%s", why.bytes);
+    return is_valid;
 }
 
 void tool_locks_deinit(struct tool_locks *locks)

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/cli/cli.h"
 #include "fs/tool/tool_tree.h"
 
 #define TOOL_SNAPSHOTS     ".snapshots"
@@ -24,8 +25,11 @@ struct tool_locks {
     size_t shared_count;
 };
 
-// `timeout` is the value of --timeout, or NULL. False if it is invalid, which has been printed.
-bool tool_locks_init(struct tool_locks *locks, const char *timeout);
+// The set that holds --timeout.
+extern const struct cli_option tool_locks_options[];
+
+// False if the call's --timeout is invalid, which has been printed.
+bool tool_locks_init(struct tool_locks *locks, const struct cli_call *call);
 // Releases the shared locks.
 void tool_locks_deinit(struct tool_locks *locks);
 

@@ -50,25 +50,36 @@ static struct json_object *watch(const struct tool_target *target)
     return answer;
 }
 
-int tool_trim(const struct tool_verb *verb, int argc, char **argv)
+static int run_trim(const struct cli_call *call)
 {
-    struct tool_options options;
     struct tool_target target;
     TEXT(size, 32);
-    int exit_code = tool_begin(verb, argc, argv, &options, &target);
-    if (exit_code >= 0)
-        return exit_code;
+    if (!tool_find(call->operands[0], &target))
+        return TOOL_EXIT_FAILURE;
     if (!target.is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE, "%s is not mounted on this node", target.name);
     struct json_object *answer = watch(&target);
     if (answer == NULL)
         return TOOL_EXIT_FAILURE;
     text_add_size(&size, tool_number(answer, "bytes"));
-    exit_code = tool_text(answer, "ended_by")[0] == '\0' ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    int exit_code = tool_text(answer, "ended_by")[0] == '\0' ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
     if (exit_code != TOOL_EXIT_OK)
         tool_fail(0, "%s: not all free space was given back: %s", target.name,
                   tool_text(answer, "ended_by"));
-    printf("%s: %s of free space were given back to the LUN\n", target.name, size.bytes);
+    struct json_object *result = tool_result_number("trimmed_bytes", tool_number(answer, "bytes"));
+    status_add_flag(result, "complete", exit_code == TOOL_EXIT_OK);
+    tool_report(call, result, "%s: %s of free space were given back to the LUN", target.name,
+                size.bytes);
     json_object_put(answer);
     return exit_code;
 }
+
+const struct cli_command tool_trim_command = {
+    .name = "trim",
+    .operands = "MOUNT",
+    .summary = "Discard all free space on a thin LUN",
+    .notes = "Space that is freed later is discarded automatically. Ctrl-C stops it.",
+    .examples = "lunfs trim /vm\n",
+    .options = {cli_json_options},
+    .run = run_trim,
+};

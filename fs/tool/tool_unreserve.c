@@ -104,14 +104,10 @@ static int clear(int descriptor)
     return result == 0 && left.type != RESERVATION_TYPE_NONE ? -EBUSY : result;
 }
 
-int tool_unreserve(const struct tool_verb *verb, int argc, char **argv)
+static int run_unreserve(const struct cli_call *call)
 {
-    struct tool_options options;
     char path[PATH_MAX];
-    int exit_code = tool_parse(verb, argc, argv, 1, 1, &options);
-    if (exit_code >= 0)
-        return exit_code;
-    if (!tool_target_device(options.arguments[0], path))
+    if (!tool_target_device(call->operands[0], path))
         return TOOL_EXIT_FAILURE;
     CLEANUP_CLOSE int descriptor = open(path, O_RDONLY | O_CLOEXEC);
     if (descriptor < 0)
@@ -119,10 +115,10 @@ int tool_unreserve(const struct tool_verb *verb, int argc, char **argv)
     if (!reservation_device_is_lun(descriptor))
         return tool_fail(TOOL_EXIT_FAILURE, "%s: a file or a part of a LUN has no reservation",
                          path);
-    exit_code = check_unused(path, descriptor);
+    int exit_code = check_unused(path, descriptor);
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;
-    if (!options.yes && !is_sure(path))
+    if (!cli_has(call, "yes") && !is_sure(path))
         return tool_fail(TOOL_EXIT_FAILURE, "not done");
     int result = clear(descriptor);
     if (result == -EBADE)
@@ -137,6 +133,21 @@ int tool_unreserve(const struct tool_verb *verb, int argc, char **argv)
     if (result != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: no persistent reservations: %s", path,
                          error_text(result));
-    printf("%s is not reserved any more\n", path);
-    return TOOL_EXIT_OK;
+    return tool_report(call, tool_result_flag("reserved", false), "%s is not reserved any more",
+                       path);
 }
+
+static const struct cli_option unreserve_options[] = {
+    {.name = "yes", .help = "Do not ask for the device's name as confirmation"},
+    {0},
+};
+
+const struct cli_command tool_unreserve_command = {
+    .name = "unreserve",
+    .operands = "DEVICE",
+    .summary = "Clear the persistent reservation and all keys of a LUN",
+    .notes = "Run this before a host outside the cluster formats, checks or mounts the LUN.",
+    .examples = "lunfs unreserve /dev/mapper/lun0\n",
+    .options = {unreserve_options, cli_json_options},
+    .run = run_unreserve,
+};

@@ -3,7 +3,6 @@
 // stands in blocks is the format_id, which never changes (rule 7), so this writes the superblock
 // alone.
 #include <stdio.h>
-#include <string.h>
 
 #include "base/error.h"
 #include "base/runtime/environment.h"
@@ -21,38 +20,44 @@ static int set_uuid(struct tool_change *change, struct geometry *geometry, struc
     return 0;
 }
 
-static int print(const struct geometry *geometry)
+static int print(const struct cli_call *call, const struct geometry *geometry)
 {
     TEXT(uuid, 40);
     text_add_uuid(&uuid, geometry->uuid);
-    puts(uuid.bytes);
-    return TOOL_EXIT_OK;
+    return tool_report(call, tool_result_text("uuid", uuid.bytes), "%s", uuid.bytes);
 }
 
 // By its device alone: a name would mean the original as well as the copy.
-int tool_uuid(const struct tool_verb *verb, int argc, char **argv)
+static int run_uuid(const struct cli_call *call)
 {
     struct geometry geometry;
     struct tool_change change = {.run = set_uuid};
-    const char *device = NULL;
-    bool is_new = false;
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
-            return tool_usage(verb, true);
-        if (strcmp(argv[i], "--new") == 0)
-            is_new = true;
-        else if (argv[i][0] == '-' || device != NULL)
-            return tool_usage(verb, false);
-        else
-            device = argv[i];
-    }
-    if (device == NULL)
-        return tool_usage(verb, false);
-    if (is_new) {
+    const char *device = call->operands[0];
+    if (cli_has(call, "new")) {
         int exit_code = tool_change_device(device, &change, &geometry);
-        return exit_code == TOOL_EXIT_OK ? print(&geometry) : exit_code;
+        return exit_code == TOOL_EXIT_OK ? print(call, &geometry) : exit_code;
     }
     int result = volume_probe(device, &geometry);
-    return result == 0 ? print(&geometry)
+    return result == 0 ? print(call, &geometry)
                        : tool_fail(TOOL_EXIT_FAILURE, "%s: %s", device, error_text(result));
 }
+
+static const struct cli_option uuid_options[] = {
+    {.name = "new",
+     .help = "Give the volume a new random UUID and print it",
+     .details =
+         "Use this for a snapshot or copy of a volume that this host or any other of the cluster "
+         "is to mount beside its original; until then that mount is refused. Nothing else in the "
+         "volume changes. Never use it on one path to a LUN that other nodes reach by another."},
+    {0},
+};
+
+const struct cli_command tool_uuid_command = {
+    .name = "uuid",
+    .operands = "DEVICE",
+    .summary = "Show or change the UUID of a volume",
+    .examples = "lunfs uuid /dev/mapper/lun0\n"
+                "lunfs uuid --new /dev/mapper/lun0-snapshot\n",
+    .options = {uuid_options, cli_json_options},
+    .run = run_uuid,
+};

@@ -4,27 +4,48 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
 
+#include "base/cli/table.h"
 #include "base/text.h"
+#include "fs/tool/tool.h"
 #include "fs/tool/tool_quota_request.h"
 
-enum { WORDS_MAX = 16, WHY_BYTES = 256 };
+enum { WORDS_MAX = 24, WHY_BYTES = 1024 };
 
-// Takes a line apart at its blanks.
+static const struct cli_program program = {
+    .root = {.name = "lunfs", .subcommands = CLI_COMMANDS(&tool_quota_command)},
+    .usage_exit_code = TOOL_EXIT_USAGE,
+};
+
+static struct tool_quota_request last_request;
+
+int tool_quota_run(const struct cli_call *call, const struct tool_quota_request *request)
+{
+    (void)call;
+    last_request = *request;
+    return TOOL_EXIT_OK;
+}
+
+// Takes a line apart at its blanks. `why` receives the standard error.
 static bool parse(const char *line, struct tool_quota_request *request, char why[WHY_BYTES])
 {
     static char words[512];
     char *arguments[WORDS_MAX], *rest = words;
     int count = 0;
-    struct text text;
-    text_init(&text, why, WHY_BYTES);
-    text_copy(words, sizeof(words), line);
+    FILE *real_error = stderr;
+    snprintf(words, sizeof(words), "lunfs quota %s", line);
     for (char *word; (word = strtok_r(rest, " ", &rest)) != NULL;)
         arguments[count++] = word;
-    return tool_quota_parse(count, arguments, request, &text);
+    stderr = fmemopen(why, WHY_BYTES, "w");
+    int exit_code = cli_main(&program, count, arguments);
+    fclose(stderr);
+    stderr = real_error;
+    *request = last_request;
+    return exit_code == TOOL_EXIT_OK;
 }
 
 static void test_report_takes_kinds(void **state)
@@ -60,6 +81,11 @@ static void test_set_takes_all_limits(void **state)
     }
     assert_true(parse("set /vm --user alice --soft 1", &request, why));
     assert_true(request.is_given[TOOL_QUOTA_SOFT] && !request.is_given[TOOL_QUOTA_HARD]);
+    assert_true(
+        parse("set /vm --user=7 --hard=1.5tb --grace 2w --inodes-grace 1h30m", &request, why));
+    assert_int_equal(request.limits[TOOL_QUOTA_HARD], UINT64_C(1536) << 30);
+    assert_int_equal(request.limits[TOOL_QUOTA_GRACE], 14 * 86400);
+    assert_int_equal(request.limits[TOOL_QUOTA_INODES_GRACE], 5400);
 }
 
 static void test_others(void **state)
@@ -72,7 +98,6 @@ static void test_others(void **state)
     assert_true(parse("show /vm", &request, why) && request.owner == NULL);
     assert_true(parse("show /vm --group kvm", &request, why));
     assert_int_equal(request.kind, QUOTA_GROUP);
-    assert_true(parse("set --help", &request, why) && request.is_help);
 }
 
 static void test_what_is_wrong_is_named(void **state)
@@ -80,29 +105,31 @@ static void test_what_is_wrong_is_named(void **state)
     static const struct {
         const char *line, *names;
     } lines[] = {
-        {"", "report, show, set, on and off"},
-        {"repot /vm", "report, show, set, on and off"},
-        {"report", "mount is missing"},
+        {"", "usage: lunfs quota SUBCOMMAND"},
+        {"repot /vm", "did you mean 'report'"},
+        {"report", "missing operand MOUNT"},
         {"on /vm /vm2", "'/vm2'"},
         {"on /vm --force", "--force"},
-        {"on /vm --json", "--json"},
-        {"show /vm --hard 5G", "limits go with set"},
+        {"set /vm --json", "--json"},
+        {"show /vm --hard 5G", "unknown option '--hard'"},
         {"show /vm --users", "--users"},
-        {"report /vm --user alice", "show and set"},
+        {"report /vm --user alice", "unknown option '--user'"},
         {"set /vm --hard 5G", "needs --user"},
         {"set /vm --user alice", "needs a limit"},
-        {"set /vm --user", "--user needs"},
+        {"set /vm --user", "'--user' needs a value"},
         {"set /vm --user alice --group kvm --hard 5G", "--group"},
-        {"set /vm --user alice --hard", "--hard needs a size"},
+        {"set /vm --user alice --hard", "'--hard' needs a value"},
         {"set /vm --user alice --hard 5X", "'5X'"},
         {"set /vm --user alice --hard -5", "'-5'"},
-        {"set /vm --user alice --hard 99999999999999999999", "--hard needs"},
+        {"set /vm --user alice --hard 99999999999999999999", "invalid --hard"},
         {"set /vm --user alice --inodes-hard 1.5", "'1.5'"},
         {"set /vm --user alice --inodes-hard 9G", "'9G'"},
-        {"set /vm --user alice --inodes-hard 9223372036854775807", "number of files"},
-        {"set /vm --user alice --grace none", "--grace needs a time"},
-        {"set /vm --user alice --grace 4294967296", "--grace needs a time"},
-        {"set /vm --user alice --grace 99999999w", "--grace needs a time"},
+        {"set /vm --user alice --inodes-hard 9223372036854775807", "invalid --inodes-hard"},
+        {"set /vm --user alice --grace none", "invalid --grace"},
+        {"set /vm --user alice --grace 4294967296", "invalid --grace"},
+        {"set /vm --user alice --grace 99999999w", "invalid --grace"},
+        {"set /vm --user alice --grace 500ms", "invalid --grace"},
+        {"set /vm --user= --hard 5G", "--user needs"},
         {"set /vm --user alice --hard 5G --soft 6G", "soft limit lies above"},
         {"set /vm --user alice --inodes-hard 5 --inodes-soft 6", "soft limit lies above"},
     };
@@ -128,17 +155,12 @@ static void test_times(void **state)
                  {3600, "1h0m"},
                  {7 * 86400, "7d0h"},
                  {86400 * 6 + 86399, "6d23h"}};
-    uint64_t seconds;
     (void)state;
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
         TEXT(text, 32);
         tool_quota_time_to_text(times[i].seconds, &text);
         assert_string_equal(text.bytes, times[i].text);
     }
-    assert_true(tool_quota_parse_time("2w", &seconds) && seconds == 14 * 86400);
-    assert_true(tool_quota_parse_time("0", &seconds) && seconds == 0);
-    assert_false(tool_quota_parse_time("", &seconds) || tool_quota_parse_time("h", &seconds) ||
-                 tool_quota_parse_time("1h30m", &seconds) || tool_quota_parse_time("1y", &seconds));
 }
 
 static void test_table(void **state)
@@ -153,15 +175,17 @@ static void test_table(void **state)
         .inodes_soft = 10,
         .inodes_until_s = 900,
     };
-    TEXT(head, 256);
-    TEXT(line, 256);
+    struct cli_table table;
+    char printed[256] = "";
+    FILE *out = fmemopen(printed, sizeof(printed), "w");
     (void)state;
-    tool_quota_head_to_text(QUOTA_USER, &head);
-    tool_quota_row_to_text(&row, 1000, &line);
-    assert_string_equal(head.bytes, "user                   used       soft       hard   grace  "
-                                    "     files       soft       hard   grace");
-    assert_string_equal(line.bytes, "alice              5.00 MiB   4.00 MiB   10.0 MiB    1h0m  "
-                                    "        12         10       none    over");
+    tool_quota_table_init(&table, QUOTA_USER);
+    tool_quota_table_add(&table, &row, 1000);
+    cli_table_finish(&table, out);
+    fclose(out);
+    assert_string_equal(printed,
+                        "user       used      soft      hard  grace  files  soft  hard  grace\n"
+                        "alice  5.00 MiB  4.00 MiB  10.0 MiB   1h0m     12    10  none   over\n");
 }
 
 int main(void)

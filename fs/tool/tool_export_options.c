@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/tool/tool_export_options.h"
+
+#include <grp.h>
+#include <json-c/json.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/cli/value.h"
+#include "base/text.h"
+
+enum {
+    ID_NONE, // it becomes no member here
+    ID_SOCKET,
+    ID_OWNER,
+    ID_MODE,
+    ID_FORMAT,
+    ID_READ_ONLY,
+    ID_QUEUES,
+    ID_SERIAL,
+    ID_FORCE,
+    ID_IOPS,
+    ID_BANDWIDTH,
+    ID_BURST_MS,
+    ID_NO_SPACE,
+    ID_GENERATION,
+    ID_TICKET,
+    ID_WHILE_LOCKED,
+    ID_CHANGES,
+};
+
+const struct cli_option tool_export_device_options[] = {
+    {.name = "device", .value = "DEVICE", .help = "The disk is this block device, not a file"},
+    {0},
+};
+
+const struct cli_option tool_export_create_options[] = {
+    {.name = "socket",
+     .value = "PATH",
+     .help = "Path of the socket (default: chosen by the daemon)",
+     .id = ID_SOCKET},
+    {.name = "owner",
+     .value = "USER[:GROUP]",
+     .help = "Owner and group of the socket (default: root)",
+     .details = "A user name without a group selects that user's login group. Owner and mode are "
+                "kept when the daemon restarts.",
+     .id = ID_OWNER},
+    {.name = "mode", .value = "OCTAL", .help = "Mode of the socket (default: 0600)", .id = ID_MODE},
+    {.name = "format",
+     .value = "auto|raw|vhd|vhdx",
+     .help = "Format of the file (default: auto, by its name)",
+     .details = "With auto, a name that ends in .vhd or .vhdx means an image, and any other a raw "
+                "disk. The content of the file never decides.",
+     .id = ID_FORMAT},
+    {.name = "read-only", .help = "Refuse writes from the guest", .id = ID_READ_ONLY},
+    {.name = "queues",
+     .value = "N",
+     .help = "Maximum number of queues, up to 64 (default: 16)",
+     .details = "The disk has as many as the hypervisor asks for.",
+     .id = ID_QUEUES},
+    {.name = "serial",
+     .value = "TEXT",
+     .help = "Serial number that the guest sees, up to 20 bytes",
+     .id = ID_SERIAL},
+    {.name = "force",
+     .help = "Take the disk over from a node that no longer serves it",
+     .details = "Make sure that the VM on that node is off.",
+     .id = ID_FORCE},
+    {.name = "iops", .value = "N", .help = "Limit of requests per second", .id = ID_IOPS},
+    {.name = "bandwidth", .value = "RATE", .help = "Limit of bytes per second", .id = ID_BANDWIDTH},
+    {.name = "burst-ms",
+     .value = "DURATION",
+     .help = "How much unused time the limits carry over, in milliseconds if it has no unit "
+             "(default: 1000)",
+     .id = ID_BURST_MS},
+    {.name = "no-space",
+     .value = "wait|fail",
+     .help = "What a write does when the volume or a quota has no space (default: wait)",
+     .details = "With fail, the guest gets an error.",
+     .id = ID_NO_SPACE},
+    {.name = "generation",
+     .value = "N",
+     .help = "Take the disk that was offered with this generation",
+     .id = ID_GENERATION},
+    {.name = "ticket",
+     .value = "N",
+     .help = "Number that lets the same caller repeat a request with --generation",
+     .id = ID_TICKET},
+    {.name = "while-locked",
+     .value = "PATH",
+     .help = "Delete the export when it is not in use and no process holds the flock of this "
+             "absolute path",
+     .id = ID_WHILE_LOCKED},
+    {.name = "foreign",
+     .value = "DISK",
+     .help = "Serve this file or device on other storage; FILE only records the disk ownership",
+     .details = "Needs --changes. This is for lunvm move-storage."},
+    {.name = "changes",
+     .value = "FILE",
+     .help = "Record the writes to the --foreign disk in this file",
+     .id = ID_CHANGES},
+    {0},
+};
+
+const struct cli_option tool_export_resize_options[] = {
+    {.name = "size", .value = "SIZE", .help = "New size, or +SIZE to add that much (required)"},
+    {0},
+};
+
+// The hidden --read-only makes read access to the file sufficient, as it is for `export create`.
+const struct cli_option tool_export_delete_options[] = {
+    {.name = "socket",
+     .value = "PATH",
+     .help = "Select the export by its socket, for a file that was removed",
+     .id = ID_SOCKET},
+    {.name = "read-only", .id = ID_READ_ONLY, .is_hidden = true},
+    {0},
+};
+
+const struct cli_option tool_export_offer_options[] = {
+    {.name = "generation",
+     .value = "N",
+     .help = "The export's current generation, from export list --json (required)",
+     .id = ID_GENERATION},
+    {.name = "read-only", .id = ID_READ_ONLY, .is_hidden = true},
+    {0},
+};
+
+enum kind { KIND_FLAG, KIND_TEXT, KIND_COUNT, KIND_RATE, KIND_MS };
+
+static const struct {
+    const char *name;
+    enum kind kind;
+} members[] = {
+    [ID_SOCKET] = {"socket", KIND_TEXT},
+    [ID_FORMAT] = {"format", KIND_TEXT},
+    [ID_READ_ONLY] = {"read_only", KIND_FLAG},
+    [ID_QUEUES] = {"queues", KIND_COUNT},
+    [ID_SERIAL] = {"serial", KIND_TEXT},
+    [ID_FORCE] = {"force", KIND_FLAG},
+    [ID_IOPS] = {"requests_per_s", KIND_COUNT},
+    [ID_BANDWIDTH] = {"bytes_per_s", KIND_RATE},
+    [ID_BURST_MS] = {"burst_ms", KIND_MS},
+    [ID_NO_SPACE] = {"no_space", KIND_TEXT},
+    [ID_GENERATION] = {"generation", KIND_COUNT},
+    [ID_TICKET] = {"ticket", KIND_COUNT},
+    [ID_WHILE_LOCKED] = {"while_locked", KIND_TEXT},
+    [ID_CHANGES] = {"changes", KIND_TEXT},
+};
+
+static bool parse_number(const char *text, int base, uint64_t most, uint64_t *number)
+{
+    char *end;
+    *number = strtoull(text, &end, base);
+    return *text >= '0' && *text <= '9' && *end == '\0' && *number <= most;
+}
+
+// USER, USER:GROUP or :GROUP, by name or number. A user's name alone brings the login group.
+static bool take_owner(const struct cli_call *call, struct json_object *arguments,
+                       const char *value)
+{
+    CLEANUP_FREE char *user_name = strndup(value, strcspn(value, ":"));
+    const char *group_name = strchr(value, ':') != NULL ? strchr(value, ':') + 1 : NULL;
+    const struct passwd *user = user_name != NULL ? getpwnam(user_name) : NULL;
+    uint64_t owner = user != NULL ? user->pw_uid : 0, group = user != NULL ? user->pw_gid : 0;
+    if (user == NULL && *value != ':' &&
+        (user_name == NULL || !parse_number(user_name, 10, UINT32_MAX - 1, &owner))) {
+        cli_refuse(call, "--owner %s: no such user", value);
+        return false;
+    }
+    const struct group *named = group_name != NULL ? getgrnam(group_name) : NULL;
+    if (named == NULL && group_name != NULL &&
+        !parse_number(group_name, 10, UINT32_MAX - 1, &group)) {
+        cli_refuse(call, "--owner %s: no such group", value);
+        return false;
+    }
+    cli_json_add_number(arguments, "socket_owner", owner);
+    cli_json_add_number(arguments, "socket_group", named != NULL ? named->gr_gid : group);
+    return true;
+}
+
+static bool take_mode(const struct cli_call *call, struct json_object *arguments, const char *value)
+{
+    uint64_t mode;
+    bool is_valid = parse_number(value, 8, 0777, &mode);
+    if (is_valid)
+        cli_json_add_number(arguments, "socket_mode", mode);
+    else
+        cli_refuse(call, "invalid --mode '%s' (example: 0660)", value);
+    return is_valid;
+}
+
+// A count may have a binary suffix, as in --iops 5K.
+static bool parse_quantity(const struct cli_given *given, uint64_t *number, struct text *why)
+{
+    enum kind kind = members[given->option->id].kind;
+    TEXT(name, CLI_NAME_BYTES_MAX);
+    text_add(&name, "--%s", given->option->name);
+    const struct value_rule rule = {.name = name.bytes, .bare_unit = 1};
+    if (kind == KIND_RATE)
+        return value_parse_rate(given->value, &rule, number, why);
+    bool is_valid = kind == KIND_MS ? value_parse_duration(given->value, &rule, number, why)
+                                    : value_parse_number(given->value, &rule, number, why);
+    return is_valid || text_parse_size(given->value, number);
+}
+
+static bool take_member(const struct cli_call *call, struct json_object *arguments,
+                        const struct cli_given *given)
+{
+    const char *member = members[given->option->id].name;
+    enum kind kind = members[given->option->id].kind;
+    uint64_t number;
+    TEXT(why, VALUE_WHY_BYTES);
+    if (kind == KIND_FLAG) {
+        cli_json_add_flag(arguments, member, true);
+    } else if (kind == KIND_TEXT) {
+        cli_json_add_text(arguments, member, given->value);
+    } else if (parse_quantity(given, &number, &why)) {
+        cli_json_add_number(arguments, member, number);
+    } else {
+        cli_refuse(call, "%s", why.bytes);
+        return false;
+    }
+    return true;
+}
+
+static bool take_option(const struct cli_call *call, struct json_object *arguments,
+                        const struct cli_given *given)
+{
+    int id = given->option->id;
+    if (id == ID_NONE || id == CLI_ID_JSON)
+        return true;
+    if (id == ID_OWNER)
+        return take_owner(call, arguments, given->value);
+    if (id == ID_MODE)
+        return take_mode(call, arguments, given->value);
+    if (id == ID_NO_SPACE && strcmp(given->value, "wait") != 0 &&
+        strcmp(given->value, "fail") != 0) {
+        cli_refuse(call, "invalid --no-space '%s': use wait or fail", given->value);
+        return false;
+    }
+    return take_member(call, arguments, given);
+}
+
+struct json_object *tool_export_arguments(const struct cli_call *call)
+{
+    if (cli_has(call, "foreign") != cli_has(call, "changes")) {
+        cli_refuse(call, "--foreign and --changes must be used together");
+        return NULL;
+    }
+    struct json_object *arguments = json_object_new_object();
+    for (int i = 0; i < call->given_count; i++) {
+        if (!take_option(call, arguments, &call->given[i])) {
+            json_object_put(arguments);
+            return NULL;
+        }
+    }
+    return arguments;
+}

@@ -29,9 +29,14 @@ enum {
     MACHINE_SLOTS_END = MACHINE_CARD_SLOT + MACHINE_CARDS_MAX,
 };
 
+#define MACHINE_MEMORY_BYTES_MIN  (UINT64_C(64) << 20)
+#define MACHINE_MEMORY_BYTES_MAX  (UINT64_C(1) << 40)
+#define MACHINE_MEMORY_BYTES_STEP (UINT64_C(2) << 20)
+
 static inline bool machine_can_have_memory(uint64_t bytes)
 {
-    return bytes >= UINT64_C(64) << 20 && bytes <= UINT64_C(1) << 40 && bytes % (2 << 20) == 0;
+    return bytes >= MACHINE_MEMORY_BYTES_MIN && bytes <= MACHINE_MEMORY_BYTES_MAX &&
+           bytes % MACHINE_MEMORY_BYTES_STEP == 0;
 }
 
 // Where disks and cards stand, in their order.

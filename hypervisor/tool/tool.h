@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "hypervisor/tool/tool_options.h"
 #include "hypervisor/vm/vm.h"
 
 enum {
@@ -16,44 +17,11 @@ enum {
 struct json_object;
 struct text;
 
-struct tool_verb {
-    const char *name;
-    const char *arguments; // as tool_arguments.c knows them
-    const char *summary;
-    const char *letters; // of the options that it takes (tool_options.c)
-    const char *help;    // these options and examples, a line each
-    int (*run)(const struct tool_verb *verb, int argc, char **argv);
-};
-
-struct tool_options {
-    struct machine_options machine; // but for its disks
-    const char *disks[MACHINE_DISKS_MAX];
-    unsigned disk_count;
-    int on_disk_loss;                                // enum vm_loss
-    uint64_t downtime_ms, bytes_per_s, stream_count; // 0: not said
-    struct vm_memory memory;
-    uint64_t pool_bytes;
-    const char *if_busy, *since, *format, *image;
-    const char *from, *allowed; // of imported images: their format; where they may name files
-    bool resets, is_forced, json, has_rates;
-    const char *target, *second, *third; // the arguments that are no options; NULL: there is none
-    char directories[2][PATH_MAX];       // of machines that these name
-    char given[32];                      // letters of the options that were given
-};
-
-// -1: go on. Else the exit status: all has been said.
-int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options);
-// tool_arguments.c, for tool_parse: the `count` arguments that are no options. 0; TOOL_EXIT_USAGE
-// with nothing said; TOOL_EXIT_FAILURE: a name stands for no machine.
-int tool_take_arguments(const struct tool_verb *verb, int count, char **arguments,
-                        struct tool_options *options);
-bool tool_is_given(const struct tool_options *options, int letter);
-// 0, or TOOL_EXIT_USAGE: there is nothing that the machine could start.
-int tool_check_start(const struct tool_options *options);
-
 // tool_outcome.c. A sentence each, on standard error or output.
 void tool_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
-int tool_refuse(const char *value, const char *what); // TOOL_EXIT_USAGE
+// Returns TOOL_EXIT_USAGE.
+int tool_refuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
+// Returns TOOL_EXIT_FAILURE.
 int tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 // --json of a verb that has nothing else to show: the sentences are kept, and printed with the exit
@@ -66,7 +34,7 @@ bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
 
 // For verbs whose first argument is a machine: `work` gets it loaded, and returns the
 // exit status.
-int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
+int tool_on_vm(const struct cli_call *call,
                int (*work)(struct vm *vm, const struct tool_options *options));
 
 // What its keeper answers, on whichever node; the caller's, or NULL.
@@ -95,38 +63,12 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
 // Bytes of its memory that the guest writes to in a second; 0 also if nobody tells.
 uint64_t tool_measure(const struct vm *vm);
 
-int tool_run(const struct tool_verb *verb, int argc, char **argv);
-int tool_create(const struct tool_verb *verb, int argc, char **argv);
-int tool_import(const struct tool_verb *verb, int argc, char **argv);
-int tool_start(const struct tool_verb *verb, int argc, char **argv);
-int tool_stop(const struct tool_verb *verb, int argc, char **argv);
-int tool_pause(const struct tool_verb *verb, int argc, char **argv);
-int tool_resume(const struct tool_verb *verb, int argc, char **argv);
-int tool_reset(const struct tool_verb *verb, int argc, char **argv);
-int tool_console(const struct tool_verb *verb, int argc, char **argv);
-int tool_list(const struct tool_verb *verb, int argc, char **argv);
-int tool_show(const struct tool_verb *verb, int argc, char **argv);
-int tool_set(const struct tool_verb *verb, int argc, char **argv);
-int tool_attach(const struct tool_verb *verb, int argc, char **argv);
-int tool_detach(const struct tool_verb *verb, int argc, char **argv);
-int tool_resize(const struct tool_verb *verb, int argc, char **argv);
-int tool_define(const struct tool_verb *verb, int argc, char **argv);
-int tool_edit(const struct tool_verb *verb, int argc, char **argv);
-int tool_clone(const struct tool_verb *verb, int argc, char **argv);
-int tool_freeze(const struct tool_verb *verb, int argc, char **argv);
-int tool_thaw(const struct tool_verb *verb, int argc, char **argv);
-int tool_addresses(const struct tool_verb *verb, int argc, char **argv);
-int tool_delete(const struct tool_verb *verb, int argc, char **argv);
-int tool_restore(const struct tool_verb *verb, int argc, char **argv);
-int tool_move(const struct tool_verb *verb, int argc, char **argv);
-int tool_cancel(const struct tool_verb *verb, int argc, char **argv);
-int tool_drain(const struct tool_verb *verb, int argc, char **argv);
-int tool_listen(const struct tool_verb *verb, int argc, char **argv);
-int tool_snapshot_create(const struct tool_verb *verb, int argc, char **argv);
-int tool_snapshot_list(const struct tool_verb *verb, int argc, char **argv);
-int tool_snapshot_revert(const struct tool_verb *verb, int argc, char **argv);
-int tool_snapshot_delete(const struct tool_verb *verb, int argc, char **argv);
-int tool_backup(const struct tool_verb *verb, int argc, char **argv);
-int tool_unpack(const struct tool_verb *verb, int argc, char **argv);
-int tool_balance(const struct tool_verb *verb, int argc, char **argv);
-int tool_move_storage(const struct tool_verb *verb, int argc, char **argv);
+extern const struct cli_command tool_addresses_command, tool_attach_command, tool_backup_command,
+    tool_balance_command, tool_cancel_command, tool_clone_command, tool_console_command,
+    tool_create_command, tool_define_command, tool_delete_command, tool_detach_command,
+    tool_drain_command, tool_edit_command, tool_freeze_command, tool_import_command,
+    tool_list_command, tool_listen_command, tool_migrate_command, tool_move_storage_command,
+    tool_pause_command, tool_reset_command, tool_resize_command, tool_restore_command,
+    tool_resume_command, tool_run_command, tool_save_command, tool_set_command, tool_show_command,
+    tool_snapshot_command, tool_start_command, tool_stop_command, tool_thaw_command,
+    tool_unpack_command;

@@ -79,17 +79,49 @@ static int show_addresses(struct vm *vm, const struct tool_options *options)
     return TOOL_EXIT_OK;
 }
 
-int tool_freeze(const struct tool_verb *verb, int argc, char **argv)
+static int run_freeze(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, freeze);
+    return tool_on_vm(call, freeze);
 }
 
-int tool_thaw(const struct tool_verb *verb, int argc, char **argv)
+static int run_thaw(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, thaw);
+    return tool_on_vm(call, thaw);
 }
 
-int tool_addresses(const struct tool_verb *verb, int argc, char **argv)
+static int run_addresses(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, show_addresses);
+    return tool_on_vm(call, show_addresses);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_freeze_command = {
+    .name = "freeze",
+    .operands = "NAME",
+    .summary = "Flush and freeze the file systems of the guest",
+    .notes =
+        "Needs qemu-guest-agent in the guest. A clone made while they are frozen needs no repair.",
+    .examples = "lunvm freeze web && lunvm clone web copy; lunvm thaw web\n",
+    .options = {tool_outcome_options},
+    .run = run_freeze,
+};
+
+const struct cli_command tool_thaw_command = {
+    .name = "thaw",
+    .operands = "NAME",
+    .summary = "Thaw the file systems of the guest",
+    .examples = "lunvm thaw web\n",
+    .options = {tool_outcome_options},
+    .run = run_thaw,
+};
+
+const struct cli_command tool_addresses_command = {
+    .name = "addresses",
+    .operands = "NAME",
+    .summary = "Show the network addresses of the guest",
+    .notes = "Needs qemu-guest-agent in the guest.",
+    .examples = "lunvm addresses web\n",
+    .options = {cli_json_options},
+    .run = run_addresses,
+};

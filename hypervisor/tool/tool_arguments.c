@@ -5,6 +5,7 @@
 //   [DIRECTORY]   may be left out              DISK...   disks; the machine is called as the first
 #include <string.h>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm_names.h"
@@ -12,14 +13,6 @@
 static bool begins_with(const char *words, const char *word)
 {
     return strncmp(words, word, strlen(word)) == 0;
-}
-
-static int count_words(const char *words)
-{
-    int count = *words != '\0';
-    for (; *words != '\0'; words++)
-        count += *words == ' ';
-    return count;
 }
 
 // `near`: as for vm_name_resolve.
@@ -35,8 +28,8 @@ static int resolve(const char **argument, const char *near, char directory[PATH_
 static int take_disks(int count, char **arguments, struct tool_options *options)
 {
     char name[NAME_MAX + 1];
-    if (count == 0 || count > MACHINE_DISKS_MAX)
-        return TOOL_EXIT_USAGE;
+    if (count > MACHINE_DISKS_MAX)
+        return tool_refuse("a VM can have at most %d disks", MACHINE_DISKS_MAX);
     for (int i = 0; i < count; i++)
         options->disks[options->disk_count++] = arguments[i];
     text_copy(name, sizeof(name), basename(arguments[0]));
@@ -49,19 +42,21 @@ static int take_disks(int count, char **arguments, struct tool_options *options)
     return status;
 }
 
-int tool_take_arguments(const struct tool_verb *verb, int count, char **arguments,
-                        struct tool_options *options)
+int tool_take_arguments(const struct cli_call *call, struct tool_options *options)
 {
     const char **places[] = {&options->target, &options->second, &options->third};
-    const char *words = verb->arguments;
-    int wanted = count_words(words), left_out = words[0] == '[' && count < wanted;
+    const char *words = call->command->operands != NULL ? call->command->operands : "";
+    int count = call->operand_count;
+    bool left_out = begins_with(words, "[DIRECTORY] ") && count == 1;
     bool takes_disks = begins_with(words, "DISK...");
     if (takes_disks && options->disk_count == 0)
-        return take_disks(count, arguments, options);
-    if (count + left_out != wanted)
-        return TOOL_EXIT_USAGE;
+        return take_disks(count, call->operands, options);
+    if (takes_disks && count > 1)
+        return tool_refuse("with --disk, give only the name of the VM: unexpected '%s'",
+                           call->operands[1]);
+    CHECK(count + left_out <= (int)(sizeof(places) / sizeof(places[0])));
     for (int i = 0; i < count; i++)
-        *places[i + left_out] = arguments[i];
+        *places[i + left_out] = call->operands[i];
     if (takes_disks || begins_with(words, "NEW"))
         return resolve(&options->target, takes_disks ? options->disks[0] : ".",
                        options->directories[0]);

@@ -190,12 +190,51 @@ static int detach(struct vm *vm, const struct tool_options *options)
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 
-int tool_attach(const struct tool_verb *verb, int argc, char **argv)
+static int run_attach(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, attach);
+    return tool_on_vm(call, attach);
 }
 
-int tool_detach(const struct tool_verb *verb, int argc, char **argv)
+static int run_detach(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, detach);
+    return tool_on_vm(call, detach);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_attach_command = {
+    .name = "attach",
+    .operands = "NAME",
+    .summary = "Add disks and NICs to a VM, also while it runs",
+    .notes = "A VM can have up to 16 disks and 8 NICs.",
+    .examples = "lunvm attach web --disk 100G\n"
+                "lunvm attach web --net tap1\n",
+    .options = {tool_new_disk_options, tool_nic_options, tool_outcome_options},
+    .run = run_attach,
+};
+
+static const struct cli_option detach_options[] = {
+    {.name = "disk",
+     .value = "FILE",
+     .id = TOOL_OPTION_DISK,
+     .repeats = true,
+     .help = "Remove this disk and keep its file"},
+    {.name = "net",
+     .value = "TAP|MAC",
+     .id = TOOL_OPTION_NET,
+     .repeats = true,
+     .help = "Remove the NIC with this tap device or MAC address"},
+    {.name = "force", .help = "Do not ask a running guest to release the devices first"},
+    {0},
+};
+
+const struct cli_command tool_detach_command = {
+    .name = "detach",
+    .operands = "NAME",
+    .summary = "Remove disks and NICs from a VM, also while it runs",
+    .notes = "A running guest has 30 seconds to release the devices. Unmount its file systems on "
+             "them first, or it loses unwritten data.",
+    .examples = "lunvm detach web --disk disk1.raw\n",
+    .options = {detach_options, tool_outcome_options},
+    .run = run_detach,
+};

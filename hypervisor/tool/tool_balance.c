@@ -88,11 +88,11 @@ static uint64_t look(void)
     return all > pool ? all - pool : 0;
 }
 
-int tool_balance(const struct tool_verb *verb, int argc, char **argv)
+static int run_balance(const struct cli_call *call)
 {
     struct tool_options options;
     TEXT(why, 300);
-    int status = tool_parse(verb, argc, argv, &options);
+    int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
     if (!memory_pool_set(options.pool_bytes, &why))
@@ -108,3 +108,22 @@ int tool_balance(const struct tool_verb *verb, int argc, char **argv)
         was_short = missing > 0;
     }
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option balance_options[] = {
+    {.name = "pool",
+     .value = "SIZE",
+     .id = TOOL_OPTION_POOL,
+     .help = "Memory for all VMs together (default: 90% of the host's)"},
+    {0},
+};
+
+const struct cli_command tool_balance_command = {
+    .name = "balance",
+    .summary = "Divide the memory of this node among its VMs",
+    .notes = "Runs until it is stopped.",
+    .examples = "systemctl enable --now lunvm-balance\n",
+    .options = {balance_options},
+    .run = run_balance,
+};

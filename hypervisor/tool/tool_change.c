@@ -14,42 +14,42 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
 {
     const struct machine_options *wanted = &options->machine;
     struct machine_options *machine = &vm->machine;
-    if (tool_is_given(options, 'm'))
+    if (tool_is_given(options, "memory"))
         machine->memory_bytes = wanted->memory_bytes;
-    if (tool_is_given(options, 'x'))
+    if (tool_is_given(options, "memory-max"))
         machine->memory_max_bytes = wanted->memory_max_bytes;
-    if (tool_is_given(options, 'R'))
+    if (tool_is_given(options, "reserve"))
         vm->memory.reserved_bytes = options->memory.reserved_bytes;
-    if (tool_is_given(options, 'L'))
+    if (tool_is_given(options, "limit"))
         vm->memory.limit_bytes = options->memory.limit_bytes;
-    if (tool_is_given(options, 'S'))
+    if (tool_is_given(options, "shares"))
         vm->memory.shares = options->memory.shares;
-    if (tool_is_given(options, 'P'))
+    if (tool_is_given(options, "pages"))
         machine->pages = wanted->pages;
-    if (tool_is_given(options, 'c'))
+    if (tool_is_given(options, "vcpus"))
         machine->vcpu_count = wanted->vcpu_count;
-    if (tool_is_given(options, 's'))
+    if (tool_is_given(options, "vsock"))
         machine->vsock_cid = wanted->vsock_cid;
-    if (tool_is_given(options, 'a'))
+    if (tool_is_given(options, "append"))
         machine->boot.command_line = wanted->boot.command_line;
-    if (tool_is_given(options, 'l'))
+    if (tool_is_given(options, "on-disk-loss"))
         vm->on_disk_loss = (enum vm_loss)options->on_disk_loss;
-    if (tool_is_given(options, 'i') && !tool_is_given(options, 'k') &&
+    if (tool_is_given(options, "initrd") && !tool_is_given(options, "kernel") &&
         machine->boot.kernel == NULL) {
         text_add(why, "%s: an initrd needs a kernel, and this VM has none", vm->name);
         return false;
     }
-    if (tool_is_given(options, 'k')) {
+    if (tool_is_given(options, "kernel")) {
         if (!machine_file_take_in(vm->directory, wanted->boot.kernel, "kernel", why))
             return false;
         machine->boot.kernel = "kernel";
     }
-    if (tool_is_given(options, 'F')) {
+    if (tool_is_given(options, "firmware")) {
         if (!machine_file_take_in(vm->directory, wanted->boot.firmware, "firmware", why))
             return false;
         machine->boot.firmware = "firmware";
     }
-    if (tool_is_given(options, 'i')) {
+    if (tool_is_given(options, "initrd")) {
         if (!machine_file_take_in(vm->directory, wanted->boot.initrd, "initrd", why))
             return false;
         machine->boot.initrd = "initrd";
@@ -82,12 +82,33 @@ static int delete (struct vm *vm, const struct tool_options *options)
                                                          : tool_fail("%s", why.bytes);
 }
 
-int tool_set(const struct tool_verb *verb, int argc, char **argv)
+static int run_set(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, set);
+    return tool_on_vm(call, set);
 }
 
-int tool_delete(const struct tool_verb *verb, int argc, char **argv)
+static int run_delete(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, delete);
+    return tool_on_vm(call, delete);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_set_command = {
+    .name = "set",
+    .operands = "NAME",
+    .summary = "Change the settings of a stopped VM",
+    .notes = "Settings that are not given stay as they are; the defaults are those of a new VM.",
+    .examples = "lunvm set web --memory 4G --vcpus 4\n",
+    .options = {tool_hardware_options, tool_policy_options, tool_outcome_options},
+    .run = run_set,
+};
+
+const struct cli_command tool_delete_command = {
+    .name = "delete",
+    .operands = "NAME",
+    .summary = "Delete a stopped VM and everything in its directory",
+    .examples = "lunvm delete web\n",
+    .options = {tool_outcome_options},
+    .run = run_delete,
+};

@@ -160,14 +160,35 @@ static int clone_linked(struct vm *vm, const char *target)
 static int clone_it(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
-    if (tool_is_given(options, 'K'))
+    if (tool_is_given(options, "linked"))
         return clone_linked(vm, options->second);
     return vm_find_outside_disk(vm) != NULL && !vm_take_in_turn(vm, &why)
                ? tool_fail("%s", why.bytes)
                : tool_make_machine(options->second, fill, &(struct wish){vm, false});
 }
 
-int tool_clone(const struct tool_verb *verb, int argc, char **argv)
+static int run_clone(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, clone_it);
+    return tool_on_vm(call, clone_it);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option clone_options[] = {
+    {.name = "linked",
+     .help = "Clone a saved VM with its memory; restored clones share the pages that they do not "
+             "change, and have no NICs"},
+    {0},
+};
+
+const struct cli_command tool_clone_command = {
+    .name = "clone",
+    .operands = "NAME NEW",
+    .summary = "Create a VM that shares its disk blocks with another",
+    .notes = "Without --linked the original may be running; the clone then boots as after a power "
+             "failure.",
+    .examples = "lunvm clone template web\n"
+                "lunvm clone template test1 --linked && lunvm restore test1\n",
+    .options = {clone_options, tool_outcome_options},
+    .run = run_clone,
+};

@@ -66,7 +66,18 @@ static int open_console(struct vm *vm, const struct tool_options *options)
     return TOOL_EXIT_OK;
 }
 
-int tool_console(const struct tool_verb *verb, int argc, char **argv)
+static int run_console(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, open_console);
+    return tool_on_vm(call, open_console);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_console_command = {
+    .name = "console",
+    .operands = "NAME",
+    .summary = "Connect this terminal to the serial console of a VM",
+    .notes = "Ctrl-] disconnects.",
+    .examples = "lunvm console web\n",
+    .run = run_console,
+};

@@ -48,27 +48,79 @@ static int cancel(struct vm *vm, const struct tool_options *options)
     return ask(vm, "migrate_cancel");
 }
 
-int tool_cancel(const struct tool_verb *verb, int argc, char **argv)
+static int run_cancel(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, cancel);
+    return tool_on_vm(call, cancel);
 }
 
-int tool_stop(const struct tool_verb *verb, int argc, char **argv)
+static int run_stop(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, stop);
+    return tool_on_vm(call, stop);
 }
 
-int tool_pause(const struct tool_verb *verb, int argc, char **argv)
+static int run_pause(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, pause_it);
+    return tool_on_vm(call, pause_it);
 }
 
-int tool_resume(const struct tool_verb *verb, int argc, char **argv)
+static int run_resume(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, resume);
+    return tool_on_vm(call, resume);
 }
 
-int tool_reset(const struct tool_verb *verb, int argc, char **argv)
+static int run_reset(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, reset);
+    return tool_on_vm(call, reset);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_cancel_command = {
+    .name = "cancel",
+    .operands = "NAME",
+    .summary = "Cancel the live migration or the save of a VM",
+    .examples = "lunvm cancel web\n",
+    .options = {tool_outcome_options},
+    .run = run_cancel,
+};
+
+static const struct cli_option stop_options[] = {
+    {.name = "force", .help = "Power the VM off instead of pressing its power button"},
+    {0},
+};
+
+const struct cli_command tool_stop_command = {
+    .name = "stop",
+    .operands = "NAME",
+    .summary = "Shut a VM down and wait until it is off",
+    .examples = "lunvm stop web\n",
+    .options = {stop_options, tool_outcome_options},
+    .run = run_stop,
+};
+
+const struct cli_command tool_pause_command = {
+    .name = "pause",
+    .operands = "NAME",
+    .summary = "Pause the vCPUs of a VM",
+    .examples = "lunvm pause web\n",
+    .options = {tool_outcome_options},
+    .run = run_pause,
+};
+
+const struct cli_command tool_resume_command = {
+    .name = "resume",
+    .operands = "NAME",
+    .summary = "Resume a paused VM",
+    .examples = "lunvm resume web\n",
+    .options = {tool_outcome_options},
+    .run = run_resume,
+};
+
+const struct cli_command tool_reset_command = {
+    .name = "reset",
+    .operands = "NAME",
+    .summary = "Reset a VM without shutting the guest down",
+    .examples = "lunvm reset web\n",
+    .options = {tool_outcome_options},
+    .run = run_reset,
+};

@@ -104,14 +104,13 @@ static void say_imported(const char *directory)
         tool_say("Imported VM %s in %s.", vm.name, vm.directory);
 }
 
-static int make(const struct tool_verb *verb, int argc, char **argv, bool imports,
-                const char *advice)
+static int make(const struct cli_call *call, bool imports, const char *advice)
 {
     static struct making making;
     TEXT(notes, 2 * PATH_MAX);
     making.imports = imports;
     making.notes = &notes;
-    int status = tool_parse(verb, argc, argv, &making.options);
+    int status = tool_parse(call, &making.options);
     if (status >= 0)
         return status;
     if ((status = tool_check_start(&making.options)) != 0)
@@ -126,15 +125,61 @@ static int make(const struct tool_verb *verb, int argc, char **argv, bool import
     return status;
 }
 
-int tool_create(const struct tool_verb *verb, int argc, char **argv)
+static int run_create(const struct cli_call *call)
 {
-    return make(verb, argc, argv, false, NULL);
+    return make(call, false, NULL);
 }
 
-int tool_import(const struct tool_verb *verb, int argc, char **argv)
+static int run_import(const struct cli_call *call)
 {
     return make(
-        verb, argc, argv, true,
+        call, true,
         "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install "
         "virtio-win (viostor, NetKVM) while the disk is still where it came from.");
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option create_options[] = {
+    {.name = "image",
+     .value = "FILE",
+     .id = TOOL_OPTION_IMAGE,
+     .help = "Use a copy of this image as the first disk, in any format that import accepts"},
+    {0},
+};
+
+const struct cli_command tool_create_command = {
+    .name = "create",
+    .operands = "NEW",
+    .summary = "Create a VM",
+    .notes = "The VM's description, kernel and new disks are stored in its directory. A VM can "
+             "have up to 16 disks and 8 NICs.",
+    .examples = "lunvm create web --kernel /boot/vmlinuz-$(uname -r) --disk 40G --net tap0\n"
+                "lunvm create test --image debian-12-nocloud-amd64.qcow2 --memory 4G\n",
+    .options = {tool_hardware_options, tool_new_disk_options, create_options, tool_import_options,
+                tool_nic_options, tool_policy_options, tool_outcome_options},
+    .run = run_create,
+};
+
+static const struct cli_option import_options[] = {
+    {.name = "disk",
+     .value = "FILE",
+     .id = TOOL_OPTION_DISK,
+     .repeats = true,
+     .help = "Import this disk; the operand is then the name of the VM"},
+    {0},
+};
+
+const struct cli_command tool_import_command = {
+    .name = "import",
+    .operands = "DISK...",
+    .summary = "Create a VM from the disks of another hypervisor",
+    .notes = "Each of up to 16 disks becomes one file in the VM's directory, a reflink clone if it "
+             "is on the same volume. Chains are merged; qcow2, VMDK, VDI and QED become raw. "
+             "Without --disk, the VM is named after the first disk.",
+    .examples = "lunvm import /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n"
+                "lunvm import db --disk system.vmdk --disk data.vmdk\n",
+    .options = {tool_hardware_options, import_options, tool_import_options, tool_nic_options,
+                tool_policy_options, tool_outcome_options},
+    .run = run_import,
+};

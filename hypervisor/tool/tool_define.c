@@ -78,11 +78,11 @@ static bool define(const char *target, const char *file, struct text *why)
     return is_done;
 }
 
-int tool_define(const struct tool_verb *verb, int argc, char **argv)
+static int run_define(const struct cli_call *call)
 {
     struct tool_options options;
     TEXT(why, PATH_MAX + 300);
-    int status = tool_parse(verb, argc, argv, &options);
+    int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
     return define(options.target, options.second, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
@@ -146,7 +146,30 @@ static int edit(struct vm *vm, const struct tool_options *options)
     return TOOL_EXIT_OK;
 }
 
-int tool_edit(const struct tool_verb *verb, int argc, char **argv)
+static int run_edit(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, edit);
+    return tool_on_vm(call, edit);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_define_command = {
+    .name = "define",
+    .operands = "NEW FILE",
+    .summary = "Create or redefine a VM from a JSON description",
+    .notes = "FILE has the format that 'lunvm edit' shows. Paths in it are relative to the VM's "
+             "directory, which is created if necessary.",
+    .examples = "lunvm define web web.json\n",
+    .options = {tool_outcome_options},
+    .run = run_define,
+};
+
+const struct cli_command tool_edit_command = {
+    .name = "edit",
+    .operands = "NAME",
+    .summary = "Edit the description of a stopped VM",
+    .notes = "The editor is $VISUAL, $EDITOR or vi.",
+    .examples = "lunvm edit web\n",
+    .options = {tool_outcome_options},
+    .run = run_edit,
+};

@@ -123,12 +123,12 @@ static int send_all_off(struct drain *drain)
     return drain->is_unsure ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
 }
 
-int tool_drain(const struct tool_verb *verb, int argc, char **argv)
+static int run_drain(const struct cli_call *call)
 {
     static struct drain drain;
     CLEANUP_PATHS struct paths machines = {.count = 0};
     TEXT(why, 2048);
-    int status = tool_parse(verb, argc, argv, &drain.options);
+    int status = tool_parse(call, &drain.options);
     if (status >= 0)
         return status;
     const struct node *node = nodes_read(&drain.nodes, &why)
@@ -143,3 +143,15 @@ int tool_drain(const struct tool_verb *verb, int argc, char **argv)
     find_leavers(&drain, &machines);
     return send_all_off(&drain);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_drain_command = {
+    .name = "drain",
+    .operands = "[DIRECTORY] NODE",
+    .summary = "Live-migrate all VMs off a node",
+    .notes = "Migrates the VMs that 'lunvm list [DIRECTORY]' shows on NODE.",
+    .examples = "lunvm drain n1 --if-busy force\n",
+    .options = {tool_copy_options, tool_migration_options, tool_event_options},
+    .run = run_drain,
+};

@@ -153,17 +153,17 @@ static void print(struct json_object *rows, const struct tool_options *options)
         return;
     }
     printf("%-20s %-16s %-9s %10s %5s%s\n", "MACHINE", "NODE", "STATE", "MEMORY", "VCPUS",
-           options->has_rates ? "   CPU     READ/s    WRITE/s" : "");
+           !tool_is_given(options, "no-rates") ? "   CPU     READ/s    WRITE/s" : "");
     for (size_t i = 0; i < json_object_array_length(rows); i++)
         print_row(json_object_array_get_idx(rows, i));
 }
 
-int tool_list(const struct tool_verb *verb, int argc, char **argv)
+static int run_list(const struct cli_call *call)
 {
     struct tool_options options;
     CLEANUP_PATHS struct paths machines = {.count = 0};
     TEXT(why, PATH_MAX + 200);
-    int status = tool_parse(verb, argc, argv, &options);
+    int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
     if (!vm_names_list(options.target, &machines, &why))
@@ -171,9 +171,25 @@ int tool_list(const struct tool_verb *verb, int argc, char **argv)
     struct json_object *rows = json_object_new_array();
     for (size_t i = 0; i < machines.count; i++)
         json_object_array_add(rows, describe(machines.each[i]));
-    if (options.has_rates)
+    if (!cli_has(call, "no-rates"))
         measure(rows);
     print(rows, &options);
     json_object_put(rows);
     return TOOL_EXIT_OK;
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option list_options[] = {
+    {.name = "no-rates", .help = "Do not spend a second measuring CPU and disk usage"},
+    {0},
+};
+
+const struct cli_command tool_list_command = {
+    .name = "list",
+    .operands = "[DIRECTORY]",
+    .summary = "List the VMs of all volumes, or those in a directory",
+    .examples = "lunvm list\n",
+    .options = {list_options, cli_json_options},
+    .run = run_list,
+};

@@ -63,11 +63,11 @@ static void on_child(int number)
     (void)number; // interrupts accept
 }
 
-int tool_listen(const struct tool_verb *verb, int argc, char **argv)
+static int run_listen(const struct cli_call *call)
 {
     struct tool_options options;
     TEXT(why, 600);
-    int status = tool_parse(verb, argc, argv, &options);
+    int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
     int listener = link_listen(&why);
@@ -81,3 +81,13 @@ int tool_listen(const struct tool_verb *verb, int argc, char **argv)
             count--;
     }
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_listen_command = {
+    .name = "listen",
+    .summary = "Accept incoming live migrations",
+    .notes = "Runs until it is stopped. VMs that have arrived keep running without it.",
+    .examples = "systemctl enable --now lunvm-listen\n",
+    .run = run_listen,
+};

@@ -84,9 +84,9 @@ static struct json_object *arguments_of(const char *name, const struct tool_opti
     json_object_object_add(arguments, "bytes_per_s", json_object_new_uint64(options->bytes_per_s));
     json_object_object_add(arguments, "streams", json_object_new_uint64(options->stream_count));
     json_object_object_add(arguments, "compress",
-                           json_object_new_boolean(tool_is_given(options, 'z')));
+                           json_object_new_boolean(tool_is_given(options, "compress")));
     json_object_object_add(arguments, "through_lun",
-                           json_object_new_boolean(tool_is_given(options, 'q')));
+                           json_object_new_boolean(tool_is_given(options, "quick")));
     json_object_object_add(arguments, "name", json_object_new_string(name));
     if (options->if_busy != NULL)
         json_object_object_add(arguments, "if_busy", json_object_new_string(options->if_busy));
@@ -141,7 +141,32 @@ static int move(struct vm *vm, const struct tool_options *options)
     return status;
 }
 
-int tool_move(const struct tool_verb *verb, int argc, char **argv)
+static int run_move(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, move);
+    return tool_on_vm(call, move);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_migrate_command = {
+    .name = "migrate",
+    .alias = "move",
+    .operands = "NAME NODE",
+    .summary = "Live-migrate a VM to another node",
+    .notes = "'lunvm listen' must be running on NODE. Ctrl-C cancels the migration, and the VM "
+             "continues where it was.",
+    .examples = "lunvm migrate web n2\n"
+                "lunvm migrate web n2 --bandwidth 5Gbit --downtime 100ms\n",
+    .options = {tool_copy_options, tool_migration_options, tool_event_options},
+    .run = run_move,
+};
+
+const struct cli_command tool_save_command = {
+    .name = "save",
+    .operands = "NAME",
+    .summary = "Save the state of a running VM to the volume and stop it",
+    .notes = "Its disks cannot be written until it is restored or started.",
+    .examples = "lunvm save web\n",
+    .options = {tool_copy_options, tool_event_options},
+    .run = run_move,
+};

@@ -115,7 +115,7 @@ static int move_disk(struct moving *moving, unsigned index)
         return tool_fail("%s is there already: remove it, or name another directory", target.bytes);
     if (vm_access_check(moving->vm, source.bytes, &why) == VM_ACCESS_DENIED)
         return tool_fail("%s", why.bytes);
-    if (tool_is_given(moving->options, 'A')) {
+    if (tool_is_given(moving->options, "abandon")) {
         mirror_clear(&mirror);
         return TOOL_EXIT_OK;
     }
@@ -161,7 +161,35 @@ static int move_disks(struct vm *vm, const struct tool_options *options)
     return status;
 }
 
-int tool_move_storage(const struct tool_verb *verb, int argc, char **argv)
+static int run_move_storage(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, move_disks);
+    return tool_on_vm(call, move_disks);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option move_storage_options[] = {
+    {.name = "disk",
+     .value = "FILE",
+     .id = TOOL_OPTION_DISK,
+     .repeats = true,
+     .help = "Move only this disk"},
+    {.name = "format",
+     .value = "raw|vhd|vhdx",
+     .id = TOOL_OPTION_FORMAT,
+     .help = "Convert the disks to this format (default: keep it)"},
+    {.name = "force",
+     .help = "Finish even if a busy guest must wait for more than 256 MiB to be copied"},
+    {.name = "abandon", .help = "Remove what an interrupted run of the same command left behind"},
+    {0},
+};
+
+const struct cli_command tool_move_storage_command = {
+    .name = "move-storage",
+    .operands = "NAME TARGET",
+    .summary = "Move the disks of a VM to a directory, also while it runs",
+    .examples = "lunvm move-storage web /fast/web\n"
+                "lunvm move-storage web /vm/vms/web --disk disk1.vhd --format raw\n",
+    .options = {move_storage_options, tool_outcome_options},
+    .run = run_move_storage,
+};

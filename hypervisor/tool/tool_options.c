@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <getopt.h>
-#include <stdio.h>
-#include <stdlib.h>
+// Interprets the values of lunvm's options. Each take_ function returns false after it has written
+// the reason to `why`.
 #include <string.h>
 #include <sys/random.h>
 
+#include "base/cli/value.h"
 #include "base/text.h"
 #include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/moving/departure.h"
@@ -12,49 +12,78 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 
-// --- one option: 0, or TOOL_EXIT_USAGE -----------------------------------------------------------
-
-static int take_memory(struct machine_options *machine, const char *value)
+static bool refuse_choice(const struct cli_given *given, const char *choices, struct text *why)
 {
-    if (!text_parse_size(value, &machine->memory_bytes) ||
-        !machine_can_have_memory(machine->memory_bytes))
-        return tool_refuse(value, "memory is 64M to 1T, in steps of 2M");
-    return 0;
+    text_add(why, "invalid --%s '%.60s': use %s", given->option->name, given->value, choices);
+    return false;
 }
 
-static int take_memory_max(struct machine_options *machine, const char *value)
+static bool is_among(const char *value, const char *const *words)
 {
-    if (!text_parse_size(value, &machine->memory_max_bytes) ||
-        !machine_can_have_memory(machine->memory_max_bytes))
-        return tool_refuse(value, "a machine may get 64M to 1T of memory, in steps of 2M");
-    return 0;
+    while (*words != NULL && strcmp(*words, value) != 0)
+        words++;
+    return *words != NULL;
 }
 
-static int take_vcpus(struct machine_options *machine, const char *value)
+static bool has_room(unsigned count, unsigned max, const char *things, struct text *why)
 {
-    char *end;
-    unsigned long count = strtoul(value, &end, 10);
-    if (*value == '\0' || *end != '\0' || count < 1 || count > MACHINE_VCPUS_MAX)
-        return tool_refuse(value, "a machine has 1 to 64 processors");
+    if (count >= max)
+        text_add(why, "a VM can have at most %u %s", max, things);
+    return count < max;
+}
+
+// --- memory and vCPUs ----------------------------------------------------------------------------
+
+static bool take_memory(const struct cli_given *given, bool allows_zero, uint64_t *bytes,
+                        struct text *why)
+{
+    TEXT(name, CLI_NAME_BYTES_MAX);
+    text_add(&name, "--%s", given->option->name);
+    const struct value_rule rule = {.name = name.bytes,
+                                    .example = "4G",
+                                    .min = MACHINE_MEMORY_BYTES_MIN,
+                                    .max = MACHINE_MEMORY_BYTES_MAX,
+                                    .step = MACHINE_MEMORY_BYTES_STEP,
+                                    .allows_zero = allows_zero};
+    return value_parse_size(given->value, &rule, bytes, why);
+}
+
+// Shares may have a binary suffix: 1K is 1024.
+static bool take_shares(const char *value, uint64_t *shares, struct text *why)
+{
+    static const struct value_rule rule = {
+        .name = "--shares", .example = "1000", .max = VM_SHARES_MAX};
+    return value_parse_size(value, &rule, shares, NULL) ||
+           value_parse_number(value, &rule, shares, why);
+}
+
+static bool take_vcpus(struct machine_options *machine, const char *value, struct text *why)
+{
+    static const struct value_rule rule = {.name = "--vcpus", .min = 1, .max = MACHINE_VCPUS_MAX};
+    uint64_t count;
+    if (!value_parse_number(value, &rule, &count, why))
+        return false;
     machine->vcpu_count = (unsigned)count;
-    return 0;
+    return true;
 }
 
-static int take_loss(struct tool_options *options, const char *value)
+// --- devices -------------------------------------------------------------------------------------
+
+static bool take_loss(struct tool_options *options, const struct cli_given *given, struct text *why)
 {
     enum vm_loss loss;
-    if (!vm_loss_parse(value, &loss))
-        return tool_refuse(value, "a machine that loses a disk can pause, run or stop");
+    if (!vm_loss_parse(given->value, &loss))
+        return refuse_choice(given, "pause, run or stop", why);
     options->on_disk_loss = (int)loss;
-    return 0;
+    return true;
 }
 
-static int take_disk(struct tool_options *options, const char *value)
+static bool take_disk(struct tool_options *options, const char *value, struct text *why)
 {
-    if (options->disk_count == MACHINE_DISKS_MAX)
-        return tool_refuse(value, "a machine has 16 disks at most");
+    if (!has_room(options->disk_count, MACHINE_DISKS_MAX, "disks", why))
+        return false;
     options->disks[options->disk_count++] = value;
-    return 0;
+    return true;
 }
 
 // Locally administered, of one card.
@@ -65,307 +94,192 @@ bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES])
     return is_chosen;
 }
 
-static int take_card(struct machine_options *machine, char *value)
+static bool take_card(struct machine_options *machine, char *value, struct text *why)
 {
-    char *mac = strchr(value, ',');
-    if (machine->card_count == MACHINE_CARDS_MAX)
-        return tool_refuse(value, "a machine has 8 network cards at most");
+    if (!has_room(machine->card_count, MACHINE_CARDS_MAX, "NICs", why))
+        return false;
     struct card_options *card = &machine->cards[machine->card_count++];
-    card->tap = value;
-    if (mac == NULL)
-        return tool_choose_mac(card->mac) ? 0
-                                          : tool_refuse(value, "the host has no random numbers");
-    *mac = '\0';
-    return card_parse_mac(mac + 1, card->mac)
-               ? 0
-               : tool_refuse(mac + 1, "is no address of a card: 02:12:34:56:78:9a is one");
+    card->tap = strsep(&value, ",");
+    if (value != NULL)
+        return value_parse_mac(value, card->mac, why);
+    if (tool_choose_mac(card->mac))
+        return true;
+    text_add(why, "cannot choose a MAC address: the host provides no random numbers");
+    return false;
 }
 
-static int take_vsock(struct machine_options *machine, const char *value)
+static bool take_vsock(struct machine_options *machine, const char *value, struct text *why)
 {
-    char *end;
-    unsigned long long cid = strtoull(value, &end, 10);
-    if (*value == '\0' || *end != '\0' || cid < VHOST_VSOCK_CID_MIN || cid > VHOST_VSOCK_CID_MAX)
-        return tool_refuse(value, "a guest's sockets have a number from 3 to 4294967294");
+    static const struct value_rule rule = {
+        .name = "--vsock", .min = VHOST_VSOCK_CID_MIN, .max = VHOST_VSOCK_CID_MAX};
+    uint64_t cid;
+    if (!value_parse_number(value, &rule, &cid, why))
+        return false;
     machine->vsock_cid = (uint32_t)cid;
-    return 0;
+    return true;
 }
 
-static int take_port(struct machine_options *machine, char *value)
+static bool take_port(struct machine_options *machine, const struct cli_given *given,
+                      struct text *why)
 {
     enum { NAME_BYTES_MAX = 100 };
-    char *path = strchr(value, ',');
+    char *value = given->value, *path = strchr(value, ',');
     unsigned count = 0;
     while (count < VIRTIO_CONSOLE_PORTS_MAX && machine->ports[count].name != NULL)
         count++;
-    if (count == VIRTIO_CONSOLE_PORTS_MAX)
-        return tool_refuse(value, "a machine has 3 ports at most");
+    if (!has_room(count, VIRTIO_CONSOLE_PORTS_MAX, "ports", why))
+        return false;
     if (path == NULL || path == value || path[1] == '\0' || path - value > NAME_BYTES_MAX)
-        return tool_refuse(value, "is no port: NAME,SOCKET is one");
+        return refuse_choice(given, "NAME,SOCKET with a name of at most 100 bytes", why);
     *path = '\0';
     machine->ports[count] = (struct virtio_console_options){value, path + 1};
-    return 0;
-}
-
-static int take_of_overcommit(struct tool_options *options, int letter, const char *value)
-{
-    struct vm_memory *memory = &options->memory;
-    uint64_t *bytes = letter == 'R' ? &memory->reserved_bytes : &memory->limit_bytes;
-    if (letter == 'S')
-        return text_parse_size(value, &memory->shares) && memory->shares <= VM_SHARES_MAX
-                   ? 0
-                   : tool_refuse(value, "shares are 1 to 1048576, or 0 for one each MiB");
-    if (letter == 'O')
-        return text_parse_size(value, &options->pool_bytes)
-                   ? 0
-                   : tool_refuse(value, "a pool is a size, like 60G");
-    return text_parse_size(value, bytes) && (*bytes == 0 || machine_can_have_memory(*bytes))
-               ? 0
-               : tool_refuse(value, "that is 64M to 1T, in steps of 2M, or 0 for none");
-}
-
-static int take_from(struct tool_options *options, const char *value)
-{
-    static const char *const formats[] = {"raw", "vhd", "vhdx", "qcow2", "vmdk", "vdi", "qed"};
-    options->from = value;
-    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
-        if (strcmp(value, formats[i]) == 0)
-            return 0;
-    }
-    return tool_refuse(value, "unknown format; use raw, vhd, vhdx, qcow2, vmdk, vdi or qed");
-}
-
-static int take_of_copy(struct tool_options *options, int letter, const char *value)
-{
-    enum departure_busy ignored;
-    char *end;
-    switch (letter) {
-    case 'D':
-        options->downtime_ms = strtoull(value, &end, 10);
-        return *value >= '1' && *end == '\0'
-                   ? 0
-                   : tool_refuse(value, "a downtime is a number of milliseconds");
-    case 'B':
-        return text_parse_size(value, &options->bytes_per_s) && options->bytes_per_s >= 1 << 20
-                   ? 0
-                   : tool_refuse(value, "a bandwidth is bytes a second, 1M or more");
-    case 'T':
-        options->stream_count = strtoull(value, &end, 10);
-        return *end == '\0' && options->stream_count >= 1 && options->stream_count <= STREAMS_MAX
-                   ? 0
-                   : tool_refuse(value, "a move has 1 to 8 streams");
-    case 'I':
-        options->if_busy = value;
-        return departure_parse_busy(value, &ignored)
-                   ? 0
-                   : tool_refuse(value, "--if-busy is cancel, force or lun");
-    case 'J':
-        tool_outcome_keep();
-        return 0;
-    case 'g':
-        options->image = value;
-        return 0;
-    case 'G':
-        return take_from(options, value);
-    case 'W':
-        options->allowed = value;
-        return 0;
-    case 'e':
-        options->since = value;
-        return 0;
-    case 'o':
-        options->format = value;
-        return strcmp(value, "raw") == 0 || strcmp(value, "vhd") == 0 || strcmp(value, "vhdx") == 0
-                   ? 0
-                   : tool_refuse(value, "a format is raw, vhd or vhdx");
-    case 'z': // that they are given is all
-    case 'q':
-    case 'E':
-    case 'K':
-    case 'M':
-    case 'A':
-        return 0;
-    default: // getopt has said what is wrong
-        return TOOL_EXIT_USAGE;
-    }
-}
-
-static int take(struct tool_options *options, int letter, char *value)
-{
-    switch (letter) {
-    case 'k':
-        options->machine.boot.kernel = value;
-        return 0;
-    case 'i':
-        options->machine.boot.initrd = value;
-        return 0;
-    case 'F':
-        options->machine.boot.firmware = value;
-        return 0;
-    case 'a':
-        options->machine.boot.command_line = value;
-        return 0;
-    case 'm':
-        return take_memory(&options->machine, value);
-    case 'x':
-        return take_memory_max(&options->machine, value);
-    case 'P':
-        return guest_pages_parse(value, &options->machine.pages)
-                   ? 0
-                   : tool_refuse(value, "pages are 4k, ksm, thp or hugetlb");
-    case 'c':
-        return take_vcpus(&options->machine, value);
-    case 'd':
-        return take_disk(options, value);
-    case 'N':
-        return take_card(&options->machine, value);
-    case 's':
-        return take_vsock(&options->machine, value);
-    case 'p':
-        return take_port(&options->machine, value);
-    case 'n':
-        options->resets = false;
-        return 0;
-    case 'u':
-        options->machine.is_unconfined = true;
-        return 0;
-    case 'f':
-        options->is_forced = true;
-        return 0;
-    case 'l':
-        return take_loss(options, value);
-    case 'j':
-        options->json = true;
-        return 0;
-    case 'r':
-        options->has_rates = false;
-        return 0;
-    default:
-        return strchr("RLSO", letter) != NULL ? take_of_overcommit(options, letter, value)
-                                              : take_of_copy(options, letter, value);
-    }
+    return true;
 }
 
 // --- all of them ---------------------------------------------------------------------------------
 
-static void show_help(const struct tool_verb *verb, FILE *out)
+// Where the text of an option is stored; NULL if it is not.
+static const char **find_text(struct tool_options *options, int id)
 {
-    fprintf(out, "usage: lunvm %s%s%s%s\nIt %s.\n\n%s%s", verb->name,
-            *verb->arguments != '\0' ? " " : "", verb->arguments,
-            *verb->letters != '\0' ? " [OPTION...]" : "", verb->summary,
-            strchr(verb->letters, 'J') != NULL ? "  --json           how it went, as one object\n"
-                                               : "",
-            verb->help);
-}
-
-static const struct option options_known[] = {
-    // what starts
-    {"kernel", required_argument, NULL, 'k'},
-    {"firmware", required_argument, NULL, 'F'},
-    {"initrd", required_argument, NULL, 'i'},
-    {"append", required_argument, NULL, 'a'},
-    {"image", required_argument, NULL, 'g'},
-    {"from", required_argument, NULL, 'G'},
-    {"allow-dir", required_argument, NULL, 'W'},
-    // what it has
-    {"memory", required_argument, NULL, 'm'},
-    {"memory-max", required_argument, NULL, 'x'},
-    {"pages", required_argument, NULL, 'P'},
-    {"vcpus", required_argument, NULL, 'c'},
-    {"disk", required_argument, NULL, 'd'},
-    {"net", required_argument, NULL, 'N'},
-    {"port", required_argument, NULL, 'p'},
-    {"vsock", required_argument, NULL, 's'},
-    // when memory is short
-    {"reserve", required_argument, NULL, 'R'},
-    {"limit", required_argument, NULL, 'L'},
-    {"shares", required_argument, NULL, 'S'},
-    {"pool", required_argument, NULL, 'O'},
-    // what is copied
-    {"memory", no_argument, NULL, 'M'},
-    {"since", required_argument, NULL, 'e'},
-    {"format", required_argument, NULL, 'o'},
-    {"abandon", no_argument, NULL, 'A'},
-    {"linked", no_argument, NULL, 'K'},
-    // how it moves
-    {"streams", required_argument, NULL, 'T'},
-    {"eager", no_argument, NULL, 'E'},
-    {"downtime", required_argument, NULL, 'D'},
-    {"bandwidth", required_argument, NULL, 'B'},
-    {"if-busy", required_argument, NULL, 'I'},
-    {"compress", no_argument, NULL, 'z'},
-    {"quick", no_argument, NULL, 'q'},
-    // what is done
-    {"no-reset", no_argument, NULL, 'n'},
-    {"unconfined", no_argument, NULL, 'u'},
-    {"force", no_argument, NULL, 'f'},
-    {"on-disk-loss", required_argument, NULL, 'l'},
-    {"json", no_argument, NULL, 'j'},
-    {"json", no_argument, NULL, 'J'},
-    {"no-rates", no_argument, NULL, 'r'},
-    {"help", no_argument, NULL, 'h'},
-    {NULL, 0, NULL, 0},
-};
-
-// Those that the verb takes.
-static void choose_options(const struct tool_verb *verb, struct option *chosen)
-{
-    size_t count = 0;
-    for (size_t i = 0; options_known[i].name != NULL; i++) {
-        if (options_known[i].val == 'h' || strchr(verb->letters, options_known[i].val) != NULL)
-            chosen[count++] = options_known[i];
+    const struct {
+        int id;
+        const char **text;
+    } texts[] = {
+        {TOOL_OPTION_KERNEL, &options->machine.boot.kernel},
+        {TOOL_OPTION_FIRMWARE, &options->machine.boot.firmware},
+        {TOOL_OPTION_INITRD, &options->machine.boot.initrd},
+        {TOOL_OPTION_APPEND, &options->machine.boot.command_line},
+        {TOOL_OPTION_IMAGE, &options->image},
+        {TOOL_OPTION_FROM, &options->from},
+        {TOOL_OPTION_ALLOW_DIR, &options->allowed},
+        {TOOL_OPTION_FORMAT, &options->format},
+        {TOOL_OPTION_SINCE, &options->since},
+        {TOOL_OPTION_IF_BUSY, &options->if_busy},
+    };
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (texts[i].id == id)
+            return texts[i].text;
     }
-    chosen[count] = (struct option){NULL, 0, NULL, 0};
+    return NULL;
 }
 
-static void note(struct tool_options *options, int letter)
+static bool take_of_vm(struct tool_options *options, const struct cli_given *given,
+                       struct text *why)
 {
-    size_t count = strlen(options->given);
-    if (!tool_is_given(options, letter))
-        options->given[count] = (char)letter;
+    struct machine_options *machine = &options->machine;
+    switch (given->option->id) {
+    case TOOL_OPTION_MEMORY:
+        return take_memory(given, false, &machine->memory_bytes, why);
+    case TOOL_OPTION_MEMORY_MAX:
+        return take_memory(given, false, &machine->memory_max_bytes, why);
+    case TOOL_OPTION_RESERVE:
+        return take_memory(given, true, &options->memory.reserved_bytes, why);
+    case TOOL_OPTION_LIMIT:
+        return take_memory(given, true, &options->memory.limit_bytes, why);
+    case TOOL_OPTION_SHARES:
+        return take_shares(given->value, &options->memory.shares, why);
+    case TOOL_OPTION_PAGES:
+        return guest_pages_parse(given->value, &machine->pages) ||
+               refuse_choice(given, "4k, ksm, thp or hugetlb", why);
+    case TOOL_OPTION_VCPUS:
+        return take_vcpus(machine, given->value, why);
+    case TOOL_OPTION_VSOCK:
+        return take_vsock(machine, given->value, why);
+    case TOOL_OPTION_DISK:
+        return take_disk(options, given->value, why);
+    case TOOL_OPTION_NET:
+        return take_card(machine, given->value, why);
+    case TOOL_OPTION_PORT:
+        return take_port(machine, given, why);
+    case TOOL_OPTION_ON_DISK_LOSS:
+        return take_loss(options, given, why);
+    default:
+        return true;
+    }
 }
 
-bool tool_is_given(const struct tool_options *options, int letter)
+static bool take_of_action(struct tool_options *options, const struct cli_given *given,
+                           struct text *why)
 {
-    return strchr(options->given, letter) != NULL;
+    static const struct value_rule pool = {.name = "--pool", .example = "60G"};
+    static const struct value_rule downtime = {
+        .name = "--downtime", .example = "20ms", .bare_unit = 1, .min = 1};
+    static const struct value_rule bandwidth = {.name = "--bandwidth", .min = 1 << 20};
+    static const struct value_rule streams = {.name = "--streams", .min = 1, .max = STREAMS_MAX};
+    static const char *const sources[] = {"raw",  "vhd", "vhdx", "qcow2",
+                                          "vmdk", "vdi", "qed",  NULL};
+    static const char *const targets[] = {"raw", "vhd", "vhdx", NULL};
+    enum departure_busy ignored;
+    switch (given->option->id) {
+    case TOOL_OPTION_POOL:
+        return value_parse_size(given->value, &pool, &options->pool_bytes, why);
+    case TOOL_OPTION_DOWNTIME:
+        return value_parse_duration(given->value, &downtime, &options->downtime_ms, why);
+    case TOOL_OPTION_BANDWIDTH:
+        return value_parse_rate(given->value, &bandwidth, &options->bytes_per_s, why);
+    case TOOL_OPTION_STREAMS:
+        return value_parse_number(given->value, &streams, &options->stream_count, why);
+    case TOOL_OPTION_IF_BUSY:
+        return departure_parse_busy(given->value, &ignored) ||
+               refuse_choice(given, "cancel, force or lun", why);
+    case TOOL_OPTION_FROM:
+        return is_among(given->value, sources) ||
+               refuse_choice(given, "raw, vhd, vhdx, qcow2, vmdk, vdi or qed", why);
+    case TOOL_OPTION_FORMAT:
+        return is_among(given->value, targets) || refuse_choice(given, "raw, vhd or vhdx", why);
+    default:
+        return true;
+    }
 }
 
-int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options)
+static bool has_id(const struct cli_call *call, int id)
 {
-    struct option chosen[sizeof(options_known) / sizeof(options_known[0])];
-    int letter;
+    for (int i = 0; i < call->given_count; i++) {
+        if (call->given[i].option->id == id)
+            return true;
+    }
+    return false;
+}
+
+bool tool_is_given(const struct tool_options *options, const char *name)
+{
+    return cli_has(options->call, name);
+}
+
+int tool_parse(const struct cli_call *call, struct tool_options *options)
+{
+    TEXT(why, VALUE_WHY_BYTES);
     *options = (struct tool_options){
+        .call = call,
         .machine = {.memory_bytes = UINT64_C(512) << 20,
                     .vcpu_count = 1,
                     .boot = {.command_line = "console=ttyS0"}},
-        .resets = true,
-        .has_rates = true,
+        .is_forced = cli_has(call, "force"),
+        .json = has_id(call, CLI_ID_JSON),
     };
-    choose_options(verb, chosen);
-    while ((letter = getopt_long(argc, argv, "", chosen, NULL)) >= 0) {
-        if (letter == 'h') {
-            show_help(verb, stdout);
-            return TOOL_EXIT_OK;
-        }
-        if (take(options, letter, optarg) != 0)
-            return TOOL_EXIT_USAGE;
-        note(options, letter);
+    if (has_id(call, TOOL_OPTION_OUTCOME))
+        tool_outcome_keep();
+    for (int i = 0; i < call->given_count; i++) {
+        const struct cli_given *given = &call->given[i];
+        const char **text = find_text(options, given->option->id);
+        if (text != NULL)
+            *text = given->value;
+        if (!take_of_vm(options, given, &why) || !take_of_action(options, given, &why))
+            return tool_refuse("%s", why.bytes);
     }
-    int status = tool_take_arguments(verb, argc - optind, argv + optind, options);
-    if (status == TOOL_EXIT_USAGE)
-        show_help(verb, stderr);
-    return status != 0 ? status : -1;
+    int status = tool_take_arguments(call, options);
+    return status != 0 ? status : CLI_CONTINUE;
 }
 
 int tool_check_start(const struct tool_options *options)
 {
     const struct boot_options *boot = &options->machine.boot;
     if (options->image != NULL && options->disk_count == MACHINE_DISKS_MAX)
-        return tool_refuse(options->image, "a machine has at most 16 disks");
+        return tool_refuse("a VM can have at most %d disks, including --image", MACHINE_DISKS_MAX);
     if (boot->kernel == NULL && boot->initrd != NULL)
-        return tool_refuse(boot->initrd, "an initrd is for a --kernel");
+        return tool_refuse("--initrd needs --kernel");
     if (boot->kernel == NULL && boot->firmware == NULL && options->disk_count == 0 &&
         options->image == NULL)
-        return tool_refuse("nothing to start", "name a --kernel, or a --disk that has one");
+        return tool_refuse("nothing to boot: give --kernel or a bootable --disk");
     return 0;
 }

@@ -59,8 +59,11 @@ int tool_fail(const char *format, ...)
     return TOOL_EXIT_FAILURE;
 }
 
-int tool_refuse(const char *value, const char *what)
+int tool_refuse(const char *format, ...)
 {
-    tool_fail("%s: %s", value, what);
+    va_list arguments;
+    va_start(arguments, format);
+    tell(true, format, arguments);
+    va_end(arguments);
     return TOOL_EXIT_USAGE;
 }

@@ -79,7 +79,20 @@ static int resize(struct vm *vm, const struct tool_options *options)
                                                            : tool_fail("%s", why.bytes);
 }
 
-int tool_resize(const struct tool_verb *verb, int argc, char **argv)
+static int run_resize(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, resize);
+    return tool_on_vm(call, resize);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_resize_command = {
+    .name = "resize",
+    .operands = "NAME DISK SIZE",
+    .summary = "Grow a disk of a VM, also while it runs",
+    .notes = "VHD and VHDX disks can grow only while the VM is off. Partitions and file systems "
+             "must be grown in the guest.",
+    .examples = "lunvm resize web disk0.raw 80G\n",
+    .options = {tool_outcome_options},
+    .run = run_resize,
+};

@@ -28,16 +28,17 @@ static int live_once(const struct machine_options *machine)
     return life_status(waited);
 }
 
-int tool_run(const struct tool_verb *verb, int argc, char **argv)
+static int run_run(const struct cli_call *call)
 {
     struct tool_options options;
-    int status = tool_parse(verb, argc, argv, &options);
+    int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
     if ((status = tool_check_start(&options)) != 0)
         return status;
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));
     options.machine.disk_count = options.disk_count;
+    options.machine.is_unconfined = cli_has(call, "unconfined");
     if (terminal_is_one())
         fputs("lunvm: Ctrl-] ends the machine\n", stderr);
     signal(SIGTERM, on_end);
@@ -46,7 +47,7 @@ int tool_run(const struct tool_verb *verb, int argc, char **argv)
     terminal_begin();
     do {
         status = live_once(&options.machine);
-    } while (status == LIFE_RESET && options.resets);
+    } while (status == LIFE_RESET && !cli_has(call, "no-reset"));
     terminal_end();
     for (unsigned i = 0; i < VIRTIO_CONSOLE_PORTS_MAX; i++) {
         if (options.machine.ports[i].path != NULL)
@@ -54,3 +55,33 @@ int tool_run(const struct tool_verb *verb, int argc, char **argv)
     }
     return status == LIFE_RESET ? TOOL_EXIT_OK : status;
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option run_options[] = {
+    {.name = "disk",
+     .value = "SOCKET",
+     .id = TOOL_OPTION_DISK,
+     .repeats = true,
+     .help =
+         "Add a disk that 'lunfs export' or another vhost-user-blk back end serves at this socket"},
+    {.name = "port",
+     .value = "NAME,SOCKET",
+     .id = TOOL_OPTION_PORT,
+     .repeats = true,
+     .help = "Connect /dev/virtio-ports/NAME in the guest to this UNIX socket"},
+    {.name = "no-reset", .help = "Exit when the guest resets"},
+    {.name = "unconfined",
+     .help = "Let the VM's process keep its capabilities and make any system call"},
+    {0},
+};
+
+const struct cli_command tool_run_command = {
+    .name = "run",
+    .summary = "Run a temporary VM with this terminal as its console",
+    .notes = "The VM has no directory. It can have up to 16 disks, 8 NICs and 3 ports. On a "
+             "terminal, Ctrl-] powers it off; all other keys go to the guest.",
+    .examples = "lunvm run --kernel /vmlinuz --initrd /initrd.img\n",
+    .options = {tool_hardware_options, tool_nic_options, run_options},
+    .run = run_run,
+};

@@ -88,7 +88,18 @@ static int show(struct vm *vm, const struct tool_options *options)
     return TOOL_EXIT_OK;
 }
 
-int tool_show(const struct tool_verb *verb, int argc, char **argv)
+static int run_show(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, show);
+    return tool_on_vm(call, show);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_show_command = {
+    .name = "show",
+    .operands = "NAME",
+    .summary = "Show the settings and the state of a VM",
+    .examples = "lunvm show web\n",
+    .options = {cli_json_options},
+    .run = run_show,
+};

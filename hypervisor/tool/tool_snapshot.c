@@ -57,7 +57,7 @@ static int create(struct vm *vm, const struct tool_options *options)
     stop_request_init(&stop);
     if (!snapshot_prepare(vm, options->second, &why))
         return tool_fail("%s", why.bytes);
-    if (tool_is_given(options, 'M'))
+    if (tool_is_given(options, "memory"))
         return tool_move_to(vm, TOOL_TO_SNAPSHOT, options->second, options, &stop);
     if (options->json)
         tool_outcome_keep();
@@ -111,22 +111,76 @@ static int remove_one(struct vm *vm, const struct tool_options *options)
     return snapshot_delete(vm, options->second, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 
-int tool_snapshot_create(const struct tool_verb *verb, int argc, char **argv)
+static int run_snapshot_create(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, create);
+    return tool_on_vm(call, create);
 }
 
-int tool_snapshot_list(const struct tool_verb *verb, int argc, char **argv)
+static int run_snapshot_list(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, list);
+    return tool_on_vm(call, list);
 }
 
-int tool_snapshot_revert(const struct tool_verb *verb, int argc, char **argv)
+static int run_snapshot_revert(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, revert);
+    return tool_on_vm(call, revert);
 }
 
-int tool_snapshot_delete(const struct tool_verb *verb, int argc, char **argv)
+static int run_snapshot_delete(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, remove_one);
+    return tool_on_vm(call, remove_one);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option snapshot_create_options[] = {
+    {.name = "memory", .help = "Include the memory, so that a revert continues the guest"},
+    {0},
+};
+
+static const struct cli_command create_command = {
+    .name = "create",
+    .operands = "NAME SNAPSHOT",
+    .summary = "Take a snapshot of all disks of a VM",
+    .notes = "Without --memory, the guest's file systems are frozen for the snapshot if its agent "
+             "answers. --downtime, --bandwidth and --compress apply to --memory.",
+    .examples = "lunvm snapshot create web before-update --memory\n",
+    .options = {snapshot_create_options, tool_copy_options, tool_outcome_options},
+    .run = run_snapshot_create,
+};
+
+static const struct cli_command list_command = {
+    .name = "list",
+    .operands = "NAME",
+    .summary = "List the snapshots of a VM",
+    .examples = "lunvm snapshot list web\n",
+    .options = {cli_json_options},
+    .run = run_snapshot_list,
+};
+
+static const struct cli_command revert_command = {
+    .name = "revert",
+    .operands = "NAME SNAPSHOT",
+    .summary = "Revert a stopped VM to a snapshot",
+    .notes = "Everything written since the snapshot is lost. If the snapshot includes memory, the "
+             "VM continues on this node.",
+    .examples = "lunvm stop web --force && lunvm snapshot revert web before-update\n",
+    .options = {tool_restore_options, tool_outcome_options},
+    .run = run_snapshot_revert,
+};
+
+static const struct cli_command delete_command = {
+    .name = "delete",
+    .operands = "NAME SNAPSHOT",
+    .summary = "Delete a snapshot",
+    .notes = "Other snapshots do not depend on it.",
+    .examples = "lunvm snapshot delete web before-update\n",
+    .options = {tool_outcome_options},
+    .run = run_snapshot_delete,
+};
+
+const struct cli_command tool_snapshot_command = {
+    .name = "snapshot",
+    .summary = "Manage snapshots of a VM",
+    .subcommands = CLI_COMMANDS(&create_command, &list_command, &revert_command, &delete_command),
+};

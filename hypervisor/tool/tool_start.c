@@ -88,7 +88,8 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
 
 int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options)
 {
-    const struct arrival_wish wish = {snapshot, tool_is_given(options, 'E'), options->bytes_per_s};
+    const struct arrival_wish wish = {snapshot, tool_is_given(options, "eager"),
+                                      options->bytes_per_s};
     static struct arrival arrival;
     TEXT(why, PATH_MAX + 200);
     if (!settle(vm, &why))
@@ -109,12 +110,38 @@ static int take_and_restore(struct vm *vm, const struct tool_options *options)
     return tool_go_on(vm, NULL, options);
 }
 
-int tool_start(const struct tool_verb *verb, int argc, char **argv)
+static int run_start(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, take_and_start);
+    return tool_on_vm(call, take_and_start);
 }
 
-int tool_restore(const struct tool_verb *verb, int argc, char **argv)
+static int run_restore(const struct cli_call *call)
 {
-    return tool_on_vm(verb, argc, argv, take_and_restore);
+    return tool_on_vm(call, take_and_restore);
 }
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option start_options[] = {
+    {.name = "force", .help = "Boot a saved VM and discard its saved state"},
+    {0},
+};
+
+const struct cli_command tool_start_command = {
+    .name = "start",
+    .operands = "NAME",
+    .summary = "Start a VM in the background",
+    .notes = "A VM runs on one node at a time.",
+    .examples = "lunvm start web && lunvm console web\n",
+    .options = {start_options, tool_outcome_options},
+    .run = run_start,
+};
+
+const struct cli_command tool_restore_command = {
+    .name = "restore",
+    .operands = "NAME",
+    .summary = "Continue a saved VM on this node",
+    .examples = "lunvm restore web\n",
+    .options = {tool_restore_options, tool_outcome_options},
+    .run = run_restore,
+};

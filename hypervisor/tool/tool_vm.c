@@ -9,13 +9,13 @@
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
 
-int tool_on_vm(const struct tool_verb *verb, int argc, char **argv,
+int tool_on_vm(const struct cli_call *call,
                int (*work)(struct vm *vm, const struct tool_options *options))
 {
     static struct vm vm;
     struct tool_options options;
     TEXT(why, PATH_MAX + 200);
-    int status = tool_parse(verb, argc, argv, &options);
+    int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
     if (!vm_load(&vm, options.target, &why))

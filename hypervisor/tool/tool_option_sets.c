@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+// The options that several subcommands of lunvm have in common.
+#include "hypervisor/tool/tool_options.h"
+
+const struct cli_option tool_hardware_options[] = {
+    {.name = "kernel",
+     .value = "FILE",
+     .id = TOOL_OPTION_KERNEL,
+     .help = "Boot this bzImage or vmlinux (default: boot from the first disk)"},
+    {.name = "initrd",
+     .value = "FILE",
+     .id = TOOL_OPTION_INITRD,
+     .help = "Initial RAM disk for --kernel"},
+    {.name = "append",
+     .value = "TEXT",
+     .id = TOOL_OPTION_APPEND,
+     .help = "Kernel command line (default: console=ttyS0)"},
+    {.name = "firmware",
+     .value = "FILE",
+     .id = TOOL_OPTION_FIRMWARE,
+     .help = "Firmware that boots from a disk (default: " BOOT_FIRMWARE ")"},
+    {.name = "memory",
+     .value = "SIZE",
+     .id = TOOL_OPTION_MEMORY,
+     .help = "Memory, 64M to 1T in steps of 2M (default: 512M)"},
+    {.name = "memory-max",
+     .value = "SIZE",
+     .id = TOOL_OPTION_MEMORY_MAX,
+     .help = "Size to which memory can grow while the VM runs (default: no growth)"},
+    {.name = "pages",
+     .value = "4k|ksm|thp|hugetlb",
+     .id = TOOL_OPTION_PAGES,
+     .help = "Kind of host pages that back the memory (default: thp)"},
+    {.name = "vcpus",
+     .value = "N",
+     .id = TOOL_OPTION_VCPUS,
+     .help = "Number of vCPUs, 1 to 64 (default: 1)"},
+    {.name = "vsock",
+     .value = "CID",
+     .id = TOOL_OPTION_VSOCK,
+     .help = "Add a vsock device with this context ID, 3 or higher"},
+    {0},
+};
+
+const struct cli_option tool_policy_options[] = {
+    {.name = "reserve",
+     .value = "SIZE",
+     .id = TOOL_OPTION_RESERVE,
+     .help = "Memory that is guaranteed to the VM (default: 0, none)"},
+    {.name = "limit",
+     .value = "SIZE",
+     .id = TOOL_OPTION_LIMIT,
+     .help = "Most memory that 'lunvm balance' lets the VM keep (default: 0, no limit)"},
+    {.name = "shares",
+     .value = "N",
+     .id = TOOL_OPTION_SHARES,
+     .help = "Weight of the VM when memory is short (default: 0, one share per MiB)"},
+    {.name = "on-disk-loss",
+     .value = "pause|run|stop",
+     .id = TOOL_OPTION_ON_DISK_LOSS,
+     .help = "What the VM does while a disk is unavailable or out of space (default: pause)"},
+    {0},
+};
+
+const struct cli_option tool_new_disk_options[] = {
+    {.name = "disk",
+     .value = "SIZE|FILE",
+     .id = TOOL_OPTION_DISK,
+     .repeats = true,
+     .help = "Add a new thin disk of this size, or an existing raw, VHD or VHDX file"},
+    {0},
+};
+
+const struct cli_option tool_nic_options[] = {
+    {.name = "net",
+     .value = "TAP[,MAC]",
+     .id = TOOL_OPTION_NET,
+     .repeats = true,
+     .help = "Add a NIC on this tap device, or 'user' for unprivileged networking with passt "
+             "(default MAC address: random)"},
+    {0},
+};
+
+const struct cli_option tool_import_options[] = {
+    {.name = "from",
+     .value = "FORMAT",
+     .id = TOOL_OPTION_FROM,
+     .help = "Format of the images: raw, vhd, vhdx, qcow2, vmdk, vdi or qed (default: by file "
+             "name, checked against the content)",
+     .details = "With raw, the content is not examined."},
+    {.name = "allow-dir",
+     .value = "DIR",
+     .id = TOOL_OPTION_ALLOW_DIR,
+     .help = "Let images use parents, backing files, data files and extents beneath DIR (default: "
+             "only in the image's own directory)",
+     .details = "In both cases the image's owner must be able to read them."},
+    {0},
+};
+
+const struct cli_option tool_copy_options[] = {
+    {.name = "downtime",
+     .value = "TIME",
+     .id = TOOL_OPTION_DOWNTIME,
+     .help = "Pause the guest once the remaining memory can be copied in this time; a plain "
+             "number is milliseconds (default: 20ms)"},
+    {.name = "bandwidth",
+     .value = "RATE",
+     .id = TOOL_OPTION_BANDWIDTH,
+     .help = "Bytes per second to copy while the guest runs, at least 1M (default: no limit)"},
+    {.name = "compress", .help = "Compress the memory with zstd"},
+    {0},
+};
+
+const struct cli_option tool_migration_options[] = {
+    {.name = "streams",
+     .value = "N",
+     .id = TOOL_OPTION_STREAMS,
+     .help = "Parallel connections, 1 to 8; each uses a CPU on both nodes (default: 1)"},
+    {.name = "quick", .help = "Transfer the memory through the volume instead of the network"},
+    {.name = "if-busy",
+     .value = "cancel|force|lun",
+     .id = TOOL_OPTION_IF_BUSY,
+     .help = "If the throttled guest still writes memory faster than it is copied: cancel, force "
+             "a longer pause, or try the volume before forcing (default: cancel)"},
+    {0},
+};
+
+const struct cli_option tool_restore_options[] = {
+    {.name = "eager",
+     .help = "Read all memory before the guest continues",
+     .details = "By default it is read while the guest runs; if that fails, the VM stops as in a "
+                "power failure."},
+    {.name = "bandwidth",
+     .value = "RATE",
+     .id = TOOL_OPTION_BANDWIDTH,
+     .help = "Bytes per second for memory that the guest is not waiting for (default: no limit)"},
+    {0},
+};
+
+const struct cli_option tool_event_options[] = {
+    {.name = "json", .id = CLI_ID_JSON, .help = "Print progress as JSON events, one per line"},
+    {0},
+};
+
+const struct cli_option tool_outcome_options[] = {
+    {.name = "json", .id = TOOL_OPTION_OUTCOME, .help = "Print the result as JSON"},
+    {0},
+};

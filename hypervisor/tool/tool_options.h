@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// The options of lunvm: the sets that subcommands share, and the values that parsing yields.
+#pragma once
+
+#include "base/cli/cli.h"
+#include "hypervisor/vm/vm.h"
+
+// The ids of options whose value tool_parse() stores. Flags without an id are read with cli_has().
+enum tool_option {
+    TOOL_OPTION_KERNEL = 1,
+    TOOL_OPTION_FIRMWARE,
+    TOOL_OPTION_INITRD,
+    TOOL_OPTION_APPEND,
+    TOOL_OPTION_MEMORY,
+    TOOL_OPTION_MEMORY_MAX,
+    TOOL_OPTION_PAGES,
+    TOOL_OPTION_VCPUS,
+    TOOL_OPTION_VSOCK,
+    TOOL_OPTION_DISK,
+    TOOL_OPTION_NET,
+    TOOL_OPTION_PORT,
+    TOOL_OPTION_RESERVE,
+    TOOL_OPTION_LIMIT,
+    TOOL_OPTION_SHARES,
+    TOOL_OPTION_ON_DISK_LOSS,
+    TOOL_OPTION_POOL,
+    TOOL_OPTION_IMAGE,
+    TOOL_OPTION_FROM,
+    TOOL_OPTION_ALLOW_DIR,
+    TOOL_OPTION_FORMAT,
+    TOOL_OPTION_SINCE,
+    TOOL_OPTION_DOWNTIME,
+    TOOL_OPTION_BANDWIDTH,
+    TOOL_OPTION_STREAMS,
+    TOOL_OPTION_IF_BUSY,
+    TOOL_OPTION_OUTCOME, // --json of tool_outcome_options
+};
+
+// tool_option_sets.c
+extern const struct cli_option tool_hardware_options[];  // boot files, memory, vCPUs, vsock
+extern const struct cli_option tool_policy_options[];    // memory overcommit, loss of a disk
+extern const struct cli_option tool_new_disk_options[];  // --disk SIZE|FILE
+extern const struct cli_option tool_nic_options[];       // --net TAP[,MAC]
+extern const struct cli_option tool_import_options[];    // how images are read
+extern const struct cli_option tool_copy_options[];      // how the memory of a VM is copied
+extern const struct cli_option tool_migration_options[]; // the rest of a live migration
+extern const struct cli_option tool_restore_options[];   // how saved memory is read
+extern const struct cli_option tool_event_options[];     // --json: progress events
+extern const struct cli_option tool_outcome_options[];   // --json: see tool_outcome_keep()
+
+struct tool_options {
+    const struct cli_call *call;
+    struct machine_options machine; // but for its disks
+    const char *disks[MACHINE_DISKS_MAX];
+    unsigned disk_count;
+    int on_disk_loss;                                // enum vm_loss
+    uint64_t downtime_ms, bytes_per_s, stream_count; // 0: not said
+    struct vm_memory memory;
+    uint64_t pool_bytes;
+    const char *if_busy, *since, *format, *image;
+    const char *from, *allowed; // of imported images: their format; where they may name files
+    bool is_forced, json;
+    const char *target, *second, *third; // the arguments that are no options; NULL: there is none
+    char directories[2][PATH_MAX];       // of machines that these name
+};
+
+// Interprets the options and operands. Returns CLI_CONTINUE, or the exit status after it has
+// reported the error. `options` refers to `call`.
+int tool_parse(const struct cli_call *call, struct tool_options *options);
+// tool_arguments.c, for tool_parse. Returns 0, or the exit status after it has reported the error.
+int tool_take_arguments(const struct cli_call *call, struct tool_options *options);
+// `name` is the option's long name.
+bool tool_is_given(const struct tool_options *options, const char *name);
+// 0, or TOOL_EXIT_USAGE: there is nothing that the machine could start.
+int tool_check_start(const struct tool_options *options);

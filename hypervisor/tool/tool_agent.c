@@ -3,7 +3,8 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
-#include "base/escape.h"
+#include "base/cli/json.h"
+#include "base/cli/table.h"
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
@@ -51,17 +52,28 @@ static const char *text_of(struct json_object *object, const char *name)
     return text != NULL ? text : "-";
 }
 
-static void print_interface(struct json_object *interface)
+static void add_interface(struct cli_table *table, struct json_object *interface)
 {
     struct json_object *addresses = json_object_object_get(interface, "ip-addresses");
     size_t count =
         json_object_is_type(addresses, json_type_array) ? json_object_array_length(addresses) : 0;
     for (size_t i = 0; i < count; i++) {
         struct json_object *address = json_object_array_get_idx(addresses, i);
-        escape_printf("%-10s %s  %s/%s\n", text_of(interface, "name"),
-                      text_of(interface, "hardware-address"), text_of(address, "ip-address"),
-                      text_of(address, "prefix"));
+        cli_table_add(table, "%s", text_of(interface, "name"));
+        cli_table_add(table, "%s", text_of(interface, "hardware-address"));
+        cli_table_add(table, "%s/%s", text_of(address, "ip-address"), text_of(address, "prefix"));
     }
+}
+
+static void print_interfaces(struct json_object *interfaces)
+{
+    struct cli_table table;
+    size_t count =
+        json_object_is_type(interfaces, json_type_array) ? json_object_array_length(interfaces) : 0;
+    cli_table_init(&table, "\t\t");
+    for (size_t i = 0; i < count; i++)
+        add_interface(&table, json_object_array_get_idx(interfaces, i));
+    cli_table_finish(&table, stdout);
 }
 
 static int show_addresses(struct vm *vm, const struct tool_options *options)
@@ -69,12 +81,10 @@ static int show_addresses(struct vm *vm, const struct tool_options *options)
     struct json_object *interfaces = ask(vm, "guest-network-get-interfaces");
     if (interfaces == NULL)
         return TOOL_EXIT_FAILURE;
-    size_t count =
-        json_object_is_type(interfaces, json_type_array) ? json_object_array_length(interfaces) : 0;
     if (options->json)
-        escape_puts_json(json_object_to_json_string_ext(interfaces, JSON_C_TO_STRING_PRETTY));
-    for (size_t i = 0; i < count && !options->json; i++)
-        print_interface(json_object_array_get_idx(interfaces, i));
+        cli_json_print(interfaces);
+    else
+        print_interfaces(interfaces);
     json_object_put(interfaces);
     return TOOL_EXIT_OK;
 }

@@ -4,21 +4,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/escape.h"
+#include "base/cli/json.h"
+#include "base/cli/table.h"
 #include "base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_names.h"
-
-static void add_text(struct json_object *row, const char *name, const char *text)
-{
-    json_object_object_add(row, name, json_object_new_string(text));
-}
-
-static void add_number(struct json_object *row, const char *name, int64_t number)
-{
-    json_object_object_add(row, name, json_object_new_int64(number));
-}
 
 static int64_t number_of(struct json_object *row, const char *name)
 {
@@ -36,6 +27,14 @@ static int64_t sum(struct json_object *usage, const char *name)
     return all;
 }
 
+// The sum falls when a disk is detached between the answers.
+static uint64_t rate(struct json_object *before, struct json_object *now, const char *name,
+                     double seconds)
+{
+    int64_t bytes = sum(now, name) - sum(before, name);
+    return bytes > 0 ? (uint64_t)((double)bytes / seconds) : 0;
+}
+
 // Between two answers to query-usage.
 static void add_rates(struct json_object *row, struct json_object *before, struct json_object *now)
 {
@@ -44,12 +43,10 @@ static void add_rates(struct json_object *row, struct json_object *before, struc
     double seconds = (double)passed_ns / 1e9;
     if (passed_ns <= 0 || cpu_ns < 0)
         return; // it has begun again meanwhile
-    add_number(row, "cpu_percent", 100 * cpu_ns / passed_ns);
-    add_number(row, "resident_bytes", number_of(now, "memory_bytes"));
-    add_number(row, "read_bytes_per_s",
-               (int64_t)((double)(sum(now, "read_bytes") - sum(before, "read_bytes")) / seconds));
-    add_number(row, "write_bytes_per_s",
-               (int64_t)((double)(sum(now, "write_bytes") - sum(before, "write_bytes")) / seconds));
+    cli_json_add_number(row, "cpu_percent", 100 * cpu_ns / passed_ns);
+    cli_json_add_number(row, "resident_bytes", number_of(now, "memory_bytes"));
+    cli_json_add_number(row, "read_bytes_per_s", rate(before, now, "read_bytes", seconds));
+    cli_json_add_number(row, "write_bytes_per_s", rate(before, now, "write_bytes", seconds));
 }
 
 // All of them have the same second.
@@ -90,9 +87,8 @@ static void add_state(struct json_object *row, const struct vm *vm)
     struct vm_runner runner;
     TEXT(state, 32);
     tool_find_state(vm, &runner, &state);
-    json_object_object_add(row, "node",
-                           runner.is_running ? json_object_new_string(runner.node) : NULL);
-    add_text(row, "state", state.bytes);
+    cli_json_add_text(row, "node", runner.is_running ? runner.node : NULL);
+    cli_json_add_text(row, "state", state.bytes);
 }
 
 static struct json_object *describe(const char *directory)
@@ -100,62 +96,71 @@ static struct json_object *describe(const char *directory)
     static struct vm vm;
     TEXT(why, PATH_MAX + 300);
     struct json_object *row = json_object_new_object();
-    add_text(row, "name", strrchr(directory, '/') + 1);
-    add_text(row, "directory", directory);
+    cli_json_add_text(row, "name", strrchr(directory, '/') + 1);
+    cli_json_add_text(row, "directory", directory);
     if (!vm_load(&vm, directory, &why)) {
-        add_text(row, "problem", why.bytes);
+        cli_json_add_text(row, "problem", why.bytes);
         return row;
     }
     add_state(row, &vm);
-    add_number(row, "memory_bytes", (int64_t)vm.machine.memory_bytes);
-    add_number(row, "vcpus", vm.machine.vcpu_count);
-    add_number(row, "disks", vm.disk_count);
+    cli_json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
+    cli_json_add_number(row, "vcpus", vm.machine.vcpu_count);
+    cli_json_add_number(row, "disks", vm.disk_count);
     json_object_object_add(row, "disk_capacity_bytes", tool_disk_capacities(&vm));
     vm_unload(&vm);
     return row;
 }
 
-static void print_rates(struct json_object *row)
+// --- the table -----------------------------------------------------------------------------------
+
+static void add_text_cell(struct cli_table *table, struct json_object *row, const char *name,
+                          const char *suffix)
 {
-    TEXT(reads, 32);
-    TEXT(writes, 32);
-    if (json_object_object_get(row, "cpu_percent") == NULL)
-        return;
-    text_add_size(&reads, (uint64_t)number_of(row, "read_bytes_per_s"));
-    text_add_size(&writes, (uint64_t)number_of(row, "write_bytes_per_s"));
-    printf(" %4d%% %10s %10s", (int)number_of(row, "cpu_percent"), reads.bytes, writes.bytes);
+    const char *text = json_object_get_string(json_object_object_get(row, name));
+    cli_table_add(table, "%s%s", text != NULL ? text : "-", text != NULL ? suffix : "");
 }
 
-static void print_row(struct json_object *row)
+static void add_size_cell(struct cli_table *table, struct json_object *row, const char *name)
 {
-    struct json_object *node = json_object_object_get(row, "node"),
-                       *problem = json_object_object_get(row, "problem");
-    const char *name = json_object_get_string(json_object_object_get(row, "name"));
-    TEXT(memory, 32);
-    if (problem != NULL) {
-        escape_printf("%-20s %s\n", name, json_object_get_string(problem));
-        return;
-    }
-    text_add_size(&memory, (uint64_t)number_of(row, "memory_bytes"));
-    escape_printf("%-20s %-16s %-9s %10s %5d", name,
-                  node != NULL ? json_object_get_string(node) : "-",
-                  json_object_get_string(json_object_object_get(row, "state")), memory.bytes,
-                  (int)number_of(row, "vcpus"));
-    print_rates(row);
-    putchar('\n');
+    if (json_object_object_get(row, name) != NULL)
+        cli_table_add_size(table, (uint64_t)number_of(row, name));
+    else
+        cli_table_add(table, "-");
 }
 
-static void print(struct json_object *rows, const struct tool_options *options)
+static bool has_problem(struct json_object *rows)
 {
-    if (options->json) {
-        escape_puts_json(json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PRETTY |
-                                                                  JSON_C_TO_STRING_NOSLASHESCAPE));
-        return;
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        if (json_object_object_get(json_object_array_get_idx(rows, i), "problem") != NULL)
+            return true;
     }
-    printf("%-20s %-16s %-9s %10s %5s%s\n", "MACHINE", "NODE", "STATE", "MEMORY", "VCPUS",
-           !tool_is_given(options, "no-rates") ? "   CPU     READ/s    WRITE/s" : "");
-    for (size_t i = 0; i < json_object_array_length(rows); i++)
-        print_row(json_object_array_get_idx(rows, i));
+    return false;
+}
+
+static void print_table(struct json_object *rows, bool shows_rates)
+{
+    struct cli_table table;
+    bool shows_problems = has_problem(rows);
+    TEXT(titles, 100);
+    text_add(&titles, "NAME\tNODE\tSTATE\t>MEMORY\t>VCPUS%s%s",
+             shows_rates ? "\t>CPU\t>READ/s\t>WRITE/s" : "", shows_problems ? "\tPROBLEM" : "");
+    cli_table_init(&table, titles.bytes);
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        add_text_cell(&table, row, "name", "");
+        add_text_cell(&table, row, "node", "");
+        add_text_cell(&table, row, "state", "");
+        add_size_cell(&table, row, "memory_bytes");
+        add_text_cell(&table, row, "vcpus", "");
+        if (shows_rates) {
+            add_text_cell(&table, row, "cpu_percent", "%");
+            add_size_cell(&table, row, "read_bytes_per_s");
+            add_size_cell(&table, row, "write_bytes_per_s");
+        }
+        if (shows_problems)
+            add_text_cell(&table, row, "problem", "");
+    }
+    cli_table_finish(&table, stdout);
 }
 
 static int run_list(const struct cli_call *call)
@@ -171,9 +176,13 @@ static int run_list(const struct cli_call *call)
     struct json_object *rows = json_object_new_array();
     for (size_t i = 0; i < machines.count; i++)
         json_object_array_add(rows, describe(machines.each[i]));
-    if (!cli_has(call, "no-rates"))
+    bool has_rates = !cli_has(call, "no-rates");
+    if (has_rates)
         measure(rows);
-    print(rows, &options);
+    if (options.json)
+        cli_json_print(rows);
+    else
+        print_table(rows, has_rates);
     json_object_put(rows);
     return TOOL_EXIT_OK;
 }

@@ -5,7 +5,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "base/escape.h"
+#include "base/cli/json.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
@@ -52,9 +52,8 @@ static void hear(void *context, struct json_object *event)
     json_object_put(watch->last);
     watch->last = json_object_get(json_object_object_get(event, "data"));
     if (watch->json) {
-        json_object_object_add(event, "machine", json_object_new_string(watch->vm->name));
-        escape_puts_json(json_object_to_json_string_ext(event, JSON_C_TO_STRING_PLAIN));
-        fflush(stdout);
+        cli_json_add_text(event, "machine", watch->vm->name);
+        cli_json_print_line(event);
     }
     draw(watch);
     if (stop_request_has_come(watch->stop)) {
@@ -111,9 +110,9 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
     bool is_done = follow(&watch, ways[way].command, arguments, &why);
     text_add_size(&copied, figure(&watch, "copied_bytes"));
     if (is_done && !options->json)
-        escape_printf("%s %s%s: %s copied, and the guest waited %.0f ms for the last of it\n",
-                      vm->name, ways[way].outcome, name, copied.bytes,
-                      (double)figure(&watch, "downtime_us") / 1000);
+        tool_say("%s %s%s: %s copied, and the guest waited %.0f ms for the last of it", vm->name,
+                 ways[way].outcome, name, copied.bytes,
+                 (double)figure(&watch, "downtime_us") / 1000);
     json_object_put(watch.last);
     json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);

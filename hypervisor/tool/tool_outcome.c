@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/cli/json.h"
 #include "base/escape.h"
 #include "hypervisor/tool/tool.h"
 
@@ -21,7 +22,7 @@ int tool_outcome_end(int status)
 {
     if (outcome != NULL) {
         json_object_set_int(json_object_object_get(outcome, "status"), status);
-        escape_puts_json(json_object_to_json_string_ext(outcome, JSON_C_TO_STRING_NOSLASHESCAPE));
+        cli_json_print_line(outcome);
     }
     return status;
 }

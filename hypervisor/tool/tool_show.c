@@ -3,6 +3,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
+#include "base/cli/json.h"
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/text.h"
@@ -78,12 +79,10 @@ static int show(struct vm *vm, const struct tool_options *options)
     }
     struct json_object *json = vm_describe(vm);
     json_object_object_add(json, "disk_capacity_bytes", tool_disk_capacities(vm));
-    json_object_object_add(json, "directory", json_object_new_string(vm->directory));
-    json_object_object_add(json, "state", json_object_new_string(state.bytes));
-    json_object_object_add(json, "node",
-                           runner.is_running ? json_object_new_string(runner.node) : NULL);
-    escape_puts_json(json_object_to_json_string_ext(json, JSON_C_TO_STRING_PRETTY |
-                                                              JSON_C_TO_STRING_NOSLASHESCAPE));
+    cli_json_add_text(json, "directory", vm->directory);
+    cli_json_add_text(json, "state", state.bytes);
+    cli_json_add_text(json, "node", runner.is_running ? runner.node : NULL);
+    cli_json_print(json);
     json_object_put(json);
     return TOOL_EXIT_OK;
 }

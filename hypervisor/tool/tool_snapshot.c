@@ -5,7 +5,8 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/escape.h"
+#include "base/cli/json.h"
+#include "base/cli/table.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
@@ -59,8 +60,6 @@ static int create(struct vm *vm, const struct tool_options *options)
         return tool_fail("%s", why.bytes);
     if (tool_is_given(options, "memory"))
         return tool_move_to(vm, TOOL_TO_SNAPSHOT, options->second, options, &stop);
-    if (options->json)
-        tool_outcome_keep();
     vm_find_runner(vm, &runner);
     if (runner.is_running)
         return create_frozen(vm, options->second);
@@ -73,6 +72,20 @@ static int create(struct vm *vm, const struct tool_options *options)
 
 // --- the others ----------------------------------------------------------------------------------
 
+static void print_snapshots(struct json_object *rows)
+{
+    struct cli_table table;
+    cli_table_init(&table, "\t\t");
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        bool has_memory = json_object_get_boolean(json_object_object_get(row, "memory"));
+        cli_table_add(&table, "%s", json_object_get_string(json_object_object_get(row, "made")));
+        cli_table_add(&table, "%s", has_memory ? "memory" : "disks");
+        cli_table_add(&table, "%s", json_object_get_string(json_object_object_get(row, "name")));
+    }
+    cli_table_finish(&table, stdout);
+}
+
 static int list(struct vm *vm, const struct tool_options *options)
 {
     const char *const arguments[] = {"lunfs", "snapshot", "list", vm->directory, "--json", NULL};
@@ -82,15 +95,12 @@ static int list(struct vm *vm, const struct tool_options *options)
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         const char *name = json_object_get_string(json_object_object_get(row, "name"));
-        bool has_memory = snapshot_has(vm, name, SNAPSHOT_STATE);
-        json_object_object_add(row, "memory", json_object_new_boolean(has_memory));
-        if (!options->json)
-            escape_printf("%s  %-6s  %s\n",
-                          json_object_get_string(json_object_object_get(row, "made")),
-                          has_memory ? "memory" : "disks", name);
+        cli_json_add_flag(row, "memory", snapshot_has(vm, name, SNAPSHOT_STATE));
     }
     if (options->json)
-        escape_puts_json(json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PRETTY));
+        cli_json_print(rows);
+    else
+        print_snapshots(rows);
     json_object_put(rows);
     return TOOL_EXIT_OK;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
@@ -201,12 +202,11 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
     struct card_options card = {.tap = tap};
     struct card_files files;
     TEXT(ignored, PATH_MAX + 100);
-    if (tap == NULL || mac == NULL || json_object_object_length(arguments) != 3 ||
-        !card_parse_mac(mac, card.mac)) {
+    if (tap == NULL || mac == NULL || json_object_object_length(arguments) != 3) {
         text_add(why, "a card is added with tap, a device of the host, and mac, its address");
         return false;
     }
-    if (!card_open(&files, tap, why))
+    if (!value_parse_mac(mac, card.mac, why) || !card_open(&files, tap, why))
         return false;
     bool is_taken = take_card(keeper, &card, why);
     bool is_done = is_taken && card_pool_claim(keeper->vm, why) && save(keeper, why) &&

@@ -2,7 +2,9 @@
 // Disks and network cards of a machine come and go. While it is off we change what it is, and
 // nobody can start it meanwhile; while it runs its keeper does it, on whichever node that is.
 #include <errno.h>
+#include <inttypes.h>
 #include <json-c/json.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -98,13 +100,13 @@ static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
 {
     char path[PATH_MAX];
     uint64_t bytes;
-    if (!text_parse_size(wish, &bytes) && !machine_disk_find(vm->directory, wish, path)) {
-        text_add(why, "%s: %s", wish, path_beneath_error_text(-errno));
+    if (!machine_disk_interpret(vm->directory, wish, &bytes, path, why))
         return false;
-    }
+    if (*path == '\0') // in bytes, which the supervisor of an earlier release understands too
+        snprintf(path, sizeof(path), "%" PRIu64, bytes);
     struct json_object *arguments = json_object_new_object();
     add_text(arguments, "driver", "virtio-blk-pci");
-    add_text(arguments, "drive", text_parse_size(wish, &bytes) ? wish : path);
+    add_text(arguments, "drive", path);
     return ask(vm, "device_add", arguments, why);
 }
 

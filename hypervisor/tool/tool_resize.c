@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/value.h"
+#include "base/error.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
@@ -35,9 +37,11 @@ static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes
     return is_done;
 }
 
-static bool resize_resting(const char *file, const char *size, uint64_t bytes, struct text *why)
+static bool resize_resting(const char *file, uint64_t bytes, struct text *why)
 {
-    const char *const arguments[] = {"lunvhd", "resize", file, size, NULL};
+    TEXT(size, 24);
+    text_add(&size, "%llu", (unsigned long long)bytes);
+    const char *const arguments[] = {"lunvhd", "resize", file, size.bytes, NULL};
     CLEANUP_CLOSE int raw = disk_is_image(file) ? -1 : path_named_open(file, O_WRONLY, 0);
     if (disk_is_image(file) ? program_run(arguments)
                             : raw >= 0 && ftruncate(raw, (off_t)bytes) == 0)
@@ -45,6 +49,19 @@ static bool resize_resting(const char *file, const char *size, uint64_t bytes, s
     text_add(why, "%s: %s", file,
              disk_is_image(file) ? "it has not grown" : path_beneath_error_text(-errno));
     return false;
+}
+
+// A block device has grown already, so its capacity is not what the guest sees.
+static bool parse_new_size(const char *file, bool is_device, const char *size, uint64_t *bytes,
+                           struct text *why)
+{
+    struct value_rule rule = {.name = "disk size"};
+    if (is_device)
+        return value_parse_size(size, &rule, bytes, why);
+    int result = disk_capacity(file, &rule.min);
+    if (result != 0)
+        text_add(why, "%s: %s", file, error_text(result));
+    return result == 0 && value_parse_new_size(size, &rule, rule.min, bytes, why);
 }
 
 static bool grow(struct vm *vm, const char *wish, const char *size, struct text *why)
@@ -62,14 +79,11 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     text_copy(file, sizeof(file), vm->disks[index]);
     if (vm_access_check(vm, file, why) == VM_ACCESS_DENIED)
         return false;
-    if (!text_parse_size(size, &bytes) ||
-        (!disk_is_image(file) && bytes < (uint64_t)found.st_size)) {
-        text_add(why, "%s: is no size, or less than the disk has", size);
+    if (!parse_new_size(file, S_ISBLK(found.st_mode), size, &bytes, why))
         return false;
-    }
     vm_find_runner(vm, &runner);
     return runner.is_running ? resize_running(vm, file, bytes, why)
-                             : vm_take(vm, why) && resize_resting(file, size, bytes, why);
+                             : vm_take(vm, why) && resize_resting(file, bytes, why);
 }
 
 static int resize(struct vm *vm, const struct tool_options *options)
@@ -90,9 +104,11 @@ const struct cli_command tool_resize_command = {
     .name = "resize",
     .operands = "NAME DISK SIZE",
     .summary = "Grow a disk of a VM, also while it runs",
-    .notes = "VHD and VHDX disks can grow only while the VM is off. Partitions and file systems "
+    .notes = "SIZE is the new size, or +SIZE to add to it. "
+             "VHD and VHDX disks can grow only while the VM is off. Partitions and file systems "
              "must be grown in the guest.",
-    .examples = "lunvm resize web disk0.raw 80G\n",
+    .examples = "lunvm resize web disk0.raw 80G\n"
+                "lunvm resize web disk0.raw +20G\n",
     .options = {tool_outcome_options},
     .run = run_resize,
 };

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/vm/name_lock.h"
@@ -210,15 +211,42 @@ bool machine_disk_check_type(const char *path, struct text *why)
     return is_disk;
 }
 
+// "10G" and "10GiB" are sizes even if a file has that name. Other spellings, such as "10GB", named
+// files in earlier releases, so there an existing file wins.
+static bool is_always_size(const char *wish)
+{
+    const char *unit = wish + strspn(wish, "0123456789");
+    return *unit == '\0' ||
+           (strchr("KMGTkmgt", *unit) != NULL && (unit[1] == '\0' || strcmp(unit + 1, "iB") == 0));
+}
+
+bool machine_disk_interpret(const char *directory, const char *wish, uint64_t *bytes,
+                            char name[PATH_MAX], struct text *why)
+{
+    static const struct value_rule rule = {.name = "disk size", .example = "40G"};
+    TEXT(problem, VALUE_WHY_BYTES);
+    bool is_size = value_parse_size(wish, &rule, bytes, &problem);
+    if (!(is_size && is_always_size(wish)) && machine_disk_find(directory, wish, name))
+        return true;
+    *name = '\0';
+    if (is_size)
+        return true;
+    if (errno != ENOENT || strspn(wish, "0123456789+-") == 0 || strchr(wish, '/') != NULL)
+        return fail(why, wish);
+    text_add(why, "%s, and no file has that name", problem.bytes);
+    return false;
+}
+
 bool machine_disk_make(const char *directory, const char *wish, char name[PATH_MAX],
                        struct text *why)
 {
     uint64_t bytes;
-    if (!text_parse_size(wish, &bytes))
-        return machine_disk_find(directory, wish, name) ? machine_disk_check_type(name, why)
-                                                        : fail(why, wish);
+    if (!machine_disk_interpret(directory, wish, &bytes, name, why))
+        return false;
+    if (*name != '\0')
+        return machine_disk_check_type(name, why);
     if (bytes < DISK_BYTES_MIN) {
-        text_add(why, "%s: a disk has 1M at least", wish);
+        text_add(why, "invalid disk size '%s': must be at least 1 MiB (example: 40G)", wish);
         return false;
     }
     CLEANUP_CLOSE int file = create_numbered(directory, name);

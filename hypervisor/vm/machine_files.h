@@ -5,6 +5,7 @@
 
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct text;
 
@@ -28,6 +29,10 @@ bool machine_disk_resolve(const char *wish, char name[PATH_MAX]);
 bool machine_disk_find(const char *directory, const char *wish, char name[PATH_MAX]);
 // Whether `path` is a regular file or a block device.
 bool machine_disk_check_type(const char *path, struct text *why);
+// Decides what the value of --disk means: a file, whose path goes to `name`, or a size, which goes
+// to `bytes` and leaves `name` empty. False if it is neither.
+bool machine_disk_interpret(const char *directory, const char *wish, uint64_t *bytes,
+                            char name[PATH_MAX], struct text *why);
 // `wish` is a size, for a new thin disk there, or a file that is there. `name` is what vm.json says
 // of it; a new one's has no slash.
 bool machine_disk_make(const char *directory, const char *wish, char name[PATH_MAX],

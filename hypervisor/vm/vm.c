@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -62,6 +63,15 @@ static uint64_t number_of(struct json_object *value)
     return is_one ? (uint64_t)json_object_get_int64(value) : 0;
 }
 
+// A number of bytes, or a string such as "4G"; 0 if it is neither.
+static uint64_t memory_of(struct json_object *value)
+{
+    static const struct value_rule rule = {.step = MACHINE_MEMORY_BYTES_STEP};
+    const char *text = text_of(value);
+    uint64_t bytes;
+    return text != NULL && value_parse_size(text, &rule, &bytes, NULL) ? bytes : number_of(value);
+}
+
 static bool read_version(struct vm *vm, struct json_object *value)
 {
     (void)vm;
@@ -70,25 +80,25 @@ static bool read_version(struct vm *vm, struct json_object *value)
 
 static bool read_memory(struct vm *vm, struct json_object *value)
 {
-    vm->machine.memory_bytes = number_of(value);
+    vm->machine.memory_bytes = memory_of(value);
     return machine_can_have_memory(vm->machine.memory_bytes);
 }
 
 static bool read_memory_max(struct vm *vm, struct json_object *value)
 {
-    vm->machine.memory_max_bytes = number_of(value);
+    vm->machine.memory_max_bytes = memory_of(value);
     return machine_can_have_memory(vm->machine.memory_max_bytes);
 }
 
 static bool read_reserved(struct vm *vm, struct json_object *value)
 {
-    vm->memory.reserved_bytes = number_of(value);
+    vm->memory.reserved_bytes = memory_of(value);
     return machine_can_have_memory(vm->memory.reserved_bytes);
 }
 
 static bool read_limit(struct vm *vm, struct json_object *value)
 {
-    vm->memory.limit_bytes = number_of(value);
+    vm->memory.limit_bytes = memory_of(value);
     return machine_can_have_memory(vm->memory.limit_bytes);
 }
 
@@ -199,11 +209,13 @@ static bool read_cards(struct vm *vm, struct json_object *value)
         struct card_options *card = &vm->machine.cards[vm->machine.card_count++];
         const char *mac = text_of(json_object_object_get(one, "mac"));
         card->tap = text_of(json_object_object_get(one, "tap"));
-        if (card->tap == NULL || mac == NULL || !card_parse_mac(mac, card->mac))
+        if (card->tap == NULL || mac == NULL || !value_parse_mac(mac, card->mac, NULL))
             return false;
     }
     return is_list;
 }
+
+static const char memory_rule[] = "is 64 MiB to 1 TiB in steps of 2 MiB, such as \"4G\"";
 
 // `rule` follows the name in a sentence, if its value is none.
 static const struct member {
@@ -213,10 +225,10 @@ static const struct member {
     bool is_needed;
 } members[] = {
     {"version", read_version, "is 1", true},
-    {"memory_bytes", read_memory, "is 64 MiB to 1 TiB in steps of 2 MiB", true},
-    {"memory_max_bytes", read_memory_max, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
-    {"memory_reserved_bytes", read_reserved, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
-    {"memory_limit_bytes", read_limit, "is 64 MiB to 1 TiB in steps of 2 MiB", false},
+    {"memory_bytes", read_memory, memory_rule, true},
+    {"memory_max_bytes", read_memory_max, memory_rule, false},
+    {"memory_reserved_bytes", read_reserved, memory_rule, false},
+    {"memory_limit_bytes", read_limit, memory_rule, false},
     {"memory_shares", read_shares, "is 1 to 1048576", false},
     {"pages", read_pages, "is 4k, ksm, thp or hugetlb", false},
     {"vcpus", read_vcpus, "is 1 to 64", true},
@@ -256,7 +268,8 @@ static bool take_members(struct vm *vm, struct text *why)
         if (member == NULL)
             text_add(why, "%s: there is no such member", name);
         else if (!member->read(vm, value))
-            text_add(why, "%s %s", name, member->rule);
+            text_add(why, "%s %s, not %.150s", name, member->rule,
+                     json_object_to_json_string_ext(value, JSON_C_TO_STRING_NOSLASHESCAPE));
         if (why->length > 0)
             return false;
     }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cli/value.h"
 #include "base/text.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_serials.h"
@@ -59,10 +60,10 @@ int vm_find_card(const struct vm *vm, const char *wish, struct text *why)
     const struct machine_options *machine = &vm->machine;
     int index = -1, count = 0;
     uint8_t mac[CARD_MAC_BYTES];
-    bool is_mac = card_parse_mac(wish, mac);
+    bool is_mac = value_parse_mac(wish, mac, NULL); // and may still be the name of a tap device
     for (unsigned i = 0; i < machine->card_count; i++) {
         const struct card_options *card = &machine->cards[i];
-        if (is_mac ? memcmp(card->mac, mac, sizeof(mac)) != 0 : strcmp(card->tap, wish) != 0)
+        if (strcmp(card->tap, wish) != 0 && (!is_mac || memcmp(card->mac, mac, sizeof(mac)) != 0))
             continue;
         index = (int)i;
         count++;

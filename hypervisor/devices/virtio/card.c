@@ -16,14 +16,6 @@
 
 #include "base/text.h"
 
-bool card_parse_mac(const char *text, uint8_t mac[CARD_MAC_BYTES])
-{
-    int length = 0;
-    return sscanf(text, "%2hhx:%2hhx:%2hhx:%2hhx:%2hhx:%2hhx%n", &mac[0], &mac[1], &mac[2], &mac[3],
-                  &mac[4], &mac[5], &length) == CARD_MAC_BYTES &&
-           text[length] == '\0' && (mac[0] & 1) == 0;
-}
-
 void card_add_mac(struct text *text, const uint8_t mac[CARD_MAC_BYTES])
 {
     text_add(text, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);

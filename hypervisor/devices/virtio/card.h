@@ -23,8 +23,6 @@ struct card_files {
     int vhost; // -1: the machine's own thread carries the frames
 };
 
-// 02:12:34:56:78:9a, of one card. False if it is anything else.
-bool card_parse_mac(const char *text, uint8_t mac[CARD_MAC_BYTES]);
 void card_add_mac(struct text *text, const uint8_t mac[CARD_MAC_BYTES]);
 // False with one sentence in `why`, and nothing is open. passt ends when its socket is closed.
 bool card_open(struct card_files *files, const char *tap, struct text *why);

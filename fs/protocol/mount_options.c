@@ -5,38 +5,33 @@
 #include <string.h>
 #include <sys/mount.h>
 
+#include "base/cli/value.h"
 #include "base/text.h"
 
 enum { OPTION_BYTES_MAX = 512 };
 
 // --- values ----------------------------------------------------------------------------------
 
-// A whole number in [minimum, maximum] and nothing behind it.
+enum { DURATION_MS_MAX = 3600 * 1000 };
+
 static bool parse_number(const char *value, uint64_t minimum, uint64_t maximum, uint32_t *out)
 {
-    char *end;
-    if (*value < '0' || *value > '9')
-        return false;
-    unsigned long long number = strtoull(value, &end, 10);
-    if (*end != '\0' || number < minimum || number > maximum)
+    const struct value_rule rule = {.min = minimum, .max = maximum};
+    uint64_t number;
+    if (!value_parse_number(value, &rule, &number, NULL))
         return false;
     *out = (uint32_t)number;
     return true;
 }
 
-// "5" and "5s" are seconds, "500ms" milliseconds.
-static bool parse_duration_ms(const char *value, uint32_t *out)
+// A number without a unit is seconds.
+static bool parse_duration_ms(const char *value, uint64_t minimum_ms, uint32_t *out)
 {
-    char *unit;
-    if (*value < '0' || *value > '9')
+    const struct value_rule rule = {.min = minimum_ms, .max = DURATION_MS_MAX};
+    uint64_t ms;
+    if (!value_parse_duration(value, &rule, &ms, NULL))
         return false;
-    unsigned long long number = strtoull(value, &unit, 10);
-    unsigned scale = strcmp(unit, "ms") == 0 ? 1 : 1000;
-    if (scale == 1000 && *unit != '\0' && strcmp(unit, "s") != 0)
-        return false;
-    if (number == 0 || number > 3600000 / scale)
-        return false;
-    *out = (uint32_t)number * scale;
+    *out = (uint32_t)ms;
     return true;
 }
 
@@ -64,10 +59,7 @@ static bool set_port(struct mount_options *options, const char *value)
 static bool set_network_grace(struct mount_options *options, const char *value)
 {
     options->has_network_grace = true;
-    if (strcmp(value, "0") != 0)
-        return parse_duration_ms(value, &options->network_grace_ms);
-    options->network_grace_ms = 0;
-    return true;
+    return parse_duration_ms(value, 0, &options->network_grace_ms);
 }
 
 static bool set_lanes(struct mount_options *options, const char *value)
@@ -77,31 +69,31 @@ static bool set_lanes(struct mount_options *options, const char *value)
 
 static bool set_cache(struct mount_options *options, const char *value)
 {
-    return text_parse_size(value, &options->cache_bytes) &&
+    return value_parse_size(value, NULL, &options->cache_bytes, NULL) &&
            options->cache_bytes >= MOUNT_CACHE_BYTES_MIN;
 }
 
 static bool set_lease(struct mount_options *options, const char *value)
 {
-    return parse_duration_ms(value, &options->lease_ms);
+    return parse_duration_ms(value, 1, &options->lease_ms);
 }
 
 static bool set_beat(struct mount_options *options, const char *value)
 {
-    return parse_duration_ms(value, &options->beat_ms);
+    return parse_duration_ms(value, 1, &options->beat_ms);
 }
 
 static bool set_stall_timeout(struct mount_options *options, const char *value)
 {
     if (strcmp(value, "unlimited") != 0)
-        return parse_duration_ms(value, &options->stall_timeout_ms);
+        return parse_duration_ms(value, 1, &options->stall_timeout_ms);
     options->stall_timeout_ms = 0;
     return true;
 }
 
 static bool set_stall_grace(struct mount_options *options, const char *value)
 {
-    return parse_duration_ms(value, &options->stall_grace_ms);
+    return parse_duration_ms(value, 1, &options->stall_grace_ms);
 }
 
 static bool set_fence(struct mount_options *options, const char *value)

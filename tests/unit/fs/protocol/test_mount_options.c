@@ -57,6 +57,17 @@ static void test_all_of_ours(void **state)
     assert_string_equal(options.watchdog, "/dev/watchdog");
 }
 
+static void test_usual_spellings(void **state)
+{
+    struct mount_options options;
+    char why[256];
+    (void)state;
+    assert_true(parse(&options, "cache=1.5gb,lease=1m30s,beat=0.25", why));
+    assert_int_equal(options.cache_bytes, 1536 << 20);
+    assert_int_equal(options.lease_ms, 90000);
+    assert_int_equal(options.beat_ms, 250);
+}
+
 static void test_generic_ones(void **state)
 {
     struct mount_options options;
@@ -89,7 +100,8 @@ static void test_refused(void **state)
         {"port=1x", "port"},
         {"port=99999999999999999999", "port"},
         {"lanes=65", "lanes"},
-        {"lease=5m", "lease"},
+        {"lease=5M", "lease"},
+        {"lease=2h", "lease"},
         {"lease=0", "lease"},
         {"lease=99999999", "lease"},
         {"lease=2,beat=1", "three beats"},
@@ -177,10 +189,15 @@ static void test_garbage(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_defaults),     cmocka_unit_test(test_all_of_ours),
-        cmocka_unit_test(test_generic_ones), cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_long_option),  cmocka_unit_test(test_text_parses_to_the_same),
-        cmocka_unit_test(test_remount),      cmocka_unit_test(test_garbage),
+        cmocka_unit_test(test_defaults),
+        cmocka_unit_test(test_all_of_ours),
+        cmocka_unit_test(test_usual_spellings),
+        cmocka_unit_test(test_generic_ones),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_long_option),
+        cmocka_unit_test(test_text_parses_to_the_same),
+        cmocka_unit_test(test_remount),
+        cmocka_unit_test(test_garbage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "base/text.h"
 
 enum { QUOTED_BYTES_MAX = 60 };
@@ -177,12 +178,19 @@ bool value_scan_decimal(struct value_scan *scan, struct value_decimal *number)
 bool value_scan_scale(const struct value_scan *scan, const struct value_decimal *number,
                       uint64_t unit, uint64_t *product, bool *is_exact)
 {
-    unsigned __int128 fraction = (unsigned __int128)number->numerator * unit;
-    unsigned __int128 sum =
-        (unsigned __int128)number->whole * unit + fraction / number->denominator;
-    *product = (uint64_t)sum;
-    *is_exact = fraction % number->denominator == 0;
-    return sum <= UINT64_MAX || value_scan_fail(scan, "too large");
+    // Digit by digit from the right: a step stays below 10 * unit, which fits in 64 bits.
+    uint64_t fraction = 0, digits = number->numerator;
+    CHECK(unit <= UINT64_MAX / 10);
+    *is_exact = true;
+    for (uint64_t place = 1; place < number->denominator; place *= 10, digits /= 10) {
+        fraction += digits % 10 * unit;
+        *is_exact = *is_exact && fraction % 10 == 0;
+        fraction /= 10;
+    }
+    if (__builtin_mul_overflow(number->whole, unit, product) ||
+        __builtin_add_overflow(*product, fraction, product))
+        return value_scan_fail(scan, "too large");
+    return true;
 }
 
 static void add_range(struct text *text, const struct value_rule *rule,

@@ -8,6 +8,7 @@
 
 #include "base/block/block_device_file.h"
 #include "base/cleanup.h"
+#include "base/cli/json.h"
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/host/stop_request.h"
@@ -43,11 +44,6 @@ static void print_text(const struct geometry *g, const struct mkfs_options *opti
     printf("%s%s", text.bytes, options->is_dry_run ? "nothing was written (-n)\n" : "");
 }
 
-static void add_number(struct json_object *object, const char *name, uint64_t value)
-{
-    json_object_object_add(object, name, json_object_new_uint64(value));
-}
-
 static void print_json(const struct geometry *g, const struct mkfs_options *options,
                        uint64_t written_bytes)
 {
@@ -57,21 +53,21 @@ static void print_json(const struct geometry *g, const struct mkfs_options *opti
     struct json_object *devices = json_object_new_array();
     for (uint32_t i = 0; i < options->path_count; i++)
         json_object_array_add(devices, json_object_new_string(options->paths[i]));
-    json_object_object_add(object, "device", json_object_new_string(options->paths[0]));
+    cli_json_add_text(object, "device", options->paths[0]);
     json_object_object_add(object, "devices", devices);
-    json_object_object_add(object, "uuid", json_object_new_string(uuid.bytes));
-    json_object_object_add(object, "label", json_object_new_string(g->label));
-    add_number(object, "block_bytes", BLOCK_BYTES);
-    add_number(object, "block_count", g->block_count);
-    add_number(object, "slot_count", g->slot_count);
-    add_number(object, "journal_bytes", (uint64_t)g->journal_block_count * BLOCK_BYTES);
-    add_number(object, "group_count", g->ag_count);
-    add_number(object, "group_bytes", (uint64_t)BLOCK_BYTES << g->ag_block_shift);
-    add_number(object, "group_base_block", g->ag_base_block);
-    add_number(object, "root_inode", g->root_inode);
-    add_number(object, "written_bytes", written_bytes);
-    json_object_object_add(object, "dry_run", json_object_new_boolean(options->is_dry_run));
-    escape_puts_json(json_object_to_json_string_ext(object, JSON_C_TO_STRING_PRETTY));
+    cli_json_add_text(object, "uuid", uuid.bytes);
+    cli_json_add_text(object, "label", g->label);
+    cli_json_add_number(object, "block_bytes", BLOCK_BYTES);
+    cli_json_add_number(object, "block_count", g->block_count);
+    cli_json_add_number(object, "slot_count", g->slot_count);
+    cli_json_add_number(object, "journal_bytes", (uint64_t)g->journal_block_count * BLOCK_BYTES);
+    cli_json_add_number(object, "group_count", g->ag_count);
+    cli_json_add_number(object, "group_bytes", (uint64_t)BLOCK_BYTES << g->ag_block_shift);
+    cli_json_add_number(object, "group_base_block", g->ag_base_block);
+    cli_json_add_number(object, "root_inode", g->root_inode);
+    cli_json_add_number(object, "written_bytes", written_bytes);
+    cli_json_add_flag(object, "dry_run", options->is_dry_run);
+    cli_json_print(object);
     json_object_put(object);
 }
 

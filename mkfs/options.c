@@ -2,72 +2,78 @@
 #include "mkfs/options.h"
 
 #include <ctype.h>
-#include <errno.h>
-#include <getopt.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "base/cli/cli.h"
+#include "base/cli/value.h"
 #include "base/text.h"
 #include "fs/format/format_change.h"
 
-static const char usage_text[] =
-    "usage: mkfs.lunfs [OPTIONS] DEVICE|FILE...\n"
-    "Makes a lunfs volume: a file system that many hosts mount at once. On several LUNs it goes\n"
-    "from one to the next; each host that mounts it must have all of them.\n"
-    "\n"
-    "  -L, --label LABEL         name of the volume, at most 63 bytes\n"
-    "  -U, --uuid UUID           UUID of the volume; a random one otherwise\n"
-    "  -N, --slots SLOTS         how many nodes can mount it at once, 1 to 64 (32)\n"
-    "  -J, --journal-size SIZE   journal of each node, 8M to 4G (by size, 8M to 128M)\n"
-    "      --stripe              deal the data out to all LUNs in turn, 1 MiB each\n"
-    "  -f, --force               also over another file system or partition table;\n"
-    "                            never over a lunfs volume in use\n"
-    "      --hosts-fenced        with -f: do not wait for writes of hosts that did not unmount\n"
-    "                            the old volume: you have powered them off\n"
-    "  -n, --dry-run             check all, print the plan, write nothing\n"
-    "  -q, --quiet               print nothing but errors\n"
-    "      --json                print the plan as JSON\n"
-    "  -h, --help                this text\n"
-    "  -V, --version             the format's version\n"
-    "\n"
-    "A SIZE is a number of bytes, or one with K, M, G or T behind it (powers of 1024).\n"
-    "\n"
-    "Examples:\n"
-    "  mkfs.lunfs -L images /dev/mapper/san1     for up to 32 nodes\n"
-    "  mkfs.lunfs /dev/mapper/san1 /dev/mapper/san2\n"
-    "  truncate -s 8G lun && mkfs.lunfs lun      on a file, to try it out\n"
-    "  mkfs.lunfs -n -N 64 /dev/mapper/san1      only show what would be done\n"
-    "\n"
-    "Exit status: 0 done, 1 refused and nothing written, 2 wrong usage, 4 failed while writing.\n";
+_Static_assert(FORMAT_VERSION == 1, "version_note names the format");
 
-static int complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
+static const struct cli_option own_options[] = {
+    {.name = "label",
+     .letters = "L",
+     .value = "LABEL",
+     .help = "Name of the volume, at most 63 bytes of UTF-8",
+     .details = "mount accepts it as LABEL=."},
+    {.name = "uuid",
+     .letters = "U",
+     .value = "UUID",
+     .help = "UUID of the volume (default: random)"},
+    {.name = "slots",
+     .letters = "N",
+     .value = "N",
+     .help = "Number of nodes that can mount the volume at once, 1 to 64 (default: 32, fewer below "
+             "2 GiB)",
+     .details = "Each slot has its own journal."},
+    {.name = "journal-size",
+     .letters = "J",
+     .value = "SIZE",
+     .help = "Size of each slot's journal, 8M to 4G (default: 8M to 128M, by the volume's size)",
+     .details = "By default all journals together take 1/64 of the volume. Extended attributes of "
+                "more than about 10 KiB may need more than the minimum: setting one that does not "
+                "fit fails with ENOSPC."},
+    {.name = "stripe",
+     .help = "Stripe the data over all LUNs, in units of 1 MiB",
+     .details = "One file can then use the queues of all LUNs. Use LUNs of equal size: those "
+                "between the first and the last are used only up to the size of the smallest. A "
+                "striped LUN cannot be removed without a replacement, and slots can be added only "
+                "if the first LUN has space that is not striped."},
+    {.name = "force",
+     .letters = "f",
+     .help = "Overwrite another file system, a partition table or an unused lunfs volume"},
+    {.name = "hosts-fenced",
+     .help = "With -f: do not wait for writes of hosts that did not unmount the old volume",
+     .details = "Use it only after you have powered those hosts off or cut them off from the LUN."},
+    {.name = "dry-run",
+     .letters = "n",
+     .help = "Run all checks and print the layout, but write nothing"},
+    {.name = "quiet", .letters = "q", .help = "Print only errors"},
+    {0},
+};
 
-static int complain(const char *format, ...)
-{
-    va_list arguments;
-    fputs("mkfs.lunfs: ", stderr);
-    va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
-    va_end(arguments);
-    fputs(" (mkfs.lunfs --help shows the options)\n", stderr);
-    return MKFS_EXIT_USAGE;
-}
+static const struct cli_program program = {
+    .root =
+        {
+            .name = "mkfs.lunfs",
+            .operands = "DEVICE|FILE...",
+            .summary = "Create a lunfs volume, a file system that many hosts can mount at once",
+            .notes = "A volume on several LUNs is concatenated unless --stripe is given. Every "
+                     "host that mounts it needs all of them.\n"
+                     "Exit status: 0 success, 1 refused and nothing written, 2 usage error, 4 "
+                     "failed while writing.",
+            .examples = "mkfs.lunfs -L images /dev/mapper/san1\n"
+                        "mkfs.lunfs /dev/mapper/san1 /dev/mapper/san2\n"
+                        "truncate -s 8G lun && mkfs.lunfs lun\n"
+                        "mkfs.lunfs -n -N 64 /dev/mapper/san1\n",
+            .options = {own_options, cli_json_options},
+        },
+    .usage_exit_code = MKFS_EXIT_USAGE,
+    .version_note = "lunfs format version 1",
+};
 
 // --- values ----------------------------------------------------------------------------------
-
-// A decimal number without sign or blanks; sets `*end` behind it.
-static bool parse_digits(const char *text, uint64_t *value, const char **end)
-{
-    char *stop;
-    if (!isdigit((unsigned char)text[0]))
-        return false;
-    errno = 0;
-    *value = strtoull(text, &stop, 10);
-    *end = stop;
-    return errno == 0;
-}
 
 static int hex_digit(char c)
 {
@@ -92,116 +98,83 @@ static bool parse_uuid(const char *text, uint8_t uuid[16])
     return *text == '\0';
 }
 
-// --- options ---------------------------------------------------------------------------------
-
-static int take_label(const char *text, struct mkfs_options *options)
-{
-    TEXT(why, 128);
-    return format_label_set(options->label, text, &why) == 0 ? -1 : complain("%s", why.bytes);
-}
-
-static int take_uuid(const char *text, struct mkfs_options *options)
+static bool take_uuid(const char *text, struct mkfs_options *options, struct text *why)
 {
     static const uint8_t none[16];
-    if (!parse_uuid(text, options->uuid) || memcmp(options->uuid, none, sizeof(none)) == 0)
-        return complain("'%s' is no UUID, which looks like "
-                        "5bbed1e5-1f4c-4e0c-b3a4-9d4a35f0a5a1",
-                        text);
-    return -1;
+    if (parse_uuid(text, options->uuid) && memcmp(options->uuid, none, sizeof(none)) != 0)
+        return true;
+    text_add(why, "invalid UUID '%.80s' (example: 5bbed1e5-1f4c-4e0c-b3a4-9d4a35f0a5a1)", text);
+    return false;
 }
 
-static int take_slots(const char *text, struct mkfs_options *options)
+static bool take_slots(const char *text, struct mkfs_options *options, struct text *why)
 {
-    uint64_t count;
-    const char *end;
-    if (!parse_digits(text, &count, &end) || *end != '\0')
-        return complain("'%s' is no number of node slots", text);
-    if (count == 0 || count > FORMAT_SLOT_COUNT_MAX)
-        return complain("%s node slots are out of range: 1 to %d", text, FORMAT_SLOT_COUNT_MAX);
+    static const struct value_rule rule = {
+        .name = "number of slots", .example = "16", .min = 1, .max = FORMAT_SLOT_COUNT_MAX};
+    uint64_t count = 0;
+    bool is_valid = value_parse_number(text, &rule, &count, why);
     options->slot_count = (uint32_t)count;
-    return -1;
+    return is_valid;
 }
 
-static int take_journal_size(const char *text, struct mkfs_options *options)
+// The layout checks the limits: a size outside them is a refusal, not a usage error.
+static bool take_journal_size(const char *text, struct mkfs_options *options, struct text *why)
 {
-    if (!text_parse_size(text, &options->journal_bytes) || options->journal_bytes == 0)
-        return complain("'%s' is no journal size, which looks like 64M", text);
-    return -1;
+    static const struct value_rule rule = {.name = "journal size", .example = "64M", .min = 1};
+    return value_parse_size(text, &rule, &options->journal_bytes, why);
 }
 
-enum { OPTION_JSON = 256, OPTION_STRIPE, OPTION_HOSTS_FENCED };
-
-static int take_option(int option, const char *value, struct mkfs_options *options)
+static bool take_value(const struct cli_given *given, struct mkfs_options *options,
+                       struct text *why)
 {
-    switch (option) {
+    switch (given->value != NULL ? given->option->letters[0] : '\0') {
     case 'L':
-        return take_label(value, options);
+        return format_label_set(options->label, given->value, why) == 0;
     case 'U':
-        return take_uuid(value, options);
+        return take_uuid(given->value, options, why);
     case 'N':
-        return take_slots(value, options);
+        return take_slots(given->value, options, why);
     case 'J':
-        return take_journal_size(value, options);
-    case 'f':
-        options->is_forced = true;
-        return -1;
-    case 'n':
-        options->is_dry_run = true;
-        return -1;
-    case 'q':
-        options->is_quiet = true;
-        return -1;
-    case OPTION_HOSTS_FENCED:
-        options->hosts_are_fenced = true;
-        return -1;
-    case OPTION_STRIPE:
-        options->is_striped = true;
-        return -1;
-    case OPTION_JSON:
-        options->is_json = true;
-        return -1;
-    case 'h':
-        fputs(usage_text, stdout);
-        return MKFS_EXIT_DONE;
-    case 'V':
-        printf("mkfs.lunfs, lunfs format version %d\n", FORMAT_VERSION);
-        return MKFS_EXIT_DONE;
-    default: // getopt has said what is wrong
-        return complain("nothing was done");
+        return take_journal_size(given->value, options, why);
+    default:
+        return true;
     }
+}
+
+// --- options ---------------------------------------------------------------------------------
+
+static int take_call(const struct cli_call *call, struct mkfs_options *options)
+{
+    TEXT(why, VALUE_WHY_BYTES);
+    *options = (struct mkfs_options){
+        .path_count = (uint32_t)call->operand_count,
+        .is_striped = cli_has(call, "stripe"),
+        .is_forced = cli_has(call, "force"),
+        .hosts_are_fenced = cli_has(call, "hosts-fenced"),
+        .is_dry_run = cli_has(call, "dry-run"),
+        .is_quiet = cli_has(call, "quiet"),
+        .is_json = cli_has(call, "json"),
+    };
+    for (int i = 0; i < call->given_count; i++) {
+        if (!take_value(&call->given[i], options, &why))
+            return cli_refuse(call, "%s", why.bytes);
+    }
+    if (options->is_striped && options->path_count == 1)
+        return cli_refuse(call, "--stripe takes two LUNs or more");
+    if (options->path_count > 1 + FORMAT_FURTHER_LUNS_MAX)
+        return cli_refuse(call, "a volume has %d LUNs at most", 1 + FORMAT_FURTHER_LUNS_MAX);
+    for (uint32_t i = 0; i < options->path_count; i++)
+        options->paths[i] = call->operands[i];
+    return CLI_CONTINUE;
 }
 
 int mkfs_options_parse(int argc, char **argv, struct mkfs_options *options)
 {
-    static const struct option long_options[] = {
-        {"label", required_argument, NULL, 'L'},
-        {"uuid", required_argument, NULL, 'U'},
-        {"slots", required_argument, NULL, 'N'},
-        {"journal-size", required_argument, NULL, 'J'},
-        {"stripe", no_argument, NULL, OPTION_STRIPE},
-        {"force", no_argument, NULL, 'f'},
-        {"hosts-fenced", no_argument, NULL, OPTION_HOSTS_FENCED},
-        {"dry-run", no_argument, NULL, 'n'},
-        {"quiet", no_argument, NULL, 'q'},
-        {"json", no_argument, NULL, OPTION_JSON},
-        {"help", no_argument, NULL, 'h'},
-        {"version", no_argument, NULL, 'V'},
-        {NULL, 0, NULL, 0},
-    };
-    *options = (struct mkfs_options){0};
-    int option;
-    while ((option = getopt_long(argc, argv, "L:U:N:J:fnqhV", long_options, NULL)) != -1) {
-        int status = take_option(option, optarg, options);
-        if (status >= 0)
-            return status;
-    }
-    options->paths = (const char *const *)argv + optind;
-    options->path_count = (uint32_t)(argc - optind);
-    if (options->path_count == 0)
-        return complain("no device or file was named");
-    if (options->is_striped && options->path_count == 1)
-        return complain("--stripe takes two LUNs or more");
-    if (options->path_count > 1 + FORMAT_FURTHER_LUNS_MAX)
-        return complain("a volume has %d LUNs at most", 1 + FORMAT_FURTHER_LUNS_MAX);
-    return -1;
+    struct cli_call call;
+    int status = cli_parse(&program, argc, argv, &call);
+    if (status != CLI_CONTINUE)
+        return status;
+    status = take_call(&call, options);
+    cli_call_release(&call);
+    return status;
 }

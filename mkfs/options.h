@@ -8,7 +8,8 @@
 #include "fs/format/format.h"
 
 struct mkfs_options {
-    const char *const *paths;       // the first LUN of the volume, and others behind it
+    // The first LUN of the volume, and others behind it.
+    const char *paths[1 + FORMAT_FURTHER_LUNS_MAX];
     uint32_t path_count;            // 1 to 1 + FORMAT_FURTHER_LUNS_MAX
     char label[FORMAT_LABEL_BYTES]; // padded with 0
     uint8_t uuid[16];               // all 0: a random one

@@ -1,148 +1,117 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fsck/options.h"
 
-#include <getopt.h>
-#include <stdio.h>
-
+#include "base/cli/cli.h"
 #include "fs/format/format.h"
 
-enum {
-    OPTION_UNDO = 256,
-    OPTION_RESTORE,
-    OPTION_HOSTS_FENCED,
-    OPTION_SHRINK,
-    OPTION_SCAN,
-    OPTION_VOLUME
+_Static_assert(FORMAT_VERSION == 1, "version_note names the format");
+
+static const struct cli_option own_options[] = {
+    {.name = "no-changes",
+     .letters = "n",
+     .help = "Write nothing",
+     .details = "The checks see the volume as it would be after the replay of its journals."},
+    {.name = "preen",
+     .letters = "pa",
+     .help = "Skip the check if the volume was unmounted cleanly (for boot scripts)",
+     .details = "Otherwise it works as without an option."},
+    {.name = "yes",
+     .letters = "y",
+     .help = "Make all repairs, including those that may lose data",
+     .details = "Look at the problems with -n first, and use --undo."},
+    {.name = "force",
+     .letters = "f",
+     .help = "With -p: check even a volume that was unmounted cleanly"},
+    {.name = "verbose",
+     .letters = "v",
+     .help = "Show every problem, not only the first 50 of each kind, and the totals"},
+    {.name = "undo",
+     .value = "FILE",
+     .help = "Save the old contents of all changed blocks in FILE",
+     .details = "FILE must not exist and must not be on the volume. It is written before the first "
+                "change, and is not created if nothing changes. Cannot be used with -n."},
+    {.name = "restore",
+     .value = "FILE",
+     .help = "Undo a repair, with the FILE that --undo wrote",
+     .details =
+         "Does nothing else. It is refused if FILE is for another volume, or if one of its blocks "
+         "was written since, as by the next mount. An interrupted repair can be undone while the "
+         "volume is still marked. An interrupted restore can be run again. The exit status is 1, "
+         "because the volume was changed; it has its earlier problems again."},
+    {.name = "hosts-fenced",
+     .help = "Do not wait for writes of hosts that did not unmount",
+     .details = "Use it only after you have powered those hosts off or cut them off from the LUN. "
+                "Without it, a repair waits for the lease and the I/O bound that each of them "
+                "published, and is refused if one of them had no bound."},
+    {.name = "shrink",
+     .help =
+         "Cut the volume to the size of a LUN that has shrunk; with -n, list what would be lost",
+     .details = "Shows every problem, as -v does. See SHRUNK LUNS."},
+    {.name = "scan",
+     .help = "Search the whole LUN and list its volumes, even if it has a valid superblock"},
+    {.name = "volume",
+     .value = "ID",
+     .help = "Check the volume that a search lists with this ID",
+     .details = "A repair destroys any other volume on the LUN."},
+    {0},
 };
 
-static const char usage_text[] =
-    "usage: fsck.lunfs [-n|-p|-y] [-f] [-v] [--undo FILE] DEVICE|FILE\n"
-    "       fsck.lunfs --restore FILE DEVICE|FILE\n"
-    "Checks a lunfs volume that no node has mounted. Puts right by itself what loses nothing: "
-    "what\n"
-    "crashes leave, counts, free space. All else is named, and put right with -y only.\n"
-    "\n"
-    "  -n, --no-changes   write nothing\n"
-    "  -p, -a, --preen    a volume that was left cleanly is not looked at (for boot scripts)\n"
-    "  -y, --yes          put everything right, also what may lose something; ask nothing\n"
-    "  -f, --force        with -p: look even if the volume was left cleanly\n"
-    "  -v, --verbose      show every problem and what was counted\n"
-    "      --undo FILE    before the first change, save in FILE (new, not on the volume) what\n"
-    "                     stands in all blocks that will be written to\n"
-    "      --restore FILE write that back, if nobody has mounted the volume since\n"
-    "      --hosts-fenced do not wait for writes of hosts that did not unmount: you have\n"
-    "                     powered them off or cut them off from the LUN\n"
-    "      --shrink       the LUN has shrunk: cut the volume to its size (-n lists what is lost)\n"
-    "      --scan         search the whole LUN for volumes, even if it has a superblock\n"
-    "      --volume ID    check this one of the volumes that a search lists\n"
-    "  -h, --help         this text\n"
-    "  -V, --version      the format's version\n"
-    "\n"
-    "Examples:\n"
-    "  fsck.lunfs /dev/mapper/san1                       check, replay, put right what is safe\n"
-    "  fsck.lunfs -n -v lun                              only look, say all\n"
-    "  fsck.lunfs -y --undo /root/undo /dev/mapper/san1  put all right, with a way back\n"
-    "\n"
-    "Exit status: 0 nothing wrong and nothing changed, 1 put right, 4 something is left that is\n"
-    "wrong, 8 could not be checked (in use, unreadable, no lunfs volume), 16 wrong usage,\n"
-    "32 interrupted.\n";
+static const struct cli_program program = {
+    .root =
+        {
+            .name = "fsck.lunfs",
+            .operands = "DEVICE|FILE",
+            .summary = "Check and repair a lunfs volume that no node has mounted",
+            .notes =
+                "By default only repairs that lose nothing are made: journal replay, counts and "
+                "free space. Other problems are reported and need -y. No questions are asked.\n"
+                "Exit status: 0 clean and unchanged, 1 repaired, 4 problems remain, 8 could not be "
+                "checked (in use, unreadable, no lunfs volume), 16 usage error, 32 interrupted.",
+            .examples = "fsck.lunfs /dev/mapper/san1\n"
+                        "fsck.lunfs -n -v lun\n"
+                        "fsck.lunfs -y --undo /root/undo /dev/mapper/san1\n"
+                        "fsck.lunfs --restore /root/undo /dev/mapper/san1\n",
+            .options = {own_options},
+        },
+    .usage_exit_code = FSCK_EXIT_USAGE,
+    .version_note = "lunfs format version 1",
+};
 
-static int complain(const char *what)
+static int take_call(const struct cli_call *call, struct fsck_options *options)
 {
-    fprintf(stderr, "fsck.lunfs: %s (fsck.lunfs --help shows the options)\n", what);
-    return FSCK_EXIT_USAGE;
-}
-
-static int take_option(int option, struct fsck_options *options, unsigned *answers)
-{
-    switch (option) {
-    case 'n':
-        options->no_changes = true;
-        *answers |= 1;
-        return -1;
-    case 'p':
-    case 'a':
-        options->is_preen = true;
-        *answers |= 2;
-        return -1;
-    case 'y':
-        options->is_yes = true;
-        *answers |= 4;
-        return -1;
-    case 'f':
-        options->is_forced = true;
-        return -1;
-    case 'v':
-        options->is_verbose = true;
-        return -1;
-    case OPTION_HOSTS_FENCED:
-        options->hosts_are_fenced = true;
-        return -1;
-    case OPTION_SHRINK:
-        options->may_shrink = true;
-        return -1;
-    case OPTION_SCAN:
-        options->scans_all = true;
-        return -1;
-    case OPTION_VOLUME:
-        options->volume_id = optarg;
-        return -1;
-    case OPTION_UNDO:
-        options->undo_path = optarg;
-        return -1;
-    case OPTION_RESTORE:
-        options->restore_path = optarg;
-        options->is_yes = true;
-        *answers |= 8;
-        return -1;
-    case 'h':
-        fputs(usage_text, stdout);
-        return FSCK_EXIT_CLEAN;
-    case 'V':
-        printf("fsck.lunfs, lunfs format version %d\n", FORMAT_VERSION);
-        return FSCK_EXIT_CLEAN;
-    default: // getopt has said what is wrong
-        return complain("nothing was done");
-    }
+    bool restores = cli_has(call, "restore");
+    *options = (struct fsck_options){
+        .path = call->operands[0],
+        .no_changes = cli_has(call, "no-changes"),
+        .is_preen = cli_has(call, "preen"),
+        .is_yes = cli_has(call, "yes") || restores,
+        .is_forced = cli_has(call, "force"),
+        .is_verbose = cli_has(call, "verbose"),
+        .hosts_are_fenced = cli_has(call, "hosts-fenced"),
+        .may_shrink = cli_has(call, "shrink"),
+        .scans_all = cli_has(call, "scan"),
+        .volume_id = cli_value(call, "volume"),
+        .undo_path = cli_value(call, "undo"),
+        .restore_path = cli_value(call, "restore"),
+    };
+    if (options->no_changes + options->is_preen + cli_has(call, "yes") + restores > 1)
+        return cli_refuse(call, "only one of -n, -p, -y and --restore can be given");
+    if (options->undo_path != NULL && (options->no_changes || restores))
+        return cli_refuse(call, "--undo cannot be used with -n or --restore");
+    if ((options->may_shrink || options->scans_all || options->volume_id != NULL) &&
+        (options->is_preen || restores))
+        return cli_refuse(call,
+                          "--shrink, --scan and --volume cannot be used with -p or --restore");
+    return CLI_CONTINUE;
 }
 
 int fsck_options_parse(int argc, char **argv, struct fsck_options *options)
 {
-    static const struct option long_options[] = {
-        {"no-changes", no_argument, NULL, 'n'},
-        {"preen", no_argument, NULL, 'p'},
-        {"yes", no_argument, NULL, 'y'},
-        {"force", no_argument, NULL, 'f'},
-        {"verbose", no_argument, NULL, 'v'},
-        {"help", no_argument, NULL, 'h'},
-        {"undo", required_argument, NULL, OPTION_UNDO},
-        {"restore", required_argument, NULL, OPTION_RESTORE},
-        {"hosts-fenced", no_argument, NULL, OPTION_HOSTS_FENCED},
-        {"shrink", no_argument, NULL, OPTION_SHRINK},
-        {"scan", no_argument, NULL, OPTION_SCAN},
-        {"volume", required_argument, NULL, OPTION_VOLUME},
-        {"version", no_argument, NULL, 'V'},
-        {NULL, 0, NULL, 0},
-    };
-    unsigned answers = 0;
-    int option;
-    *options = (struct fsck_options){0};
-    while ((option = getopt_long(argc, argv, "npayfvhV", long_options, NULL)) != -1) {
-        int status = take_option(option, options, &answers);
-        if (status >= 0)
-            return status;
-    }
-    if ((answers & (answers - 1)) != 0)
-        return complain("only one of -n, -p, -y and --restore can be given");
-    if (options->undo_path != NULL && (options->no_changes || options->restore_path != NULL))
-        return complain(
-            "--undo keeps a way back from a repair: it does not go with -n or --restore");
-    if ((options->may_shrink || options->scans_all || options->volume_id != NULL) &&
-        (options->is_preen || options->restore_path != NULL))
-        return complain("--shrink, --scan and --volume cannot be used with -p or --restore");
-    if (optind + 1 != argc)
-        return complain(optind == argc ? "no device or file was named"
-                                       : "one device or file at a time, please");
-    options->path = argv[optind];
-    return -1;
+    struct cli_call call;
+    int status = cli_parse(&program, argc, argv, &call);
+    if (status != CLI_CONTINUE)
+        return status;
+    status = take_call(&call, options);
+    cli_call_release(&call);
+    return status;
 }

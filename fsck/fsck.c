@@ -14,6 +14,7 @@
 #include "fs/check/check.h"
 #include "fs/probe/signatures.h"
 #include "fsck/check_run.h"
+#include "fsck/json_report.h"
 #include "fsck/rescue.h"
 
 static int refuse(const struct fsck_options *options, int error)
@@ -57,7 +58,8 @@ static void warn_of_signature(const struct check *check, const char *advice)
 {
     TEXT(what, 128);
     if (signatures_find(check->options->path, &what) > 0)
-        escape_printf("warning: %s also holds %s: %s\n", check->options->path, what.bytes, advice);
+        escape_fprintf(check->out, "warning: %s also holds %s: %s\n", check->options->path,
+                       what.bytes, advice);
 }
 
 static int check_device(struct check *check)
@@ -78,7 +80,7 @@ static int check_device(struct check *check)
     int status = check_run(check);
     if (status == FSCK_EXIT_CORRECTED && check->options->restore_path == NULL)
         warn_of_signature(check, "remove that signature with wipefs, then run 'lunfs protect'");
-    return lun_labels_mend(&rescue->labels, check->options, check->environment, status);
+    return lun_labels_mend(&rescue->labels, check->options, check->environment, check->out, status);
 }
 
 int main(int argc, char **argv)
@@ -99,6 +101,9 @@ int main(int argc, char **argv)
     check->log = &log;
     check->out = stdout;
     check->stop = &stop;
+    struct json_report report;
+    if (options.is_json)
+        json_report_begin(&report, check);
     status = open_device(&options, &device);
     if (status < 0) {
         check->device = device;
@@ -109,6 +114,8 @@ int main(int argc, char **argv)
         environment_tool_free(check->environment);
         block_device_close(device);
     }
+    if (options.is_json)
+        json_report_end(&report, check, status);
     free(check);
     return status;
 }

@@ -59,7 +59,7 @@ static int write_label(const char *path, const struct lun_label *label, uint64_t
 }
 
 int lun_labels_mend(const struct lun_labels *labels, const struct fsck_options *options,
-                    struct environment *environment, int status)
+                    struct environment *environment, FILE *out, int status)
 {
     bool is_sound = status == FSCK_EXIT_CLEAN || status == FSCK_EXIT_CORRECTED;
     bool may_write = is_sound && !options->no_changes && options->restore_path == NULL;
@@ -68,11 +68,11 @@ int lun_labels_mend(const struct lun_labels *labels, const struct fsck_options *
         const struct lun_label *label = &labels->damaged[i].label;
         int result =
             may_write ? write_label(path, label, (uint64_t)environment_wall_ns(environment)) : 0;
-        printf("%s: LUN_LABEL: the label of LUN %016llx of the volume is damaged: %s\n", path,
-               (ull)label->lun_id,
-               result != 0 ? error_text(result)
-               : may_write ? "written again"
-                           : "left as it is");
+        fprintf(out, "%s: LUN_LABEL: the label of LUN %016llx of the volume is damaged: %s\n", path,
+                (ull)label->lun_id,
+                result != 0 ? error_text(result)
+                : may_write ? "written again"
+                            : "left as it is");
         if (is_sound)
             status = result != 0 ? FSCK_EXIT_OPERATIONAL
                      : may_write ? FSCK_EXIT_CORRECTED

@@ -5,6 +5,8 @@
 // found the volume sound with these LUNs.
 #pragma once
 
+#include <stdio.h>
+
 #include "base/runtime/environment.h"
 #include "fs/probe/volume_file.h"
 #include "fsck/options.h"
@@ -25,4 +27,4 @@ int lun_labels_add(struct lun_labels *labels, struct block_device *device, unsig
 // Writes them again, if the check, which ended with `status` (enum fsck_exit), left nothing wrong,
 // and says so; with -n it only names them. What fsck.lunfs ends with.
 int lun_labels_mend(const struct lun_labels *labels, const struct fsck_options *options,
-                    struct environment *environment, int status);
+                    struct environment *environment, FILE *out, int status);

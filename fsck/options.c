@@ -71,7 +71,7 @@ static const struct cli_program program = {
                         "fsck.lunfs -n -v lun\n"
                         "fsck.lunfs -y --undo /root/undo /dev/mapper/san1\n"
                         "fsck.lunfs --restore /root/undo /dev/mapper/san1\n",
-            .options = {own_options},
+            .options = {own_options, cli_json_options},
         },
     .usage_exit_code = FSCK_EXIT_USAGE,
     .version_note = "lunfs format version 1",
@@ -87,6 +87,7 @@ static int take_call(const struct cli_call *call, struct fsck_options *options)
         .is_yes = cli_has(call, "yes") || restores,
         .is_forced = cli_has(call, "force"),
         .is_verbose = cli_has(call, "verbose"),
+        .is_json = cli_has(call, "json"),
         .hosts_are_fenced = cli_has(call, "hosts-fenced"),
         .may_shrink = cli_has(call, "shrink"),
         .scans_all = cli_has(call, "scan"),

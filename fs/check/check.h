@@ -91,6 +91,12 @@ struct rescued_superblock {
 
 enum { SPREAD_GROUPS_MAX = 33 }; // 0 and the powers of two
 
+// What the last complete round has counted. It outlasts check_run.
+struct check_totals {
+    bool is_known;
+    uint64_t file_count, directory_count, orphan_count, used_block_count;
+};
+
 struct check {
     const struct fsck_options *options;
     struct block_device *device;
@@ -105,7 +111,9 @@ struct check {
     struct seen_blocks *seen;    // takes note of blocks in groups; NULL: nobody asks
     const struct rescued_superblock *rescued; // NULL: the disk's own counts
     bool has_no_other_signature;              // libblkid has looked, and found none
+    struct problem_sink *problem_sink;        // NULL: problems go to `out`
     struct problems problems;
+    struct check_totals totals;
     struct progress progress;
 
     // pass 0

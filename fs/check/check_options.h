@@ -11,6 +11,7 @@ struct fsck_options {
     bool is_yes;     // -y: put right also what may lose something
     bool is_forced;  // -f: look anyway
     bool is_verbose;
+    bool is_json;
     bool hosts_are_fenced;
     bool may_shrink;       // --shrink: what lies beyond the end of the LUN may be given up
     bool scans_all;        // --scan: search the whole LUN for volumes, also if it has a superblock

@@ -50,10 +50,13 @@ void problem_report(struct problems *problems, enum problem problem, uint64_t bl
     va_list arguments;
     text_add(&line, "block %llu: %s: %s: ", (unsigned long long)block, rows[problem].name,
              rows[problem].sentence);
+    size_t detail = line.length;
     va_start(arguments, format);
     text_add_arguments(&line, format, arguments);
     va_end(arguments);
-    if (problems->line != NULL)
+    if (problems->sink != NULL)
+        problems->sink->take(problems->sink, problem, block, line.bytes + detail);
+    else if (problems->line != NULL)
         problems->line(problems->context, line.bytes);
     else
         escape_fprintf(problems->out, "%s\n", line.bytes);
@@ -68,6 +71,13 @@ void problem_report_end(const struct problems *problems)
             fprintf(problems->out, "%s: %llu more (-v shows them)\n", rows[i].name,
                     (unsigned long long)problems->counts[i] - SHOWN_MAX);
     }
+}
+
+struct problem_kind problem_kind_of(enum problem problem)
+{
+    const struct problem_row *row = &rows[problem];
+    return (struct problem_kind){row->name, row->sentence, row->severity == PROBLEM_SEVERITY_ERROR,
+                                 row->repair == PROBLEM_REPAIR_YES};
 }
 
 uint64_t problem_count(const struct problems *problems)

@@ -31,6 +31,12 @@ enum problem_stage {
     PROBLEM_STAGE_COMMIT,
 };
 
+// Receives each problem that would be printed, in place of the line.
+struct problem_sink {
+    void (*take)(struct problem_sink *sink, enum problem problem, uint64_t block,
+                 const char *detail);
+};
+
 struct problems {
     FILE *out;
     bool is_verbose; // all of them; else the first ones of each kind
@@ -41,6 +47,7 @@ struct problems {
     void *context;
     // Takes each line instead of `out`, if it is set.
     void (*line)(void *context, const char *line);
+    struct problem_sink *sink; // or NULL
 };
 
 // One line: "block 2561: INODE_BLOCK: an inode's block is not valid: detail".
@@ -48,6 +55,13 @@ void problem_report(struct problems *problems, enum problem problem, uint64_t bl
                     const char *format, ...) __attribute__((format(printf, 4, 5)));
 // Says how many were not shown.
 void problem_report_end(const struct problems *problems);
+
+struct problem_kind {
+    const char *name, *sentence;
+    bool is_error, needs_yes;
+};
+
+struct problem_kind problem_kind_of(enum problem problem);
 
 // All of them, notes too.
 uint64_t problem_count(const struct problems *problems);

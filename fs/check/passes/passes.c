@@ -41,7 +41,10 @@ int check_run_passes(struct check *check)
     pass5_space(check);
     pass6_quotas(check);
     space_pool_init(&check->pool, &check->space);
-    return check_cancelled(check);
+    result = check_cancelled(check);
+    check->totals = (struct check_totals){result == 0, check->file_count, check->directory_count,
+                                          check->orphan_count, check->space.used_block_count};
+    return result;
 }
 
 void check_deinit(struct check *check)
@@ -62,6 +65,7 @@ void check_init(struct check *check)
         .is_verbose = check->options->is_verbose || check->options->may_shrink,
         .before_line = clear_progress,
         .context = check,
+        .sink = check->problem_sink,
     };
     progress_init(&check->progress);
     change_log_init(&check->changes);

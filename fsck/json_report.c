@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fsck/json_report.h"
+
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/cli/json.h"
+
+static void take_problem(struct problem_sink *sink, enum problem problem, uint64_t block,
+                         const char *detail)
+{
+    const struct problem_kind kind = problem_kind_of(problem);
+    struct json_object *row = json_object_new_object();
+    cli_json_add_text(row, "code", kind.name);
+    cli_json_add_text(row, "severity", kind.is_error ? "error" : "note");
+    cli_json_add_flag(row, "needs_yes", kind.needs_yes);
+    cli_json_add_number(row, "block", block);
+    cli_json_add_text(row, "description", kind.sentence);
+    cli_json_add_text(row, "detail", detail);
+    json_object_array_add(((struct json_report *)sink)->problems, row);
+}
+
+void json_report_begin(struct json_report *report, struct check *check)
+{
+    *report = (struct json_report){.sink = {take_problem}, .problems = json_object_new_array()};
+    check->problem_sink = &report->sink;
+    check->out = open_memstream(&report->messages, &report->message_bytes);
+    CHECK(check->out != NULL);
+}
+
+static const char *result_of(const struct check *check, int status)
+{
+    switch (status) {
+    case FSCK_EXIT_CLEAN:
+        return "clean";
+    case FSCK_EXIT_CORRECTED:
+        return check->options->restore_path != NULL ? "restored" : "repaired";
+    case FSCK_EXIT_UNCORRECTED:
+        return "damaged";
+    case FSCK_EXIT_CANCELLED:
+        return "interrupted";
+    default:
+        return "failed";
+    }
+}
+
+// Later rounds examine the repaired volume, so only the first one says what was wrong.
+static struct json_object *count_problems(const struct check *check)
+{
+    const struct problems *found = check->round > 0 ? &check->found : &check->problems;
+    struct json_object *counts = json_object_new_object();
+    for (int i = 0; i < PROBLEM_COUNT; i++) {
+        if (found->counts[i] > 0)
+            cli_json_add_number(counts, problem_kind_of((enum problem)i).name, found->counts[i]);
+    }
+    return counts;
+}
+
+static struct json_object *describe_totals(const struct check_totals *totals)
+{
+    if (!totals->is_known)
+        return NULL;
+    struct json_object *object = json_object_new_object();
+    cli_json_add_number(object, "files", totals->file_count);
+    cli_json_add_number(object, "directories", totals->directory_count);
+    cli_json_add_number(object, "orphans", totals->orphan_count);
+    cli_json_add_number(object, "used_bytes", totals->used_block_count * BLOCK_BYTES);
+    return object;
+}
+
+static struct json_object *split_lines(char *text)
+{
+    struct json_object *lines = json_object_new_array();
+    while (text != NULL && *text != '\0')
+        json_object_array_add(lines, json_object_new_string(strsep(&text, "\n")));
+    return lines;
+}
+
+void json_report_end(struct json_report *report, struct check *check, int status)
+{
+    struct json_object *object = json_object_new_object();
+    fclose(check->out);
+    check->out = stdout;
+    cli_json_add_text(object, "device", check->options->path);
+    cli_json_add_text(object, "result", result_of(check, status));
+    cli_json_add_number(object, "status", (uint64_t)status);
+    json_object_object_add(object, "problem_counts", count_problems(check));
+    json_object_object_add(object, "problems", report->problems);
+    json_object_object_add(object, "totals", describe_totals(&check->totals));
+    json_object_object_add(object, "messages", split_lines(report->messages));
+    cli_json_print(object);
+    json_object_put(object);
+    free(report->messages);
+}

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// The tool `lunvhd`: one verb a file, tool_VERB.c, found through the table in tool.c.
+// The tool `lunvhd`: one verb a file, tool_VERB.c, found through the table in tool_options.c.
 #pragma once
 
 #include <stdbool.h>
 
+#include "base/cli/cli.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "vhd/edit/copy.h"
@@ -18,28 +19,15 @@ enum tool_exit {
     TOOL_EXIT_DAMAGED = 4, // `check`: something is wrong, and still is
 };
 
-struct tool_verb;
-
-enum { TOOL_ARGUMENTS_MAX = 2 };
-
 struct tool_options {
-    const struct tool_verb *verb;
+    const struct cli_call *call;
     bool is_json, is_fixed, is_repair, is_shrink, is_relink, is_delete, is_quiet;
     enum vhd_format from, format; // --from, --format; VHD_FORMAT_AUTO: not given
     uint64_t block_bytes, sector_bytes;
-    const char *arguments[TOOL_ARGUMENTS_MAX];
-    int argument_count;
+    char *const *arguments; // as many as the table says
 };
 
-struct tool_verb {
-    const char *name;
-    const char *arguments; // as the usage line shows them
-    const char *summary;
-    const char *options; // the letters that it takes, see tool_options.c
-    const char *details; // what the options do, and examples
-    int argument_count_min, argument_count_max;
-    int (*run)(struct tool_options *options);
-};
+extern const struct cli_program tool_program;
 
 int tool_create(struct tool_options *options);
 int tool_info(struct tool_options *options);
@@ -50,10 +38,6 @@ int tool_snapshot(struct tool_options *options);
 int tool_coalesce(struct tool_options *options);
 int tool_compact(struct tool_options *options);
 int tool_rebase(struct tool_options *options);
-
-// -1 to go on, else the exit code.
-int tool_parse(const struct tool_verb *verb, int argc, char **argv, struct tool_options *options);
-int tool_usage(const struct tool_verb *verb, bool was_asked);
 
 // "lunvhd: ..." on standard error; returns `exit_code`.
 int tool_fail(int exit_code, const char *format, ...) __attribute__((format(printf, 2, 3)));

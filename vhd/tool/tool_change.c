@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The verbs that change one image where it is: resize, compact.
+#include <json-c/json.h>
 #include <stdio.h>
 
+#include "base/cli/json.h"
+#include "base/cli/value.h"
 #include "base/escape.h"
 #include "vhd/edit/compact.h"
 #include "vhd/edit/resize.h"
 #include "vhd/tool/tool.h"
-
-// "+10G" is added to what the disk has.
-static bool take_size(const char *text, uint64_t old_bytes, uint64_t *bytes)
-{
-    bool is_added = text[0] == '+';
-    return text_parse_size(text + is_added, bytes) &&
-           !__builtin_add_overflow(*bytes, is_added ? old_bytes : 0, bytes);
-}
 
 int tool_resize(struct tool_options *options)
 {
@@ -25,9 +20,8 @@ int tool_resize(struct tool_options *options)
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;
     uint64_t old_bytes = vhd_image_map(image)->size_bytes;
-    if (!take_size(size, old_bytes, &bytes)) {
-        exit_code =
-            tool_fail(TOOL_EXIT_USAGE, "'%s' is no size, which looks like 40G or +10G", size);
+    if (!value_parse_new_size(size, NULL, old_bytes, &bytes, &why)) {
+        exit_code = cli_refuse(options->call, "%s", why.bytes);
     } else if (bytes < old_bytes && !options->is_shrink) {
         exit_code = tool_fail(TOOL_EXIT_FAILURE,
                               "%s: the disk has %llu bytes; a smaller one loses what stands behind "
@@ -39,6 +33,24 @@ int tool_resize(struct tool_options *options)
             exit_code = tool_fail_file(path, result, &why);
     }
     return tool_close(image, path, exit_code);
+}
+
+static void print_compacted(const struct tool_options *options, uint64_t old_bytes, uint64_t bytes)
+{
+    if (options->is_json) {
+        struct json_object *object = json_object_new_object();
+        cli_json_add_text(object, "image", options->arguments[0]);
+        cli_json_add_number(object, "old_file_bytes", old_bytes);
+        cli_json_add_number(object, "file_bytes", bytes);
+        cli_json_print(object);
+        json_object_put(object);
+    } else if (!options->is_quiet) {
+        TEXT(text, 128);
+        text_add_size(&text, old_bytes);
+        text_add(&text, " -> ");
+        text_add_size(&text, bytes);
+        escape_printf("%s: %s\n", options->arguments[0], text.bytes);
+    }
 }
 
 int tool_compact(struct tool_options *options)
@@ -63,12 +75,8 @@ int tool_compact(struct tool_options *options)
     if (result < 0)
         exit_code = tool_fail_file(path, result, NULL);
     uint64_t now_bytes = vhd_image_file(image)->size_bytes;
-    if (exit_code == TOOL_EXIT_OK && !options->is_quiet) {
-        TEXT(text, 128);
-        text_add_size(&text, information.file_bytes);
-        text_add(&text, " -> ");
-        text_add_size(&text, now_bytes);
-        escape_printf("%s: %s\n", path, text.bytes);
-    }
-    return tool_close(image, path, exit_code);
+    exit_code = tool_close(image, path, exit_code);
+    if (exit_code == TOOL_EXIT_OK)
+        print_compacted(options, information.file_bytes, now_bytes);
+    return exit_code;
 }

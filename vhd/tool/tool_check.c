@@ -2,6 +2,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
+#include "base/cli/json.h"
 #include "base/escape.h"
 #include "vhd/edit/check.h"
 #include "vhd/tool/tool.h"
@@ -41,15 +42,14 @@ static void print(const struct tool_check *tool, const char *path, const char *p
 static void print_json(const struct tool_check *tool, const char *path, const char *parent_problem)
 {
     struct json_object *object = json_object_new_object();
-    json_object_object_add(object, "image", json_object_new_string(path));
-    json_object_object_add(object, "problems", json_object_new_uint64(tool->check.problem_count));
-    json_object_object_add(object, "repaired", json_object_new_uint64(tool->check.repaired_count));
-    json_object_object_add(object, "unused_bytes", json_object_new_uint64(tool->check.lost_bytes));
+    cli_json_add_text(object, "image", path);
+    cli_json_add_number(object, "problems", tool->check.problem_count);
+    cli_json_add_number(object, "repaired", tool->check.repaired_count);
+    cli_json_add_number(object, "unused_bytes", tool->check.lost_bytes);
     json_object_object_add(object, "findings", json_object_get(tool->findings));
     if (parent_problem[0] != '\0')
-        json_object_object_add(object, "parent_problem", json_object_new_string(parent_problem));
-    escape_puts_json(json_object_to_json_string_ext(object, JSON_C_TO_STRING_PRETTY |
-                                                                JSON_C_TO_STRING_NOSLASHESCAPE));
+        cli_json_add_text(object, "parent_problem", parent_problem);
+    cli_json_print(object);
     json_object_put(object);
 }
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "base/cli/value.h"
 #include "vhd/tool/tool.h"
 
 int tool_create(struct tool_options *options)
@@ -11,8 +12,9 @@ int tool_create(struct tool_options *options)
         .block_bytes = (uint32_t)options->block_bytes,
         .sector_bytes = (uint32_t)options->sector_bytes,
     };
-    if (!text_parse_size(size, &request.size_bytes))
-        return tool_fail(TOOL_EXIT_USAGE, "'%s' is no size, which looks like 40G", size);
+    TEXT(why, VALUE_WHY_BYTES);
+    if (!value_parse_size(size, NULL, &request.size_bytes, &why))
+        return cli_refuse(options->call, "%s", why.bytes);
     if (request.format == VHD_FORMAT_AUTO)
         return tool_fail(TOOL_EXIT_USAGE, "%s: its name tells no format: --format vhd, vhdx or raw",
                          path);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/cli/json.h"
 #include "base/escape.h"
 #include "vhd/tool/tool.h"
 
@@ -68,21 +69,11 @@ static void print_image(const struct vhd_image *image)
 
 // --- as JSON ---------------------------------------------------------------------------------
 
-static void add_number(struct json_object *object, const char *name, uint64_t value)
-{
-    json_object_object_add(object, name, json_object_new_uint64(value));
-}
-
-static void add_text(struct json_object *object, const char *name, const char *value)
-{
-    json_object_object_add(object, name, json_object_new_string(value));
-}
-
 static void add_uuid(struct json_object *object, const char *name, const uint8_t uuid[16])
 {
     TEXT(text, 40);
     text_add_uuid(&text, uuid);
-    add_text(object, name, text.bytes);
+    cli_json_add_text(object, name, text.bytes);
 }
 
 static struct json_object *image_to_json(const struct vhd_image *image)
@@ -90,22 +81,22 @@ static struct json_object *image_to_json(const struct vhd_image *image)
     struct vhd_information i;
     struct json_object *object = json_object_new_object();
     vhd_image_information(image, &i);
-    add_text(object, "image", vhd_image_file(image)->name);
-    add_text(object, "format", tool_format_text(i.format));
-    add_text(object, "kind", kinds[i.kind]);
-    add_number(object, "size_bytes", i.size_bytes);
-    add_number(object, "file_bytes", i.file_bytes);
-    add_number(object, "sector_bytes", i.sector_bytes);
-    add_number(object, "physical_sector_bytes", i.physical_sector_bytes);
-    add_number(object, "block_bytes", i.block_bytes);
-    add_number(object, "block_count", i.block_count);
-    add_number(object, "blocks_stored", i.blocks_stored);
-    add_number(object, "blocks_damaged", i.blocks_damaged);
-    json_object_object_add(object, "has_log", json_object_new_boolean(i.has_log));
+    cli_json_add_text(object, "image", vhd_image_file(image)->name);
+    cli_json_add_text(object, "format", tool_format_text(i.format));
+    cli_json_add_text(object, "kind", kinds[i.kind]);
+    cli_json_add_number(object, "size_bytes", i.size_bytes);
+    cli_json_add_number(object, "file_bytes", i.file_bytes);
+    cli_json_add_number(object, "sector_bytes", i.sector_bytes);
+    cli_json_add_number(object, "physical_sector_bytes", i.physical_sector_bytes);
+    cli_json_add_number(object, "block_bytes", i.block_bytes);
+    cli_json_add_number(object, "block_count", i.block_count);
+    cli_json_add_number(object, "blocks_stored", i.blocks_stored);
+    cli_json_add_number(object, "blocks_damaged", i.blocks_damaged);
+    cli_json_add_flag(object, "has_log", i.has_log);
     add_uuid(object, "uuid", i.uuid);
-    add_text(object, "creator", i.creator);
+    cli_json_add_text(object, "creator", i.creator);
     if (i.kind == VHD_DIFFERENCING) {
-        add_text(object, "parent", i.parent_name != NULL ? i.parent_name : "");
+        cli_json_add_text(object, "parent", i.parent_name != NULL ? i.parent_name : "");
         add_uuid(object, "parent_uuid", i.parent_uuid);
     }
     return object;
@@ -119,9 +110,8 @@ static void print_json(const struct vhd_image *image, const char *problem)
         json_object_array_add(chain, image_to_json(at));
     json_object_object_add(object, "parents", chain);
     if (problem[0] != '\0')
-        add_text(object, "parent_problem", problem);
-    escape_puts_json(json_object_to_json_string_ext(object, JSON_C_TO_STRING_PRETTY |
-                                                                JSON_C_TO_STRING_NOSLASHESCAPE));
+        cli_json_add_text(object, "parent_problem", problem);
+    cli_json_print(object);
     json_object_put(object);
 }
 

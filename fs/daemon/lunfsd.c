@@ -24,6 +24,8 @@
 
 #include "base/block/reservation_device.h"
 #include "base/cleanup.h"
+#include "base/cli/cli.h"
+#include "base/cli/value.h"
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/text.h"
@@ -71,15 +73,38 @@ static int fail(int exit_code, const char *format, ...)
 
 // --- arguments and what can be known at once -------------------------------------------------
 
-static int usage(void)
-{
-    fputs("usage: lunfsd [-f] [-o OPTIONS] DEVICE|UUID=UUID|LABEL=LABEL DIRECTORY\n"
-          "Serves the lunfs volume on DEVICE at DIRECTORY; usually started by mount -t lunfs.\n"
-          "  -f  stay in the foreground, log to standard error\n"
-          "Options: see mount.lunfs(8).\n",
-          stderr);
-    return MOUNT_EXIT_USAGE;
-}
+enum { OPTION_LIST = 1 };
+
+static const struct cli_option own_options[] = {
+    {.name = "foreground",
+     .letters = "f",
+     .help = "Stay in the foreground and log to standard error",
+     .details = "For service managers (Type=notify) and tests."},
+    {.name = "options",
+     .letters = "o",
+     .value = "OPTIONS",
+     .help = "Comma-separated mount options, as in mount.lunfs(8)",
+     .id = OPTION_LIST,
+     .repeats = true},
+    {.letters = "R", .value = "DESCRIPTOR", .help = "Take over a running mount", .is_hidden = true},
+    {0},
+};
+
+static const struct cli_program command_line = {
+    .root =
+        {
+            .name = "lunfsd",
+            .operands = "DEVICE DIRECTORY",
+            .summary = "Serve a lunfs volume on this node",
+            .notes =
+                "Usually started by mount -t lunfs. DEVICE may also be UUID=UUID or LABEL=LABEL.\n"
+                "Exit status: 0 success, 1 usage error, 2 system error, 32 the mount failed.",
+            .examples = "lunfsd /dev/mapper/san1 /vm\n"
+                        "lunfsd -f -o local,debug LABEL=images /vm\n",
+            .options = {own_options},
+        },
+    .usage_exit_code = MOUNT_EXIT_USAGE,
+};
 
 // A path that stays true after chdir, and that people know again: links are followed only if need
 // be.
@@ -88,27 +113,28 @@ static char *absolute_path(const char *path)
     return path[0] == '/' ? strdup(path) : realpath(path, NULL);
 }
 
-static int parse(int argc, char **argv, struct invocation *invocation)
+static int take_call(const struct cli_call *call, struct invocation *invocation)
 {
+    static const struct value_rule descriptor = {
+        .name = "descriptor", .example = "3", .max = INT_MAX};
+    uint64_t handover;
     TEXT(why, 512);
-    int letter;
     mount_options_init(&invocation->options);
-    while ((letter = getopt(argc, argv, "fo:hR:")) != -1) {
-        if (letter == 'f')
-            invocation->foreground = true;
-        else if (letter == 'R')
-            invocation->handover = (int)strtol(optarg, NULL, 10);
-        else if (letter != 'o')
-            return usage();
-        else if (!mount_options_parse(&invocation->options, optarg, &why))
+    for (int i = 0; i < call->given_count; i++) {
+        if (call->given[i].option->id == OPTION_LIST &&
+            !mount_options_parse(&invocation->options, call->given[i].value, &why))
             return fail(MOUNT_EXIT_USAGE, "%s", why.bytes);
     }
-    if (argc - optind != 2)
-        return usage();
     if (!mount_options_verify(&invocation->options, &why))
         return fail(MOUNT_EXIT_USAGE, "%s", why.bytes);
-    invocation->what = argv[optind];
-    invocation->where = argv[optind + 1];
+    if (cli_has(call, "R")) {
+        if (!value_parse_number(cli_value(call, "R"), &descriptor, &handover, &why))
+            return cli_refuse(call, "%s", why.bytes);
+        invocation->handover = (int)handover;
+    }
+    invocation->foreground = cli_has(call, "foreground");
+    invocation->what = call->operands[0];
+    invocation->where = call->operands[1];
     return MOUNT_EXIT_OK;
 }
 
@@ -459,7 +485,12 @@ static int take_over(struct invocation *invocation)
 int main(int argc, char **argv)
 {
     struct invocation invocation = {.handover = -1};
-    int exit_code = parse(argc, argv, &invocation);
+    struct cli_call call;
+    int exit_code = cli_parse(&command_line, argc, argv, &call);
+    if (exit_code != CLI_CONTINUE)
+        return exit_code;
+    exit_code = take_call(&call, &invocation);
+    cli_call_release(&call);
     if (exit_code == MOUNT_EXIT_OK && invocation.handover >= 0)
         return take_over(&invocation);
     // What the caller left open (a pipe that somebody reads to its end, a lock) would stay so for

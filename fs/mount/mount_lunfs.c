@@ -18,6 +18,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "base/cli/cli.h"
 #include "base/escape.h"
 #include "base/text.h"
 #include "fs/mount/mount_source.h"
@@ -46,6 +47,12 @@ static int fail(int exit_code, const char *format, ...)
     return exit_code;
 }
 
+static int refuse_namespace(const struct cli_call *call)
+{
+    return cli_refuse(
+        call, "-N is not supported; use nsenter to run the command in that mount namespace");
+}
+
 // --- mount -----------------------------------------------------------------------------------
 
 struct request {
@@ -54,47 +61,31 @@ struct request {
     bool is_fake, is_verbose;
 };
 
-static int usage_mount(void)
-{
-    fputs("usage: mount.lunfs DEVICE|UUID=UUID|LABEL=LABEL DIRECTORY [-sfnvrw] [-o OPTIONS]\n"
-          "Mounts a lunfs volume; usually called as: mount -t lunfs DEVICE DIRECTORY\n"
-          "Examples:\n"
-          "  mount -t lunfs /dev/mapper/lun0 /vm\n"
-          "  mount -t lunfs UUID=4c6f... /vm -o noatime\n"
-          "  mount -t lunfs LABEL=vmstore /vm -o local\n"
-          "  mount -o remount,ro /vm\n"
-          "Options and exit codes: see mount.lunfs(8).\n",
-          stderr);
-    return MOUNT_EXIT_USAGE;
-}
+enum { OPTION_LIST = 1, OPTION_READ_ONLY, OPTION_READ_WRITE };
 
 static void add_options(struct request *request, const char *options)
 {
     text_add(&request->options, "%s%s", request->options.length > 0 ? "," : "", options);
 }
 
-// mount(8) puts the two names before the options; getopt moves them behind.
-static int parse_mount(int argc, char **argv, struct request *request)
+// The order counts: a later option overrides an earlier one.
+static int take_request(const struct cli_call *call, struct request *request)
 {
-    int letter;
-    while ((letter = getopt(argc, argv, "sfnvrwo:t:N:h")) != -1) {
-        if (letter == 'o')
-            add_options(request, optarg);
-        else if (letter == 'r' || letter == 'w')
-            add_options(request, letter == 'r' ? "ro" : "rw");
-        else if (letter == 'f')
-            request->is_fake = true;
-        else if (letter == 'v')
-            request->is_verbose = true;
-        else if (letter == 'h' || letter == '?' || letter == 'N')
-            return usage_mount();
+    if (cli_has(call, "namespace"))
+        return refuse_namespace(call);
+    for (int i = 0; i < call->given_count; i++) {
+        int id = call->given[i].option->id;
+        if (id == OPTION_LIST)
+            add_options(request, call->given[i].value);
+        else if (id == OPTION_READ_ONLY || id == OPTION_READ_WRITE)
+            add_options(request, id == OPTION_READ_ONLY ? "ro" : "rw");
     }
-    if (argc - optind != 2)
-        return usage_mount();
     if (request->options.truncated)
         return fail(MOUNT_EXIT_USAGE, "the options are longer than %d bytes", OPTIONS_BYTES_MAX);
-    request->what = argv[optind];
-    request->directory = argv[optind + 1];
+    request->is_fake = cli_has(call, "fake");
+    request->is_verbose = cli_has(call, "verbose");
+    request->what = call->operands[0];
+    request->directory = call->operands[1];
     return MOUNT_EXIT_OK;
 }
 
@@ -172,7 +163,7 @@ static int remount(const struct request *request)
                 why.bytes);
 }
 
-static int run_mount(int argc, char **argv)
+static int run_mount(const struct cli_call *call)
 {
     static char options[OPTIONS_BYTES_MAX];
     char device[PATH_MAX];
@@ -180,7 +171,7 @@ static int run_mount(int argc, char **argv)
     struct request request = {0};
     TEXT(why, 512);
     text_init(&request.options, options, sizeof(options));
-    int exit_code = parse_mount(argc, argv, &request);
+    int exit_code = take_request(call, &request);
     if (exit_code != MOUNT_EXIT_OK)
         return exit_code;
     if (mount_options_is_remount(options))
@@ -194,12 +185,6 @@ static int run_mount(int argc, char **argv)
 }
 
 // --- unmount ---------------------------------------------------------------------------------
-
-static int usage_unmount(void)
-{
-    fputs("usage: umount.fuse.lunfs DIRECTORY [-flnrvs]\n", stderr);
-    return MOUNT_EXIT_USAGE;
-}
 
 static int unmount(const char *directory, int flags)
 {
@@ -215,31 +200,106 @@ static int unmount(const char *directory, int flags)
     return MOUNT_EXIT_OK;
 }
 
-static int run_unmount(int argc, char **argv)
+static int run_unmount(const struct cli_call *call)
 {
     char directory[PATH_MAX];
-    int letter, flags = 0;
-    while ((letter = getopt(argc, argv, "flnrvst:N:h")) != -1) {
-        if (letter == 'f')
-            flags |= MNT_FORCE;
-        else if (letter == 'l')
-            flags |= MNT_DETACH;
-        else if (letter == 'h' || letter == '?' || letter == 'N')
-            return usage_unmount();
-    }
-    if (argc - optind != 1)
-        return usage_unmount();
+    const char *named = call->operands[0];
+    int flags = (cli_has(call, "force") ? MNT_FORCE : 0) | (cli_has(call, "lazy") ? MNT_DETACH : 0);
+    if (cli_has(call, "namespace"))
+        return refuse_namespace(call);
     // Not through the mount itself, which may be dead: only its parent is resolved.
-    if (!fuse_mount_is_lunfs(argv[optind], NULL, 0) && realpath(argv[optind], directory) == NULL)
-        return fail(MOUNT_EXIT_FAILURE, "%s: %s", argv[optind], strerror(errno));
-    if (fuse_mount_is_lunfs(argv[optind], NULL, 0))
-        snprintf(directory, sizeof(directory), "%s", argv[optind]);
+    if (!fuse_mount_is_lunfs(named, NULL, 0) && realpath(named, directory) == NULL)
+        return fail(MOUNT_EXIT_FAILURE, "%s: %s", named, strerror(errno));
+    if (fuse_mount_is_lunfs(named, NULL, 0))
+        snprintf(directory, sizeof(directory), "%s", named);
     return unmount(directory, flags);
 }
+
+// --- the command lines -----------------------------------------------------------------------
+
+// What mount(8) and umount(8) may pass to any helper.
+static const struct cli_option helper_options[] = {
+    {.name = "no-mtab", .letters = "n", .help = "Ignored: /etc/mtab is never written"},
+    {.name = "sloppy", .letters = "s", .help = "Ignored: unknown options are always refused"},
+    {.name = "types", .letters = "t", .value = "TYPE", .help = "Ignored: the type is always lunfs"},
+    {.name = "namespace",
+     .letters = "N",
+     .value = "NAMESPACE",
+     .help = "Not supported",
+     .is_hidden = true},
+    {0},
+};
+
+static const struct cli_option mount_helper_options[] = {
+    {.name = "options",
+     .letters = "o",
+     .value = "OPTIONS",
+     .help = "Comma-separated mount options",
+     .id = OPTION_LIST,
+     .repeats = true},
+    {.name = "read-only",
+     .letters = "r",
+     .help = "Mount read-only, as -o ro does",
+     .id = OPTION_READ_ONLY},
+    {.name = "rw",
+     .letters = "w",
+     .help = "Mount read-write, as -o rw does (default)",
+     .id = OPTION_READ_WRITE},
+    {.name = "fake",
+     .letters = "f",
+     .help = "Check the options and find the device, but do not mount"},
+    {.name = "verbose", .letters = "v", .help = "Print the command line of lunfsd"},
+    {0},
+};
+
+static const struct cli_option unmount_helper_options[] = {
+    {.name = "force", .letters = "f", .help = "Abort the requests that are waiting, then unmount"},
+    {.name = "lazy",
+     .letters = "l",
+     .help = "Detach the mount now; it ends with its last open file"},
+    {.name = "read-only", .letters = "r", .help = "Ignored"},
+    {.name = "verbose", .letters = "v", .help = "Ignored"},
+    {0},
+};
+
+static const struct cli_program mount_program = {
+    .root =
+        {
+            .name = "mount.lunfs",
+            .operands = "DEVICE DIRECTORY",
+            .summary = "Mount a lunfs volume",
+            .notes = "Usually called by mount -t lunfs. DEVICE may also be UUID=UUID or "
+                     "LABEL=LABEL. mount.lunfs(8) lists the mount options; -o local mounts on a "
+                     "single host, without corosync.\n"
+                     "Exit status: 0 success, 1 usage error, 2 system error, 32 the mount failed.",
+            .examples = "mount -t lunfs /dev/mapper/san1 /vm\n"
+                        "mount -t lunfs LABEL=images /vm -o local,noatime\n"
+                        "mount -o remount,ro /vm\n",
+            .options = {mount_helper_options, helper_options},
+            .run = run_mount,
+        },
+    .usage_exit_code = MOUNT_EXIT_USAGE,
+};
+
+static const struct cli_program unmount_program = {
+    .root =
+        {
+            .name = "umount.lunfs",
+            .operands = "DIRECTORY",
+            .summary = "Unmount a lunfs volume, and wait until the node has left the cluster",
+            .notes = "Usually called by umount.\n"
+                     "Exit status: 0 success, 1 usage error, 32 the unmount failed.",
+            .examples = "umount /vm\n",
+            .options = {unmount_helper_options, helper_options},
+            .run = run_unmount,
+        },
+    .usage_exit_code = MOUNT_EXIT_USAGE,
+};
 
 int main(int argc, char **argv)
 {
     const char *slash = strrchr(argv[0], '/');
     const char *name = slash != NULL ? slash + 1 : argv[0];
-    return strncmp(name, "umount", 6) == 0 ? run_unmount(argc, argv) : run_mount(argc, argv);
+    return cli_main(strncmp(name, "umount", 6) == 0 ? &unmount_program : &mount_program, argc,
+                    argv);
 }

@@ -31,7 +31,8 @@ static const struct cli_option own_options[] = {
      .letters = "J",
      .value = "SIZE",
      .help = "Size of each slot's journal, 8M to 4G (default: 8M to 128M, by the volume's size)",
-     .details = "By default all journals together take 1/64 of the volume. Extended attributes of "
+     .details = "By default all journals together take 1/64 of the volume. A journal below 8M "
+                "could not hold the largest operations. Extended attributes of "
                 "more than about 10 KiB may need more than the minimum: setting one that does not "
                 "fit fails with ENOSPC."},
     {.name = "stripe",

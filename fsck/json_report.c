@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/cli/json.h"
+#include "fsck/options.h"
 
 static void take_problem(struct problem_sink *sink, enum problem problem, uint64_t block,
                          const char *detail)

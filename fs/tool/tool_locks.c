@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/cli/table.h"
+#include "base/escape.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool.h"

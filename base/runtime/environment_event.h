@@ -16,11 +16,13 @@
 
 #include "base/runtime/environment.h"
 
-// Work handed to the core. Embedded in its owner, which fills `function` and leaves the rest alone
-// until `function` has been entered; then it may be posted again. Nothing is allocated.
+// Work handed to the core. Embedded in its owner, which zeroes it, fills `function` and leaves the
+// rest alone. Posting it while it is queued has no effect; once `function` has been entered it can
+// be queued again. Nothing is allocated.
 struct environment_post {
     void (*function)(struct environment_post *post); // on the core's thread
     struct environment_post *next;
+    atomic_bool is_queued;
 };
 
 // Never NULL; -errno of what could not be had is a CHECK (descriptors at start-up). The scheduler

@@ -5,6 +5,9 @@
 
 void post_list_add(struct post_list *list, struct environment_post *post)
 {
+    // A second link would make the list a cycle, and the taker would never get to its end.
+    if (atomic_exchange(&post->is_queued, true))
+        return;
     struct environment_post *newest = atomic_load_explicit(&list->added, memory_order_relaxed);
     do {
         post->next = newest;
@@ -29,8 +32,10 @@ void post_list_gather(struct post_list *list)
 struct environment_post *post_list_take(struct post_list *list)
 {
     struct environment_post *post = list->taken;
-    if (post != NULL)
+    if (post != NULL) {
         list->taken = post->next;
+        atomic_store(&post->is_queued, false);
+    }
     return post;
 }
 
@@ -40,8 +45,11 @@ void post_list_remove(struct post_list *list, const struct environment_post *pos
     struct environment_post **link = &list->taken;
     while (*link != NULL && *link != post)
         link = &(*link)->next;
-    if (*link == post)
-        *link = post->next;
+    struct environment_post *found = *link;
+    if (found != NULL) {
+        *link = found->next;
+        atomic_store(&found->is_queued, false);
+    }
 }
 
 bool post_list_is_empty(const struct post_list *list)

@@ -15,7 +15,7 @@ struct post_list {
     struct environment_post *taken;           // oldest first
 };
 
-// Any thread. The post is left alone until it has been taken.
+// Any thread. No effect if the post was added and has not been taken yet.
 void post_list_add(struct post_list *list, struct environment_post *post);
 
 // The one thread's: what was added can be taken now.

@@ -164,6 +164,6 @@ void export_core_forward(struct export_request *request)
 {
     struct export_core *core = &((struct export_served *)request->disk)->core;
     atomic_fetch_add_explicit(&core->requests, 1, memory_order_relaxed);
-    request->to_core.function = on_request;
+    request->to_core = (struct environment_post){.function = on_request};
     environment_event_post(core->volume->environment, &request->to_core);
 }

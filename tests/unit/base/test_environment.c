@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment_event.h"
+#include "base/runtime/post_list.h"
 
 enum { ASKERS = 3, ROUNDS = 600, REST_US_MAX = 120 };
 
@@ -169,11 +170,33 @@ static void test_posted_again(void **state)
     scheduler_free(world.scheduler);
 }
 
+// The FUSE server does this when a coroutine takes the forwarded requests before their post has
+// run.
+static void test_posted_while_queued(void **state)
+{
+    (void)state;
+    struct post_list list = {0};
+    struct environment_post twice = {0}, other = {0};
+    post_list_add(&list, &twice);
+    post_list_gather(&list);
+    post_list_add(&list, &other);
+    post_list_add(&list, &twice);
+    post_list_gather(&list);
+    assert_ptr_equal(post_list_take(&list), &twice);
+    assert_ptr_equal(post_list_take(&list), &other);
+    assert_true(post_list_is_empty(&list));
+    post_list_add(&list, &twice);
+    post_list_remove(&list, &twice);
+    post_list_add(&list, &twice);
+    assert_false(post_list_is_empty(&list));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_asked_by_threads),
         cmocka_unit_test(test_posted_again),
+        cmocka_unit_test(test_posted_while_queued),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

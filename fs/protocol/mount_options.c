@@ -1,35 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/protocol/mount_options.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 
 #include "base/cli/value.h"
 #include "base/text.h"
 
-enum { OPTION_BYTES_MAX = 512 };
+enum { OPTION_BYTES_MAX = 512, DURATION_MS_MAX = 3600000 };
 
 // --- values ----------------------------------------------------------------------------------
 
-enum { DURATION_MS_MAX = 3600 * 1000 };
-
 static bool parse_number(const char *value, uint64_t minimum, uint64_t maximum, uint32_t *out)
 {
-    const struct value_rule rule = {.min = minimum, .max = maximum};
     uint64_t number;
-    if (!value_parse_number(value, &rule, &number, NULL))
+    if (!value_parse_number(value, &(struct value_rule){.min = minimum, .max = maximum}, &number,
+                            NULL))
         return false;
     *out = (uint32_t)number;
     return true;
 }
 
-// A number without a unit is seconds.
 static bool parse_duration_ms(const char *value, uint64_t minimum_ms, uint32_t *out)
 {
-    const struct value_rule rule = {.min = minimum_ms, .max = DURATION_MS_MAX};
     uint64_t ms;
-    if (!value_parse_duration(value, &rule, &ms, NULL))
+    if (!value_parse_duration(
+            value, &(struct value_rule){.min = minimum_ms, .max = DURATION_MS_MAX}, &ms, NULL))
         return false;
     *out = (uint32_t)ms;
     return true;
@@ -69,8 +65,8 @@ static bool set_lanes(struct mount_options *options, const char *value)
 
 static bool set_cache(struct mount_options *options, const char *value)
 {
-    return value_parse_size(value, NULL, &options->cache_bytes, NULL) &&
-           options->cache_bytes >= MOUNT_CACHE_BYTES_MIN;
+    static const struct value_rule rule = {.min = MOUNT_CACHE_BYTES_MIN};
+    return value_parse_size(value, &rule, &options->cache_bytes, NULL);
 }
 
 static bool set_lease(struct mount_options *options, const char *value)
@@ -222,15 +218,14 @@ static const struct {
     const char *expects;
 } values[] = {
     {"port", set_port, "a port number, 1 to 65535"},
-    {"network-grace", set_network_grace,
-     "a whole number of s or ms up to 3600s, such as 30s, or 0"},
+    {"network-grace", set_network_grace, "a duration from 0 to 1h, such as 30s or 5min"},
     {"lanes", set_lanes, "a number of threads, 1 to 64"},
     {"cache", set_cache, "a size of at least 8M, such as 512M or 4G"},
-    {"lease", set_lease, "a time such as 5 or 5s or 5000ms"},
-    {"beat", set_beat, "a time such as 1 or 1s or 1000ms"},
+    {"lease", set_lease, "a duration up to 1h, such as 5s or 5000ms"},
+    {"beat", set_beat, "a duration from 100ms to 1h, such as 1s or 500ms"},
     {"stall-timeout", set_stall_timeout,
-     "a whole number of s or ms from 1ms to 3600s, such as 600s, or unlimited"},
-    {"stall-grace", set_stall_grace, "a whole number of s or ms from 1ms to 3600s, such as 90s"},
+     "a duration from 1ms to 1h, such as 600s or 10min, or unlimited"},
+    {"stall-grace", set_stall_grace, "a duration from 1ms to 1h, such as 90s or 2min"},
     {"fence", set_fence, "the absolute path of a command"},
     {"reservations", set_reservations, "auto, on or off"},
     {"watchdog", set_watchdog, "the absolute path of a watchdog device"},

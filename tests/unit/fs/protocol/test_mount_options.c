@@ -57,15 +57,19 @@ static void test_all_of_ours(void **state)
     assert_string_equal(options.watchdog, "/dev/watchdog");
 }
 
-static void test_usual_spellings(void **state)
+static void test_values_as_people_type_them(void **state)
 {
     struct mount_options options;
     char why[256];
     (void)state;
-    assert_true(parse(&options, "cache=1.5gb,lease=1m30s,beat=0.25", why));
+    assert_true(parse(&options,
+                      "cache=1.5GB,stall-timeout=10min,stall-grace=1h,beat=0.5s,network-grace=0s",
+                      why));
     assert_int_equal(options.cache_bytes, 1536 << 20);
-    assert_int_equal(options.lease_ms, 90000);
-    assert_int_equal(options.beat_ms, 250);
+    assert_int_equal(options.stall_timeout_ms, 600000);
+    assert_int_equal(options.stall_grace_ms, 3600000);
+    assert_int_equal(options.beat_ms, 500);
+    assert_int_equal(options.network_grace_ms, 0);
 }
 
 static void test_generic_ones(void **state)
@@ -101,7 +105,8 @@ static void test_refused(void **state)
         {"port=99999999999999999999", "port"},
         {"lanes=65", "lanes"},
         {"lease=5M", "lease"},
-        {"lease=2h", "lease"},
+        {"stall-timeout=0", "stall-timeout"},
+        {"stall-grace=61min", "stall-grace"},
         {"lease=0", "lease"},
         {"lease=99999999", "lease"},
         {"lease=2,beat=1", "three beats"},
@@ -191,13 +196,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_defaults),
         cmocka_unit_test(test_all_of_ours),
-        cmocka_unit_test(test_usual_spellings),
         cmocka_unit_test(test_generic_ones),
         cmocka_unit_test(test_refused),
         cmocka_unit_test(test_long_option),
         cmocka_unit_test(test_text_parses_to_the_same),
         cmocka_unit_test(test_remount),
         cmocka_unit_test(test_garbage),
+        cmocka_unit_test(test_values_as_people_type_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

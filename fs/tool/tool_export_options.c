@@ -204,7 +204,7 @@ static bool parse_quantity(const struct cli_given *given, uint64_t *number, stru
         return value_parse_rate(given->value, &rule, number, why);
     bool is_valid = kind == KIND_MS ? value_parse_duration(given->value, &rule, number, why)
                                     : value_parse_number(given->value, &rule, number, why);
-    return is_valid || text_parse_size(given->value, number);
+    return is_valid || value_parse_size(given->value, NULL, number, NULL);
 }
 
 static bool take_member(const struct cli_call *call, struct json_object *arguments,

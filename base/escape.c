@@ -71,7 +71,7 @@ void escape_add(struct text *text, const char *string)
 // is the format's; any other comes from an argument.
 void escape_vfprintf(FILE *out, const char *format, va_list arguments)
 {
-    CLEANUP_FREE char *flat_format = strdup(format);
+    char *flat_format = strdup(format);
     CLEANUP_FREE char *plain = NULL;
     CLEANUP_FREE char *flat = NULL;
     va_list again;
@@ -81,6 +81,7 @@ void escape_vfprintf(FILE *out, const char *format, va_list arguments)
     va_copy(again, arguments);
     int flat_length = vasprintf(&flat, flat_format, again);
     va_end(again);
+    free(flat_format);
     int length = vasprintf(&plain, format, arguments);
     CHECK(length >= 0 && flat_length >= 0);
     struct text text = text_for((size_t)length);

@@ -62,7 +62,7 @@ size_t corosync_map_key(cmap_handle_t cmap, uint8_t key[COROSYNC_KEY_BYTES_MAX],
 static bool resolve(const char *host, int family, int preferred, struct sockaddr_storage *address)
 {
     struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_STREAM}, *found = NULL;
-    if (getaddrinfo(host, NULL, &hints, &found) != 0)
+    if (getaddrinfo(host, NULL, &hints, &found) != 0 || found == NULL)
         return false;
     const struct addrinfo *chosen = found;
     while (chosen != NULL && chosen->ai_family != preferred)

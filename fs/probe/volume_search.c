@@ -115,6 +115,7 @@ static void collect(struct search *search, int results)
     struct finding finding;
     while (poll(&news, 1, SILENCE_MS) == 1 &&
            read(results, &finding, sizeof(finding)) == sizeof(finding)) {
+        CHECK(finding.index < search->count);
         struct candidate *candidate = &search->candidates[finding.index];
         candidate->finding = finding;
         waitpid(candidate->reader, NULL, 0);

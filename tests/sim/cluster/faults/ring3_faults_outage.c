@@ -45,8 +45,10 @@ static void check_blocking(struct ring3_machine *machine)
     struct ring3 *ring3 = machine->ring3;
     const struct ring3_life *life = machine->life;
     uint64_t now_ns = ring3->world->now_ns;
-    if (life == NULL || !life->is_mounted || !lock_table_blocks_others(life->volume->locks))
+    if (life == NULL || !life->is_mounted || !lock_table_blocks_others(life->volume->locks)) {
         machine->unblocked_ns = now_ns;
+        return;
+    }
     uint64_t allowed_ns = ring3->stall_grace_ns + 2 * ring3->lease_ns + 3000 * RING3_MS;
     if (ring3_has_only_outages(ring3) && machine->was_cut_off &&
         now_ns > machine->unblocked_ns + allowed_ns)

@@ -5,11 +5,9 @@
 #include <json-c/json.h>
 #include <limits.h>
 #include <pwd.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/cli/value.h"
 #include "base/text.h"
@@ -164,12 +162,13 @@ static bool parse_number(const char *text, int base, uint64_t most, uint64_t *nu
 static bool take_owner(const struct cli_call *call, struct json_object *arguments,
                        const char *value)
 {
-    char user_name[LOGIN_NAME_MAX + 1];
-    snprintf(user_name, sizeof(user_name), "%.*s", (int)strcspn(value, ":"), value);
+    TEXT(user_name, LOGIN_NAME_MAX);
+    text_add(&user_name, "%.*s", (int)strcspn(value, ":"), value);
     const char *group_name = strchr(value, ':') != NULL ? strchr(value, ':') + 1 : NULL;
-    const struct passwd *user = getpwnam(user_name);
+    const struct passwd *user = !user_name.truncated ? getpwnam(user_name.bytes) : NULL;
     uint64_t owner = user != NULL ? user->pw_uid : 0, group = user != NULL ? user->pw_gid : 0;
-    if (user == NULL && *value != ':' && !parse_number(user_name, 10, UINT32_MAX - 1, &owner)) {
+    if (user == NULL && *value != ':' &&
+        (user_name.truncated || !parse_number(user_name.bytes, 10, UINT32_MAX - 1, &owner))) {
         cli_refuse(call, "--owner %s: no such user", value);
         return false;
     }

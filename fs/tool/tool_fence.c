@@ -180,8 +180,9 @@ static const struct cli_command test_command = {
 const struct cli_command tool_fence_command = {
     .name = "fence",
     .operands = "NODE [MOUNT]",
-    .summary = "Remove a node from the cluster",
-    .notes = "MOUNT is needed only if this node has several lunfs mounts.",
+    .summary = "Expel a node and stop its I/O",
+    .notes = "The node rejoins by itself unless it was mounted with norejoin. MOUNT is needed only "
+             "if this node has several lunfs mounts.",
     .examples = "lunfs fence n2\n",
     .options = {yes_options, cli_json_options},
     .subcommands = CLI_COMMANDS(&confirm_command, &test_command),

@@ -2,10 +2,36 @@
 // lunfs: looks at a lunfs volume, mounted or not, and tells the cluster what only people know.
 #include "fs/tool/tool.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
-#include "base/escape.h"
+// The table of each subcommand is in the file that implements it.
+extern const struct cli_command tool_allocate_command;
+extern const struct cli_command tool_clone_command;
+extern const struct cli_command tool_defrag_command;
+extern const struct cli_command tool_device_command;
+extern const struct cli_command tool_df_command;
+extern const struct cli_command tool_du_command;
+extern const struct cli_command tool_dump_command;
+extern const struct cli_command tool_export_command;
+extern const struct cli_command tool_fence_command;
+extern const struct cli_command tool_freeze_command;
+extern const struct cli_command tool_grow_command;
+extern const struct cli_command tool_image_command;
+extern const struct cli_command tool_info_command;
+extern const struct cli_command tool_label_command;
+extern const struct cli_command tool_locks_command;
+extern const struct cli_command tool_nodes_command;
+extern const struct cli_command tool_probe_command;
+extern const struct cli_command tool_protect_command;
+extern const struct cli_command tool_quota_command;
+extern const struct cli_command tool_restart_command;
+extern const struct cli_command tool_scrub_command;
+extern const struct cli_command tool_slots_command;
+extern const struct cli_command tool_snapshot_command;
+extern const struct cli_command tool_stat_command;
+extern const struct cli_command tool_superblocks_command;
+extern const struct cli_command tool_thaw_command;
+extern const struct cli_command tool_trim_command;
+extern const struct cli_command tool_unreserve_command;
+extern const struct cli_command tool_uuid_command;
 
 static const struct cli_command *const subcommands[] = {
     CLI_HEADING("Show status"),
@@ -62,17 +88,6 @@ static const struct cli_program program = {
         },
     .usage_exit_code = TOOL_EXIT_USAGE,
 };
-
-int tool_fail(int exit_code, const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    fputs("lunfs: ", stderr);
-    escape_vfprintf(stderr, format, arguments);
-    fputc('\n', stderr);
-    va_end(arguments);
-    return exit_code;
-}
 
 int main(int argc, char **argv)
 {

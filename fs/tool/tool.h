@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The tool `lunfs`: one verb a file, tool_VERB.c, found through the table in tool.c.
+// What the subcommands of `lunfs` share. Each has a file in fs/tool, and a row in tool.c.
 #pragma once
 
 #include <stdbool.h>
@@ -16,37 +16,6 @@ enum tool_exit {
     TOOL_EXIT_NOTHING = 3, // `probe`: no lunfs volume, quiet; `export`: the offer is gone
     TOOL_EXIT_DAMAGED = 4, // `scrub` has found something, as fsck.lunfs -n
 };
-
-// The table of each subcommand is in the file that implements it.
-extern const struct cli_command tool_allocate_command;
-extern const struct cli_command tool_clone_command;
-extern const struct cli_command tool_defrag_command;
-extern const struct cli_command tool_device_command;
-extern const struct cli_command tool_df_command;
-extern const struct cli_command tool_du_command;
-extern const struct cli_command tool_dump_command;
-extern const struct cli_command tool_export_command;
-extern const struct cli_command tool_fence_command;
-extern const struct cli_command tool_freeze_command;
-extern const struct cli_command tool_grow_command;
-extern const struct cli_command tool_image_command;
-extern const struct cli_command tool_info_command;
-extern const struct cli_command tool_label_command;
-extern const struct cli_command tool_locks_command;
-extern const struct cli_command tool_nodes_command;
-extern const struct cli_command tool_probe_command;
-extern const struct cli_command tool_protect_command;
-extern const struct cli_command tool_quota_command;
-extern const struct cli_command tool_restart_command;
-extern const struct cli_command tool_scrub_command;
-extern const struct cli_command tool_slots_command;
-extern const struct cli_command tool_snapshot_command;
-extern const struct cli_command tool_stat_command;
-extern const struct cli_command tool_superblocks_command;
-extern const struct cli_command tool_thaw_command;
-extern const struct cli_command tool_trim_command;
-extern const struct cli_command tool_unreserve_command;
-extern const struct cli_command tool_uuid_command;
 
 // "lunfs: ..." on standard error; returns `exit_code`.
 int tool_fail(int exit_code, const char *format, ...) __attribute__((format(printf, 2, 3)));

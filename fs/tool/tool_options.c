@@ -10,6 +10,17 @@
 #include "base/text.h"
 #include "fs/tool/tool.h"
 
+int tool_fail(int exit_code, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    fputs("lunfs: ", stderr);
+    escape_vfprintf(stderr, format, arguments);
+    fputc('\n', stderr);
+    va_end(arguments);
+    return exit_code;
+}
+
 bool tool_find(const char *what, struct tool_target *target)
 {
     TEXT(why, 512);

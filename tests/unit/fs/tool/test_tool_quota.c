@@ -16,6 +16,8 @@
 
 enum { WORDS_MAX = 24, WHY_BYTES = 1024 };
 
+extern const struct cli_command tool_quota_command;
+
 static const struct cli_program program = {
     .root = {.name = "lunfs", .subcommands = CLI_COMMANDS(&tool_quota_command)},
     .usage_exit_code = TOOL_EXIT_USAGE,

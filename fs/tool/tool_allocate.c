@@ -10,8 +10,8 @@
 #include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_file_job.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/client/tool_file_job.h"
 
 // What was made for nothing goes again.
 static int give_up(const struct tool_file *file, bool is_new, int error)

@@ -15,9 +15,9 @@
 #include "fs/format/format_change.h"
 #include "fs/format/format_store.h"
 #include "fs/probe/lun_find.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_change.h"
-#include "fs/tool/tool_lun.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/client/tool_change.h"
+#include "fs/tool/client/tool_lun.h"
 
 enum { LOOK_EVERY_MS = 200 };
 #define MUST_GROW "the volume does not have all of its last LUN: lunfs grow first"

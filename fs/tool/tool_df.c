@@ -11,8 +11,8 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_decode.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_promised.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/client/tool_promised.h"
 
 struct counting {
     struct block_device *device;

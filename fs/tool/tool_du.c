@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/clone_request.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static int ask(const char *file, struct lunfs_usage *usage)
 {

@@ -14,7 +14,7 @@
 #include "fs/format/format_find.h"
 #include "fs/format/format_quota.h"
 #include "fs/format/format_text.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 #include "fs/tool/tool_dump_json.h"
 
 enum { TEXT_BYTES_MAX = 1 << 18 }; // a full node of short items takes far less

@@ -17,7 +17,7 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 #include "fs/tool/tool_export_names.h"
 #include "fs/tool/tool_export_options.h"
 

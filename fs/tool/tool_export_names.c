@@ -17,8 +17,8 @@
 
 #include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_tree.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/trees/tool_tree.h"
 
 enum { SEARCH_MS_MAX = 2000 };
 enum name_state { NAME_UNCHANGED, NAME_OUTDATED, NAME_FOUND };

@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 #include "fs/tool/tool_fence_test.h"
 
 enum { NAME_BYTES = 256 };

@@ -19,7 +19,7 @@
 #include "fs/format/format_decode.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 enum { STEP_MS = 250, BEATS_WATCHED = 3, PATIENCE_MS = 120000 };
 

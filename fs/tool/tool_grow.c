@@ -8,8 +8,8 @@
 #include "base/block/block_device.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_store.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_change.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/client/tool_change.h"
 
 enum { POLL_MS = 250, PATIENCE_MS = 6000 };
 

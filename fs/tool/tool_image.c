@@ -11,7 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "fs/check/dump/image.h"
 #include "fs/format/format_find.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static int print_json(const struct image_report *report)
 {

@@ -5,7 +5,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static void print_line(const char *name, const char *value)
 {

@@ -5,8 +5,8 @@
 
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_change.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/client/tool_change.h"
 
 struct labelling {
     struct tool_change change; // first

@@ -7,7 +7,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static void print_range(struct json_object *lock, struct text *text)
 {

@@ -19,7 +19,7 @@
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/supervisor_link.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 enum { BEAT_MS_DEFAULT = 1000, BEAT_MS_LONGEST = 10000 };
 

@@ -10,7 +10,7 @@
 #include "fs/format/boot_signature.h"
 #include "fs/format/format_find.h"
 #include "fs/probe/signatures.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static int protect(struct block_device *device, const char *path)
 {

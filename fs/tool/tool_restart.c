@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/supervisor_link.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 enum { SILENCE_MS = 3000 };
 

@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 enum {
     LOOK_EVERY_MS = 250,

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static int add(const struct cli_call *call, const struct tool_target *target, uint64_t count)
 {

@@ -10,7 +10,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static void add_extent(struct cli_table *table, struct json_object *extent)
 {

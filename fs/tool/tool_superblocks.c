@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_change.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/client/tool_change.h"
 
 static int print_count(const struct cli_call *call, const struct tool_target *target,
                        unsigned long long count)

@@ -9,7 +9,7 @@
 #include "base/host/stop_request.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 enum { LOOK_EVERY_MS = 200 };
 

@@ -17,7 +17,7 @@
 #include "fs/cluster/fencing/claim.h"
 #include "fs/probe/lun_find.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static bool is_sure(const char *device)
 {

@@ -8,8 +8,8 @@
 #include "base/runtime/environment.h"
 #include "fs/format/format_change.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_change.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/client/tool_change.h"
 
 static int set_uuid(struct tool_change *change, struct geometry *geometry, struct text *why)
 {

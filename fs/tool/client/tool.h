@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "base/cli/cli.h"
-#include "fs/tool/tool_target.h"
+#include "fs/tool/client/tool_target.h"
 
 // Exit codes of all verbs.
 enum tool_exit {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_change.h"
+#include "fs/tool/client/tool_change.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@
 #include "fs/format/format_store.h"
 #include "fs/format/spread_copies.h"
 #include "fs/probe/volume_file.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static int refuse(const char *path, int error)
 {

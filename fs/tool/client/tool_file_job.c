@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_file_job.h"
+#include "fs/tool/client/tool_file_job.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +13,7 @@
 #include "base/host/stop_request.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 enum { LOOK_EVERY_MS = 100 };
 

@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
-#include "fs/tool/tool_target.h"
+#include "fs/tool/client/tool_target.h"
 
 struct tool_file {
     const char *name; // as it was given

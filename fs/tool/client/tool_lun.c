@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_lun.h"
+#include "fs/tool/client/tool_lun.h"
 
 #include <errno.h>
 #include <string.h>

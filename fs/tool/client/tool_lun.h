@@ -8,7 +8,7 @@
 
 #include "base/text.h"
 #include "fs/format/lun_label.h"
-#include "fs/tool/tool_target.h"
+#include "fs/tool/client/tool_target.h"
 
 struct cli_call;
 

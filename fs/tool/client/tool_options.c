@@ -8,7 +8,7 @@
 #include "base/cli/json.h"
 #include "base/escape.h"
 #include "base/text.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 int tool_fail(int exit_code, const char *format, ...)
 {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_promised.h"
+#include "fs/tool/client/tool_promised.h"
 
 #include <errno.h>
 #include <fts.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_target.h"
+#include "fs/tool/client/tool_target.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +18,7 @@
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/run_lock.h"
-#include "fs/tool/tool.h"
+#include "fs/tool/client/tool.h"
 
 static bool is_served(const uint8_t volume_id[16])
 {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The access check of acl(5): the owner's entry, else a named user's, else those of the caller's
 // groups if there is any, else that for others. Linux ignores an ACL whose mask is empty.
-#include "fs/tool/tool_access.h"
+#include "fs/tool/trees/tool_access.h"
 
 #include <sys/stat.h>
 

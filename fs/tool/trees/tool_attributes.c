@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_attributes.h"
+#include "fs/tool/trees/tool_attributes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "fs/tool/tool_path.h"
+#include "fs/tool/trees/tool_path.h"
 
 #define WRITE_BITS_NAME "user.lunfs.write_bits" // in octal
 

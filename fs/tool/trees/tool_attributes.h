@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
-#include "fs/tool/tool_access.h"
+#include "fs/tool/trees/tool_access.h"
 
 int tool_attributes_read_access(int file, const struct stat *status, struct tool_access *access);
 // Gives the new file `to` the extended attributes of `from`, and `access`. A caller that may not

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_clone_tree.h"
+#include "fs/tool/trees/tool_clone_tree.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "fs/protocol/clone_request.h"
-#include "fs/tool/tool_attributes.h"
+#include "fs/tool/trees/tool_attributes.h"
 
 // --- names and checks ----------------------------------------------------------------------------
 

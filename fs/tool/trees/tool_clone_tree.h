@@ -15,8 +15,8 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#include "fs/tool/tool_tree.h"
-#include "fs/tool/tool_tree_lock.h"
+#include "fs/tool/trees/tool_tree.h"
+#include "fs/tool/trees/tool_tree_lock.h"
 
 #define TOOL_CLONE_PARTIAL ".partial"
 #define TOOL_CLONE_LOCK    ".cloning"

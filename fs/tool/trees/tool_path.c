@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_path.h"
+#include "fs/tool/trees/tool_path.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_revert.h"
+#include "fs/tool/trees/tool_revert.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,10 +12,10 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/control_client.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_clone_tree.h"
-#include "fs/tool/tool_path.h"
-#include "fs/tool/tool_revert_chains.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/trees/tool_clone_tree.h"
+#include "fs/tool/trees/tool_path.h"
+#include "fs/tool/trees/tool_revert_chains.h"
 #include "vhd/host/file_locks.h"
 
 #define STAGED    ".revert" TOOL_CLONE_PARTIAL

@@ -9,7 +9,7 @@
 // Both functions need the exclusive lock of the snapshots.
 #pragma once
 
-#include "fs/tool/tool_revert_stage.h"
+#include "fs/tool/trees/tool_revert_stage.h"
 
 // Durable when it returns true.
 bool tool_revert_run(const struct tool_revert *revert);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Images name their parents, so those are opened only beneath the two directories. An image that
 // cannot be read is no part of a chain that the revert could break.
-#include "fs/tool/tool_revert_chains.h"
+#include "fs/tool/trees/tool_revert_chains.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/tool/tool_tree_lock.h"
+#include "fs/tool/trees/tool_tree_lock.h"
 #include "vhd/host/chain.h"
 #include "vhd/host/name.h"
 

@@ -3,7 +3,7 @@
 // that replaces one of the two and not the other can separate them.
 #pragma once
 
-#include "fs/tool/tool_tree.h"
+#include "fs/tool/trees/tool_tree.h"
 
 // True if moving the files of `staged` into `directory` breaks no such pair inside `directory`.
 bool tool_revert_chains_check(const struct tool_directory *directory,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Older versions of lunfs kept only owner and mode in a snapshot. For such a *bare* entry the file
 // that it replaces supplies the rest.
-#include "fs/tool/tool_revert_stage.h"
+#include "fs/tool/trees/tool_revert_stage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,9 +9,9 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "fs/tool/tool_attributes.h"
-#include "fs/tool/tool_clone_tree.h"
-#include "fs/tool/tool_revert_chains.h"
+#include "fs/tool/trees/tool_attributes.h"
+#include "fs/tool/trees/tool_clone_tree.h"
+#include "fs/tool/trees/tool_revert_chains.h"
 
 enum { WRITE_BITS = S_IWUSR | S_IWGRP | S_IWOTH };
 

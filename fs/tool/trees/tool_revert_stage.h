@@ -3,7 +3,7 @@
 // these do not widen access (tool_access_limit).
 #pragma once
 
-#include "fs/tool/tool_tree.h"
+#include "fs/tool/trees/tool_tree.h"
 
 struct tool_revert {
     const struct tool_directory *directory; // that is reverted

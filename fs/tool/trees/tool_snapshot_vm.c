@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The copy is checked, not the original: it shows the moment of the snapshot, and nobody else can
 // change it.
-#include "fs/tool/tool_snapshot_vm.h"
+#include "fs/tool/trees/tool_snapshot_vm.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "fs/tool/tool_path.h"
+#include "fs/tool/trees/tool_path.h"
 
 #define DESCRIPTION "vm.json"
 

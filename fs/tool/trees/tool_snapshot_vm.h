@@ -2,7 +2,7 @@
 // A snapshot of a VM's directory must hold all of the VM's disks.
 #pragma once
 
-#include "fs/tool/tool_tree.h"
+#include "fs/tool/trees/tool_tree.h"
 
 // `staged` is the filled copy of `directory`. True if it has no vm.json, or every disk that its
 // vm.json names; else `why` names the first that is missing.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_tree.h"
+#include "fs/tool/trees/tool_tree.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,8 +12,8 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_path.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/trees/tool_path.h"
 
 enum { OWN_LEVELS = 2 }; // .snapshots/NAME, above the copy of a tree
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_tree_lock.h"
+#include "fs/tool/trees/tool_tree_lock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,8 +12,8 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/tool/tool.h"
-#include "fs/tool/tool_path.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/trees/tool_path.h"
 
 #define SHARED_PATH TOOL_SNAPSHOTS "/" TOOL_SNAPSHOT_LOCK
 

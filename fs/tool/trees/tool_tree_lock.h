@@ -14,7 +14,7 @@
 #include <stddef.h>
 
 #include "base/cli/cli.h"
-#include "fs/tool/tool_tree.h"
+#include "fs/tool/trees/tool_tree.h"
 
 #define TOOL_SNAPSHOTS     ".snapshots"
 #define TOOL_SNAPSHOT_LOCK ".lock"

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/random.h"
-#include "fs/tool/tool_access.h"
+#include "fs/tool/trees/tool_access.h"
 
 enum { IDS = 4, ROUNDS = 20000 }; // users and groups are 0 to IDS - 1
 

@@ -129,7 +129,7 @@ struct wait_counts {
 static void count_wait(void *context, const struct request_wait *wait)
 {
     struct wait_counts *counts = context;
-    assert_int_equal(wait->inode, FAKE_LUN);
+    assert_int_equal(wait->inode, (world.options.inode & EXPORT_DEVICE) != 0 ? 0 : FAKE_LUN);
     counts->all++;
     counts->for_space +=
         wait->cause == REQUEST_FOR_SPACE && strstr(wait->operation, "write") != NULL;

@@ -19,7 +19,7 @@
 #include "vhd/host/file_locks.h"
 
 #define STAGED    ".revert" TOOL_CLONE_PARTIAL
-#define COMMITTED ".reverting"
+#define COMMITTED TOOL_SNAPSHOT_REVERTING
 
 // A directory into which the entries of a staged one go.
 struct level {

@@ -147,7 +147,24 @@ bool tool_lock_check(int lock, const struct tool_directory *directory, const cha
 
 // --- shared --------------------------------------------------------------------------------------
 
-// 0 or -errno.
+// No revert runs while the lock is shared, so one that is committed was interrupted.
+static bool is_half_reverted(int directory)
+{
+    struct stat status;
+    return fstatat(directory, TOOL_SNAPSHOTS "/" TOOL_SNAPSHOT_REVERTING, &status,
+                   AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+static bool refuse_half_reverted(const struct tool_directory *directory, const char *which,
+                                 struct text *why)
+{
+    return tool_tree_refuse(why, directory, NULL,
+                            "a revert of %s was interrupted, so only some files are reverted; "
+                            "repeat that `lunfs snapshot revert` first",
+                            which);
+}
+
+// 0 or -errno; -EINPROGRESS after an interrupted revert.
 static int share(struct tool_locks *locks, int directory)
 {
     int lock = lock_named(directory, SHARED_PATH, F_RDLCK, locks->timeout_s);
@@ -157,13 +174,15 @@ static int share(struct tool_locks *locks, int directory)
         return lock;
     locks->shared = memory_resize(locks->shared, locks->shared_count + 1, sizeof(*locks->shared));
     locks->shared[locks->shared_count++] = lock;
-    return 0;
+    return is_half_reverted(directory) ? -EINPROGRESS : 0;
 }
 
 bool tool_locks_share(struct tool_locks *locks, const struct tool_directory *directory,
                       struct text *why)
 {
     int result = share(locks, directory->fd);
+    if (result == -EINPROGRESS)
+        return refuse_half_reverted(directory, "this directory", why);
     return result == 0 || fail(locks, directory, SHARED_PATH, result, why);
 }
 
@@ -183,5 +202,7 @@ bool tool_locks_share_ancestors(struct tool_locks *locks, const struct tool_dire
                                 struct text *why)
 {
     int result = share_above(locks, directory->fd, &directory->status);
+    if (result == -EINPROGRESS)
+        return refuse_half_reverted(directory, "a directory above this one", why);
     return result == 0 || fail(locks, directory, "..", result, why);
 }

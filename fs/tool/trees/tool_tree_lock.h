@@ -16,8 +16,9 @@
 #include "base/cli/cli.h"
 #include "fs/tool/trees/tool_tree.h"
 
-#define TOOL_SNAPSHOTS     ".snapshots"
-#define TOOL_SNAPSHOT_LOCK ".lock"
+#define TOOL_SNAPSHOTS          ".snapshots"
+#define TOOL_SNAPSHOT_LOCK      ".lock"
+#define TOOL_SNAPSHOT_REVERTING ".reverting"
 
 struct tool_locks {
     unsigned timeout_s; // for each wait; 0: do not wait
@@ -33,7 +34,8 @@ bool tool_locks_init(struct tool_locks *locks, const struct cli_call *call);
 // Releases the shared locks.
 void tool_locks_deinit(struct tool_locks *locks);
 
-// Takes the shared lock of the directory, if it has one that the caller can open.
+// Takes the shared lock of the directory, if it has one that the caller can open. Refuses a
+// directory that an interrupted revert has left half old and half new.
 bool tool_locks_share(struct tool_locks *locks, const struct tool_directory *directory,
                       struct text *why);
 // The same for all directories above it on its mount.

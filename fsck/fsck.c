@@ -7,6 +7,7 @@
 
 #include "base/block/device_timeouts.h"
 #include "base/cleanup.h"
+#include "base/cli/cli.h"
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/memory.h"
@@ -117,5 +118,5 @@ int main(int argc, char **argv)
     if (options.is_json)
         json_report_end(&report, check, status);
     free(check);
-    return status;
+    return cli_flush_output("fsck.lunfs") ? status : status | FSCK_EXIT_OPERATIONAL;
 }

@@ -8,6 +8,7 @@
 
 #include "base/block/block_device_file.h"
 #include "base/cleanup.h"
+#include "base/cli/cli.h"
 #include "base/cli/json.h"
 #include "base/error.h"
 #include "base/escape.h"
@@ -162,5 +163,7 @@ int main(int argc, char **argv)
     environment_tool_free(layout.environment);
     mkfs_luns_close(&luns);
     block_device_close(layout.device);
-    return status;
+    // The other exit codes say that there is no new volume, so only a dry run fails for this.
+    bool is_lost = !cli_flush_output("mkfs.lunfs") && options.is_dry_run;
+    return status == MKFS_EXIT_DONE && is_lost ? MKFS_EXIT_REFUSED : status;
 }

@@ -124,8 +124,11 @@ struct cli_call {
 int cli_parse(const struct cli_program *program, int argc, char **argv, struct cli_call *call);
 // Frees the arrays `given` and `operands`. The strings stay valid.
 void cli_call_release(struct cli_call *call);
-// Parses, calls the command's `run`, releases, and returns the exit code.
+// Parses, calls the command's `run`, releases, and returns the exit code: 1 in place of 0 if
+// cli_flush_output fails.
 int cli_main(const struct cli_program *program, int argc, char **argv);
+// For the end of a program. False, with a message, if some of its standard output was not written.
+bool cli_flush_output(const char *program_name);
 
 // `name` is an option's long name or, if it has none, its letters. A name that no command of the
 // program has is a CHECK; one that only other commands have counts as not given.

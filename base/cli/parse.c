@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The entry points: turns the arguments into a call, or answers them on the spot.
+#include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -145,13 +147,24 @@ void cli_call_release(struct cli_call *call)
     call->given_count = call->operand_count = 0;
 }
 
+bool cli_flush_output(const char *program_name)
+{
+    int error = fflush(stdout) != 0 ? errno : 0;
+    if (!ferror(stdout))
+        return true;
+    // After an earlier failure the reason is no longer known.
+    fprintf(stderr, "%s: cannot write to standard output%s%s\n", program_name,
+            error != 0 ? ": " : "", error != 0 ? strerror(error) : "");
+    return false;
+}
+
 int cli_main(const struct cli_program *program, int argc, char **argv)
 {
     struct cli_call call;
     int exit_code = cli_parse(program, argc, argv, &call);
-    if (exit_code != CLI_CONTINUE)
-        return exit_code;
-    exit_code = call.command->run(&call);
-    cli_call_release(&call);
-    return exit_code;
+    if (exit_code == CLI_CONTINUE) {
+        exit_code = call.command->run(&call);
+        cli_call_release(&call);
+    }
+    return exit_code == 0 && !cli_flush_output(program->root.name) ? 1 : exit_code;
 }

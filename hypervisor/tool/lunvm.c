@@ -87,5 +87,6 @@ int main(int argc, char **argv)
     } else if (status == TOOL_EXIT_USAGE && wants_outcome(call.command, argc, argv)) {
         tool_outcome_keep();
     }
-    return tool_outcome_end(status);
+    status = tool_outcome_end(status);
+    return status == TOOL_EXIT_OK && !cli_flush_output("lunvm") ? TOOL_EXIT_FAILURE : status;
 }

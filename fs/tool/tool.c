@@ -91,5 +91,11 @@ static const struct cli_program program = {
 
 int main(int argc, char **argv)
 {
-    return cli_main(&program, argc, argv);
+    struct cli_call call;
+    int exit_code = cli_parse(&program, argc, argv, &call);
+    if (exit_code == CLI_CONTINUE) {
+        exit_code = tool_report_nothing(&call, call.command->run(&call));
+        cli_call_release(&call);
+    }
+    return exit_code == TOOL_EXIT_OK && !cli_flush_output("lunfs") ? TOOL_EXIT_FAILURE : exit_code;
 }

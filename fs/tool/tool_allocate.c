@@ -78,6 +78,6 @@ const struct cli_command tool_allocate_command = {
     .examples = "lunfs allocate /vm/disk.img 40G\n"
                 "lunfs allocate /vm/disk.img +10G\n"
                 "lunfs allocate /vm/database.img 40G --zeroed\n",
-    .options = {allocate_options},
+    .options = {allocate_options, tool_no_result_options},
     .run = run_allocate,
 };

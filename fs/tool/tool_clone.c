@@ -189,6 +189,6 @@ const struct cli_command tool_clone_command = {
              "a directory are cloned at one point in time.",
     .examples = "lunfs clone /vm/template.img /vm/guest1.img\n"
                 "lunfs clone /vm/templates /vm/guests\n",
-    .options = {tool_locks_options},
+    .options = {tool_locks_options, tool_no_result_options},
     .run = run_clone,
 };

@@ -297,6 +297,7 @@ static const struct cli_command cancel_command = {
     .operands = "MOUNT",
     .summary = "Cancel the removal of a LUN",
     .examples = "lunfs device cancel /vm\n",
+    .options = {tool_no_result_options},
     .run = run_device,
     .id = CANCEL,
 };

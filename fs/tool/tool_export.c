@@ -358,7 +358,7 @@ static const struct cli_command resize_command = {
     .summary = "Grow an exported raw disk; the guest sees it at once",
     .examples = "lunfs export resize /vm/guest1.img --size 80G\n"
                 "lunfs export resize /vm/guest1.img --size +10G\n",
-    .options = {tool_export_device_options, tool_export_resize_options},
+    .options = {tool_export_device_options, tool_export_resize_options, tool_no_result_options},
     .run = run_export,
     .id = RESIZE,
 };
@@ -369,7 +369,7 @@ static const struct cli_command delete_command = {
     .summary = "Remove an export, even if a VM is using it",
     .examples = "lunfs export delete /vm/guest1.img\n"
                 "lunfs export delete /vm --socket /run/guest1.sock\n",
-    .options = {tool_export_device_options, tool_export_delete_options},
+    .options = {tool_export_device_options, tool_export_delete_options, tool_no_result_options},
     .run = run_export,
     .id = DELETE,
 };

@@ -420,7 +420,7 @@ static const struct cli_command revert_command = {
     .summary = "Replace the files with those of a snapshot",
     .notes = "Shut the guest down first.",
     .examples = "lunfs snapshot revert /vm/guest1 before-update\n",
-    .options = {revert_options, tool_locks_options},
+    .options = {revert_options, tool_locks_options, tool_no_result_options},
     .run = run_snapshot,
     .id = REVERT,
 };
@@ -430,7 +430,7 @@ static const struct cli_command delete_command = {
     .operands = "DIRECTORY|FILE NAME",
     .summary = "Delete a snapshot",
     .examples = "lunfs snapshot delete /vm/guest1 before-update\n",
-    .options = {tool_locks_options},
+    .options = {tool_locks_options, tool_no_result_options},
     .run = run_snapshot,
     .id = DELETE,
 };

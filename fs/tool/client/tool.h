@@ -31,6 +31,11 @@ int tool_print_json(struct json_object *result);
 // Prints `result` if --json was given, else the line, escaped. Releases `result`. TOOL_EXIT_OK.
 int tool_report(const struct cli_call *call, struct json_object *result, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+// --json for a subcommand that has no result. Release 559a5fa accepted it there, so it stays.
+extern const struct cli_option tool_no_result_options[];
+// Prints an empty object if that option was given and `exit_code` is TOOL_EXIT_OK. Returns
+// `exit_code`.
+int tool_report_nothing(const struct cli_call *call, int exit_code);
 // Each returns a new result with one member.
 struct json_object *tool_result_text(const char *name, const char *text);
 struct json_object *tool_result_number(const char *name, uint64_t number);

@@ -50,6 +50,20 @@ int tool_report(const struct cli_call *call, struct json_object *result, const c
     return TOOL_EXIT_OK;
 }
 
+const struct cli_option tool_no_result_options[] = {
+    {.name = "json", .help = "Print an empty JSON object on success", .id = CLI_ID_JSON},
+    {0},
+};
+
+int tool_report_nothing(const struct cli_call *call, int exit_code)
+{
+    for (int i = 0; i < call->given_count && exit_code == TOOL_EXIT_OK; i++) {
+        if (call->given[i].option == tool_no_result_options)
+            return tool_print_json(json_object_new_object());
+    }
+    return exit_code;
+}
+
 struct json_object *tool_result_text(const char *name, const char *text)
 {
     struct json_object *result = json_object_new_object();

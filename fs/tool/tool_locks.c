@@ -28,8 +28,11 @@ static void add_lock(struct cli_table *table, struct json_object *lock)
     cli_table_add(table, "%s", tool_text(lock, "type"));
     cli_table_add(table, "%llu", tool_number(lock, "id"));
     cli_table_add(table, "%llu", tool_number(lock, "node_id"));
-    cli_table_add(table, "%s", tool_text(lock, "granted"));
-    cli_table_add(table, "%s", tool_flag(lock, "waiting") ? tool_text(lock, "requested") : "-");
+    // A range has one mode, in the member "granted", also while it waits.
+    bool is_range = tool_text(lock, "kind")[0] != '\0', is_waiting = tool_flag(lock, "waiting");
+    cli_table_add(table, "%s", is_range && is_waiting ? "-" : tool_text(lock, "granted"));
+    cli_table_add(table, "%s",
+                  is_waiting ? tool_text(lock, is_range ? "granted" : "requested") : "-");
     cli_table_add(table, "%s", detail.bytes);
 }
 

@@ -70,6 +70,10 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     struct stat found;
     uint64_t bytes;
     char file[PATH_MAX];
+    // The lock comes first: a size that was checked before another resize could shrink the disk.
+    vm_find_runner(vm, &runner);
+    if (!runner.is_running && !vm_take(vm, why))
+        return false;
     int index = vm_find_disk(vm, wish);
     if (index < 0 || stat(vm->disks[index], &found) != 0) {
         text_add(why, "%s: %s", wish,
@@ -81,9 +85,8 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
         return false;
     if (!parse_new_size(file, S_ISBLK(found.st_mode), size, &bytes, why))
         return false;
-    vm_find_runner(vm, &runner);
     return runner.is_running ? resize_running(vm, file, bytes, why)
-                             : vm_take(vm, why) && resize_resting(file, bytes, why);
+                             : resize_resting(file, bytes, why);
 }
 
 static int resize(struct vm *vm, const struct tool_options *options)

@@ -83,7 +83,7 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
                          vm->name);
     if (!vm_remove_file(vm, VM_STATE) || !vm_remove_file(vm, VM_SPOOL))
         return tool_fail("%s: %s", vm->directory, strerror(errno));
-    return tool_launch(vm, NULL);
+    return vm_mark_running(vm, &why) ? tool_launch(vm, NULL) : tool_fail("%s", why.bytes);
 }
 
 int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options)
@@ -92,7 +92,7 @@ int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *o
                                       options->bytes_per_s};
     static struct arrival arrival;
     TEXT(why, PATH_MAX + 200);
-    if (!settle(vm, &why))
+    if (!settle(vm, &why) || !vm_mark_running(vm, &why))
         return tool_fail("%s", why.bytes);
     if (arrival_open(&arrival, vm, &wish))
         return tool_launch(vm, &arrival);

@@ -116,8 +116,10 @@ bool vm_sync(const struct vm *vm);
 bool vm_remove_file(const struct vm *vm, const char *name);
 
 // From now on it is this process's, and its children's, until all have ended. If it runs already
-// `why` says where.
+// `why` says where, at once. Waits up to 10 seconds for another command that is changing the VM.
 bool vm_lock(struct vm *vm, struct text *why);
+// The caller has locked the VM and now starts it. Until then others see a stopped VM.
+bool vm_mark_running(const struct vm *vm, struct text *why);
 // The same, and loads it again: somebody may have changed it before.
 bool vm_take(struct vm *vm, struct text *why);
 // ... behind others who do the same, each for a moment.

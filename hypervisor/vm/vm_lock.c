@@ -2,6 +2,9 @@
 // Who runs a machine: whoever holds the lock on its file `running`. The file system frees it when
 // the node dies. It is taken for writing; the two ends of a move hold it for reading, so that there
 // is no moment in which a third one gets it.
+//
+//   bytes below RUN_PART_START   locked by a command that changes the VM, or is about to start it
+//   all bytes                    locked while the VM runs; earlier releases always lock all
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -14,13 +17,17 @@
 
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/machine/host_clock.h"
 #include "hypervisor/vm/vm.h"
 
 enum { SETTLE_TRIES = 300, SETTLE_REST_US = 10000 };
 
-// A new holder unlocks this part once it has written its name. Until then the file still names the
-// previous one. Earlier releases never unlock it, so the wait for that is bounded.
-static const struct flock unnamed_part = {.l_whence = SEEK_SET, .l_start = (off_t)1 << 62};
+#define CHANGE_WAIT_NS UINT64_C(10000000000)
+#define RUN_PART_START ((off_t)1 << 61)
+
+static const struct flock change_part = {.l_type = F_WRLCK, .l_len = RUN_PART_START};
+static const struct flock run_part = {.l_type = F_WRLCK, .l_start = RUN_PART_START};
+static const struct flock shared_whole = {.l_type = F_RDLCK};
 
 static int open_lock(const struct vm *vm, int flags)
 {
@@ -31,20 +38,15 @@ static int open_lock(const struct vm *vm, int flags)
 }
 
 // -1 with errno.
-static int lock_open(int file, int command, short type)
+static int lock(const struct vm *vm, int command, struct flock part)
 {
-    struct flock all = {.l_type = type, .l_whence = SEEK_SET};
-    if (file < 0 || fcntl(file, command, &all) == 0)
+    int file = open_lock(vm, O_RDWR | O_CREAT);
+    if (file < 0 || fcntl(file, command, &part) == 0)
         return file;
     int error = errno;
     close(file);
     errno = error;
     return -1;
-}
-
-static int lock(const struct vm *vm, int command, short type)
-{
-    return lock_open(open_lock(vm, O_RDWR | O_CREAT), command, type);
 }
 
 // "NODE GROUP"
@@ -81,7 +83,7 @@ bool vm_choose_runner(struct vm_runner *runner)
 
 void vm_find_runner(const struct vm *vm, struct vm_runner *runner)
 {
-    struct flock held = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    struct flock held = run_part;
     *runner = (struct vm_runner){.is_running = false};
     int file = open_lock(vm, O_RDONLY);
     if (file < 0 && errno == ENOENT)
@@ -95,25 +97,27 @@ void vm_find_runner(const struct vm *vm, struct vm_runner *runner)
         close(file);
 }
 
-static void wait_for_name(int file)
+static bool is_run_part_locked(int file)
 {
-    for (int i = 0; i < SETTLE_TRIES; i++) {
-        struct flock part = unnamed_part;
-        part.l_type = F_RDLCK;
-        if (fcntl(file, F_OFD_GETLK, &part) != 0 || part.l_type == F_UNLCK)
-            return;
-        usleep(SETTLE_REST_US);
-    }
+    struct flock held = run_part;
+    return fcntl(file, F_OFD_GETLK, &held) == 0 && held.l_type != F_UNLCK;
 }
 
 static bool refuse(const struct vm *vm, int error, struct text *why)
 {
-    struct vm_runner runner;
+    struct vm_runner holder;
     int file = open_lock(vm, O_RDONLY);
-    if (file >= 0 && (error == EAGAIN || error == EACCES)) {
-        wait_for_name(file);
-        read_runner(file, &runner);
-        text_add(why, "%s: the machine runs on %s", vm->directory, runner.node);
+    if (file >= 0 && error == EAGAIN) {
+        bool is_running = is_run_part_locked(file);
+        read_runner(file, &holder);
+        text_add(
+            why,
+            is_running
+                ? "%s: the machine runs on %s"
+                : "%s: another command is changing this VM, on %s; try again when it has finished",
+            vm->directory, holder.node);
+    } else if (error == ENOENT) {
+        text_add(why, "%s: another command has deleted or renamed this VM", vm->directory);
     } else {
         text_add(why, "%s: it cannot be locked: " VM_LOCK ": %s", vm->directory,
                  path_beneath_error_text(-error));
@@ -123,16 +127,23 @@ static bool refuse(const struct vm *vm, int error, struct text *why)
     return false;
 }
 
-// `file`: what `lock` has answered.
+// Locks the change part of `file`, or closes it: 0 or an errno, EBUSY while another command has it.
+static int try_change_lock(int file)
+{
+    struct flock part = change_part;
+    if (fcntl(file, F_OFD_SETLK, &part) == 0)
+        return 0;
+    int error = errno;
+    if (error == EAGAIN && !is_run_part_locked(file))
+        error = EBUSY;
+    close(file);
+    return error;
+}
+
 static bool keep_locked(struct vm *vm, int file, struct text *why)
 {
     struct vm_runner runner;
-    if (file < 0)
-        return refuse(vm, errno, why);
     if (vm_choose_runner(&runner) && write_runner(file, &runner)) {
-        struct flock part = unnamed_part;
-        part.l_type = F_UNLCK;
-        fcntl(file, F_OFD_SETLK, &part);
         vm->lock = file;
         return true;
     }
@@ -141,18 +152,41 @@ static bool keep_locked(struct vm *vm, int file, struct text *why)
     return false;
 }
 
-bool vm_lock(struct vm *vm, struct text *why)
+// Polls, because the other command may start or delete the VM instead of releasing the lock.
+// Locks of flock(2) are apart from the others, and both go with the descriptor.
+static bool lock_for_change(struct vm *vm, bool queues, struct text *why)
 {
-    return keep_locked(vm, lock(vm, F_OFD_SETLK, F_WRLCK), why);
+    uint64_t deadline_ns = host_clock_ns(CLOCK_MONOTONIC) + CHANGE_WAIT_NS;
+    for (;;) {
+        int file = open_lock(vm, O_RDWR | O_CREAT);
+        if (file < 0)
+            return refuse(vm, errno, why);
+        if (queues)
+            flock(file, LOCK_EX);
+        int error = try_change_lock(file);
+        if (error == 0)
+            return keep_locked(vm, file, why);
+        if (error != EBUSY || host_clock_ns(CLOCK_MONOTONIC) >= deadline_ns)
+            return refuse(vm, error == EBUSY ? EAGAIN : error, why);
+        usleep(SETTLE_REST_US);
+    }
 }
 
-// Locks of flock(2) are apart from the others, and both go with the descriptor.
+bool vm_lock(struct vm *vm, struct text *why)
+{
+    return lock_for_change(vm, false, why);
+}
+
 bool vm_take_in_turn(struct vm *vm, struct text *why)
 {
-    int file = open_lock(vm, O_RDWR | O_CREAT);
-    if (file >= 0)
-        flock(file, LOCK_EX);
-    return keep_locked(vm, lock_open(file, F_OFD_SETLK, F_WRLCK), why) && vm_reload(vm, why);
+    return lock_for_change(vm, true, why) && vm_reload(vm, why);
+}
+
+// The file names this node already, so no reader is told the previous holder.
+bool vm_mark_running(const struct vm *vm, struct text *why)
+{
+    struct flock part = run_part;
+    return fcntl(vm->lock, F_OFD_SETLK, &part) == 0 || refuse(vm, errno, why);
 }
 
 bool vm_take(struct vm *vm, struct text *why)
@@ -184,7 +218,7 @@ bool vm_reload(struct vm *vm, struct text *why)
 // What the old descriptor held went with the daemon that is gone.
 void vm_lock_again(struct vm *vm, const struct vm_runner *runner)
 {
-    int file = lock(vm, F_OFD_SETLK, F_RDLCK);
+    int file = lock(vm, F_OFD_SETLK, shared_whole);
     if (file < 0)
         return; // it was never gone
     write_runner(file, runner);
@@ -206,7 +240,7 @@ bool vm_lock_beside(struct vm *vm, const char *group, struct text *why)
         text_add(why, "%s is another machine here: is it the same volume?", vm->directory);
         return false;
     }
-    vm->lock = lock(vm, F_OFD_SETLK, F_RDLCK);
+    vm->lock = lock(vm, F_OFD_SETLK, shared_whole);
     return vm->lock >= 0 || refuse(vm, errno, why);
 }
 
@@ -233,7 +267,7 @@ void vm_wait(const struct vm *vm)
 {
     int file;
     do {
-        file = lock(vm, F_OFD_SETLKW, F_WRLCK);
+        file = lock(vm, F_OFD_SETLKW, change_part);
     } while (file < 0 && errno == EINTR);
     if (file >= 0)
         close(file);

@@ -58,7 +58,7 @@ int main(int argc, char **argv)
     struct control_socket *control;
     TEXT(why, PATH_MAX + 300);
     CHECK(argc == 2 && signal(SIGUSR1, stand_still) != SIG_ERR);
-    if (!vm_load(&vm, argv[1], &why) || !vm_take(&vm, &why)) {
+    if (!vm_load(&vm, argv[1], &why) || !vm_take(&vm, &why) || !vm_mark_running(&vm, &why)) {
         fprintf(stderr, "%s\n", why.bytes);
         return 1;
     }

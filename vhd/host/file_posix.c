@@ -19,13 +19,15 @@
 #include "base/host/path_walk.h"
 #include "base/memory.h"
 #include "vhd/host/file_locks.h"
+#include "vhd/host/new_file.h"
 
 struct posix_file {
     struct vhd_file file; // first
     int fd;
-    struct timespec modified; // when it was opened
-    bool shares_by_copy;      // copy_file_range shares extents here
-    struct path_walk walk;    // paths to parents begin in its folder
+    struct timespec modified;  // when it was opened
+    bool shares_by_copy;       // copy_file_range shares extents here
+    struct path_walk walk;     // paths to parents begin in its folder
+    struct vhd_new_file draft; // until vhd_posix_commit
 };
 
 static int fd_of(const struct vhd_file *file)
@@ -139,6 +141,7 @@ static void close_file(struct vhd_file *file)
     if (file->keeps_time)
         futimens(posix->fd, times); // else children ask for a relink, and lose nothing
     close(posix->fd);
+    vhd_new_file_abort(&posix->draft, posix->walk.folder);
     close(posix->walk.folder);
     free(posix);
 }
@@ -291,17 +294,49 @@ void vhd_posix_opener_init(struct vhd_posix_opener *opener, unsigned flags)
         (struct vhd_posix_opener){.opener = {.open = open_file}, .flags = flags, .allowed = -1};
 }
 
+// Finds the directory of a file that does not exist yet.
+static int resolve_new(struct path_walk *walk, const char *path)
+{
+    struct stat status;
+    int result = lstat(path, &status) == 0 ? -EEXIST : resolve(walk, AT_FDCWD, path, false);
+    if (result == 0 && !path_walk_may_open(&walk->owners, walk->folder, true))
+        result = -EACCES;
+    walk->owners = (struct path_owners){0}; // the new file is the caller's
+    return result;
+}
+
 int vhd_posix_create(const char *path, struct vhd_file **file)
 {
     struct path_walk walk = {.folder = -1};
-    struct stat status;
-    int fd = lstat(path, &status) == 0 ? -EEXIST : resolve(&walk, AT_FDCWD, path, false);
-    if (fd == 0 && !path_walk_may_open(&walk.owners, walk.folder, true))
-        fd = -EACCES;
+    int fd = resolve_new(&walk, path);
     if (fd == 0)
         fd = path_beneath_open(walk.folder, walk.name, O_RDWR | O_CREAT | O_EXCL, 0600);
-    walk.owners = (struct path_owners){0}; // the new file is the caller's
     return lock_and_wrap(fd, &walk, path, true, 0, file);
+}
+
+int vhd_posix_create_unnamed(const char *path, struct vhd_file **file)
+{
+    struct path_walk walk = {.folder = -1};
+    struct vhd_new_file draft = {0};
+    int result = resolve_new(&walk, path);
+    int fd = result < 0 ? result : vhd_new_file_open(&draft, walk.folder);
+    result = fd < 0 ? fd : lock_file(fd, true);
+    if (result == 0)
+        result = wrap(fd, &walk, path, true, file);
+    if (result == 0) {
+        ((struct posix_file *)*file)->draft = draft;
+        return 0;
+    }
+    cleanup_close_descriptor(&fd);
+    vhd_new_file_abort(&draft, walk.folder);
+    cleanup_close_descriptor(&walk.folder);
+    return result;
+}
+
+int vhd_posix_commit(struct vhd_file *file)
+{
+    struct posix_file *posix = (struct posix_file *)file;
+    return vhd_new_file_commit(&posix->draft, posix->fd, posix->walk.folder, posix->walk.name);
 }
 
 static const struct posix_file *opened_file(const struct vhd_file *file)

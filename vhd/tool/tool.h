@@ -51,13 +51,14 @@ const char *tool_format_text(enum vhd_format format);
 // By --from, else by the name, else by what is in it: 0, or the exit code after a message.
 int tool_open(struct tool_options *options, const char *path, unsigned flags,
               struct vhd_image **image);
-// Makes a file with an image and opens it for writing; nothing is left of it if that fails.
+// Makes an image that has no name yet and opens it for writing; closing it discards it. From here
+// on SIGINT, SIGTERM and SIGHUP wait for a progress report or tool_commit_image.
 int tool_create_image(const char *path, const struct vhd_create_request *request,
                       struct vhd_image **image);
+// Makes that image durable, gives it its name and closes it. Nothing is left if that fails.
+int tool_commit_image(struct vhd_image *image, const char *path);
 // Closes it; an error of what was still to be written is a failure of the verb.
 int tool_close(struct vhd_image *image, const char *path, int exit_code);
-// Removes a file that was made and is not whole.
-void tool_give_up(struct vhd_image *image, const char *path);
 
 // The path to `target` as it looks from the folder of `from`, both existing or about to.
 char *tool_relative_path(const char *from, const char *target);

@@ -106,12 +106,8 @@ int tool_convert(struct tool_options *options)
         exit_code = tool_create_image(to, &request, &target);
     if (exit_code == TOOL_EXIT_OK) {
         int result = copy(options, source, target);
-        if (result < 0) {
-            exit_code = tool_fail_file(to, result, NULL);
-            tool_give_up(target, to);
-        } else {
-            exit_code = tool_close(target, to, exit_code);
-        }
+        exit_code = result < 0 ? tool_close(target, to, tool_fail_file(to, result, NULL))
+                               : tool_commit_image(target, to);
     }
     vhd_image_close(source);
     return exit_code;

@@ -19,7 +19,5 @@ int tool_create(struct tool_options *options)
         return tool_fail(TOOL_EXIT_USAGE, "%s: its name tells no format: --format vhd, vhdx or raw",
                          path);
     int exit_code = tool_create_image(path, &request, &image);
-    if (exit_code == TOOL_EXIT_OK)
-        vhd_image_close(image);
-    return exit_code;
+    return exit_code == TOOL_EXIT_OK ? tool_commit_image(image, path) : exit_code;
 }

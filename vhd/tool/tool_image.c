@@ -21,6 +21,13 @@ const char *tool_format_text(enum vhd_format format)
     return texts[format];
 }
 
+// A signal stays pending until any stop request looks for it.
+static void defer_signals(void)
+{
+    struct stop_request stop;
+    stop_request_init(&stop);
+}
+
 int tool_open(struct tool_options *options, const char *path, unsigned flags,
               struct vhd_image **image)
 {
@@ -42,18 +49,13 @@ int tool_close(struct vhd_image *image, const char *path, int exit_code)
 
 // --- new files -------------------------------------------------------------------------------
 
-void tool_give_up(struct vhd_image *image, const char *path)
-{
-    vhd_image_close(image);
-    unlink(path);
-}
-
 int tool_create_image(const char *path, const struct vhd_create_request *request,
                       struct vhd_image **image)
 {
     struct vhd_file *file;
     TEXT(why, 1024);
-    int result = vhd_posix_create(path, &file);
+    defer_signals(); // so that a temporary name is removed
+    int result = vhd_posix_create_unnamed(path, &file);
     if (result < 0)
         return tool_fail_file(path, result, &why);
     result = vhd_create(file, request, &why);
@@ -61,10 +63,18 @@ int tool_create_image(const char *path, const struct vhd_create_request *request
         vhd_file_close(file);
     else
         result = vhd_image_open(file, request->format, image, &why);
+    return result < 0 ? tool_fail_file(path, result, &why) : TOOL_EXIT_OK;
+}
+
+int tool_commit_image(struct vhd_image *image, const char *path)
+{
+    struct stop_request stop;
+    stop_request_init(&stop);
+    int result = vhd_image_flush(image);
     if (result == 0)
-        return TOOL_EXIT_OK;
-    unlink(path);
-    return tool_fail_file(path, result, &why);
+        result =
+            stop_request_has_come(&stop) ? -ECANCELED : vhd_posix_commit(vhd_image_file(image));
+    return tool_close(image, path, result < 0 ? tool_fail_file(path, result, NULL) : TOOL_EXIT_OK);
 }
 
 // --- paths -----------------------------------------------------------------------------------

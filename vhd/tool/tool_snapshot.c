@@ -31,7 +31,7 @@ int tool_snapshot(struct tool_options *options)
     else
         exit_code = tool_create_image(child_path, &request, &child);
     if (exit_code == TOOL_EXIT_OK)
-        vhd_image_close(child);
+        exit_code = tool_commit_image(child, child_path);
     vhd_image_close(parent);
     return exit_code;
 }

@@ -49,6 +49,7 @@ int tool_fail_file(const char *path, int error, const struct text *why);
 const char *tool_format_text(enum vhd_format format);
 
 // By --from, else by the name, else by what is in it: 0, or the exit code after a message.
+// With VHD_CHAIN_WRITABLE, SIGINT, SIGTERM and SIGHUP wait for a progress report from here on.
 int tool_open(struct tool_options *options, const char *path, unsigned flags,
               struct vhd_image **image);
 // Makes an image that has no name yet and opens it for writing; closing it discards it. From here

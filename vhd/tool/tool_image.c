@@ -36,6 +36,8 @@ int tool_open(struct tool_options *options, const char *path, unsigned flags,
     enum vhd_format format = options->from;
     if (format == VHD_FORMAT_AUTO)
         format = vhd_format_of_name(path);
+    if (flags & VHD_CHAIN_WRITABLE) // closing restores the time that a VHD's children go by
+        defer_signals();
     vhd_posix_opener_init(&opener, 0);
     int result = vhd_chain_open(&opener.opener, path, format, flags, image, &why);
     return result < 0 ? tool_fail_file(path, result, &why) : TOOL_EXIT_OK;

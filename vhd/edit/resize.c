@@ -295,6 +295,12 @@ static int check_size(const struct vhd_image *image, uint64_t size_bytes, struct
     return -ERROR_IMAGE_SIZE;
 }
 
+static int resize_raw(struct vhd_image *image, uint64_t size_bytes)
+{
+    int result = vhd_file_resize(image->file, size_bytes);
+    return result < 0 ? result : vhd_file_flush(image->file);
+}
+
 static int resize_blocks(struct vhd_image *image, uint64_t size_bytes)
 {
     bool is_smaller = size_bytes < image->map.size_bytes;
@@ -318,7 +324,7 @@ int vhd_resize(struct vhd_image *image, uint64_t size_bytes, struct text *why)
     if (result < 0 || size_bytes == image->map.size_bytes)
         return result;
     if (image->format == VHD_FORMAT_RAW)
-        result = vhd_file_resize(image->file, size_bytes);
+        result = resize_raw(image, size_bytes);
     else if (image->layout == NULL)
         result = resize_fixed(image, size_bytes);
     else

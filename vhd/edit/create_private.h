@@ -14,6 +14,6 @@ int vhdx_regions_write(struct vhd_file *file, const struct vhdx_regions *regions
 
 // The part of a VHD's header about its parent, its checksum, and the locators that it names: two,
 // at that offset and behind it. Header and locators take VHD_HEADER_ROOM.
-enum { VHD_HEADER_ROOM = 3072 };
+enum { VHD_HEADER_ROOM = 3072, VHD_NEW_LOCATOR_BYTES = 1024 };
 int vhd_header_set_parent(struct vhd_file *file, struct vhd_header_disk *header,
                           const struct vhd_link *link, uint64_t locators_offset);

@@ -9,7 +9,7 @@
 #include "vhd/image_private.h"
 #include "vhd/image_uuid.h"
 
-enum { LOCATOR_BYTES = 1024, TABLE_PART_BYTES = 64 << 10 };
+enum { TABLE_PART_BYTES = 64 << 10 };
 
 // Readers know by the creator whether the geometry or current_size is the disk's size
 // (vhd_format.h). We go by current_size, as Hyper-V does, so this has to be its name.
@@ -38,7 +38,7 @@ static int write_locator(struct vhd_file *file, struct vhd_header_disk *header, 
                          const char *path, uint64_t locators_offset)
 {
     static const char platforms[][5] = {"W2ru", "W2ku"};
-    uint8_t units[LOCATOR_BYTES] = {0};
+    uint8_t units[VHD_NEW_LOCATOR_BYTES] = {0};
     uint64_t offset = locators_offset + index * sizeof(units);
     size_t length = vhd_path_to_utf16(path, true, false, units, sizeof(units));
     if (length == 0)

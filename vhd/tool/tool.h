@@ -56,13 +56,27 @@ int tool_open(struct tool_options *options, const char *path, unsigned flags,
 // on SIGINT, SIGTERM and SIGHUP wait for a progress report or tool_commit_image.
 int tool_create_image(const char *path, const struct vhd_create_request *request,
                       struct vhd_image **image);
+// Its two steps. tool_format_file takes the file over.
+int tool_create_file(const char *path, struct vhd_file **file);
+int tool_format_file(struct vhd_file *file, const char *path,
+                     const struct vhd_create_request *request, struct vhd_image **image);
 // Makes that image durable, gives it its name and closes it. Nothing is left if that fails.
 int tool_commit_image(struct vhd_image *image, const char *path);
 // Closes it; an error of what was still to be written is a failure of the verb.
 int tool_close(struct vhd_image *image, const char *path, int exit_code);
 
-// The path to `target` as it looks from the folder of `from`, both existing or about to.
-char *tool_relative_path(const char *from, const char *target);
+// --- parents ---------------------------------------------------------------------------------
+
+struct tool_link {
+    struct vhd_link link;
+    char *relative, *absolute; // the memory of its paths
+};
+
+// Finds paths that `child` can store and that lead a reader of it to `parent`. Changes no file.
+// Returns 0, or the exit code after a message; tool_link_deinit follows in both cases.
+int tool_link_init(struct tool_link *link, const struct vhd_file *child, const char *child_path,
+                   const struct vhd_image *parent, const char *parent_path);
+void tool_link_deinit(struct tool_link *link);
 
 // --- progress --------------------------------------------------------------------------------
 

@@ -1,18 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Opening and making images by name, for all verbs.
 #include <errno.h>
-#include <libgen.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
-#include "base/cleanup.h"
 #include "base/error.h"
-#include "base/memory.h"
 #include "vhd/tool/tool.h"
 
 const char *tool_format_text(enum vhd_format format)
@@ -51,21 +42,31 @@ int tool_close(struct vhd_image *image, const char *path, int exit_code)
 
 // --- new files -------------------------------------------------------------------------------
 
-int tool_create_image(const char *path, const struct vhd_create_request *request,
-                      struct vhd_image **image)
+int tool_create_file(const char *path, struct vhd_file **file)
 {
-    struct vhd_file *file;
-    TEXT(why, 1024);
     defer_signals(); // so that a temporary name is removed
-    int result = vhd_posix_create_unnamed(path, &file);
-    if (result < 0)
-        return tool_fail_file(path, result, &why);
-    result = vhd_create(file, request, &why);
+    int result = vhd_posix_create_unnamed(path, file);
+    return result < 0 ? tool_fail_file(path, result, NULL) : TOOL_EXIT_OK;
+}
+
+int tool_format_file(struct vhd_file *file, const char *path,
+                     const struct vhd_create_request *request, struct vhd_image **image)
+{
+    TEXT(why, 1024);
+    int result = vhd_create(file, request, &why);
     if (result < 0)
         vhd_file_close(file);
     else
         result = vhd_image_open(file, request->format, image, &why);
     return result < 0 ? tool_fail_file(path, result, &why) : TOOL_EXIT_OK;
+}
+
+int tool_create_image(const char *path, const struct vhd_create_request *request,
+                      struct vhd_image **image)
+{
+    struct vhd_file *file;
+    int exit_code = tool_create_file(path, &file);
+    return exit_code == TOOL_EXIT_OK ? tool_format_file(file, path, request, image) : exit_code;
 }
 
 int tool_commit_image(struct vhd_image *image, const char *path)
@@ -77,38 +78,6 @@ int tool_commit_image(struct vhd_image *image, const char *path)
         result =
             stop_request_has_come(&stop) ? -ECANCELED : vhd_posix_commit(vhd_image_file(image));
     return tool_close(image, path, result < 0 ? tool_fail_file(path, result, NULL) : TOOL_EXIT_OK);
-}
-
-// --- paths -----------------------------------------------------------------------------------
-
-// The folder of a path, absolute and without links; NULL if there is none.
-static char *real_folder(const char *path)
-{
-    CLEANUP_FREE char *copy = strdup(path);
-    return copy == NULL ? NULL : realpath(dirname(copy), NULL);
-}
-
-char *tool_relative_path(const char *from, const char *target)
-{
-    CLEANUP_FREE char *here = real_folder(from);
-    CLEANUP_FREE char *there = real_folder(target);
-    const char *slash = strrchr(target, '/'), *name = slash == NULL ? target : slash + 1;
-    if (here == NULL || there == NULL)
-        return NULL;
-    size_t same = 0, i = 0;
-    for (; here[i] == there[i] && here[i] != '\0'; i++)
-        if (here[i] == '/')
-            same = i;
-    if ((here[i] == '\0' || here[i] == '/') && (there[i] == '\0' || there[i] == '/'))
-        same = i;
-    char *path = memory_new(3 * strlen(here) + strlen(there) + strlen(name) + 2);
-    char *end = path;
-    for (const char *p = here + same; *p != '\0'; p++)
-        if (*p == '/' && p[1] != '\0')
-            end = mempcpy(end, "../", 3);
-    const char *rest = there + same + (there[same] == '/');
-    sprintf(end, "%s%s%s", rest, rest[0] == '\0' ? "" : "/", name);
-    return path;
 }
 
 // --- progress --------------------------------------------------------------------------------

@@ -77,14 +77,29 @@ static int rebase(struct tool_options *options, struct vhd_image *image, struct 
     return result;
 }
 
+static int change_parent(struct tool_options *options, struct vhd_image *image,
+                         struct vhd_image *parent)
+{
+    const char *path = options->arguments[0], *parent_path = options->arguments[1];
+    struct tool_link link;
+    TEXT(why, 1024);
+    int exit_code = tool_link_init(&link, vhd_image_file(image), path, parent, parent_path);
+    if (exit_code == TOOL_EXIT_OK) {
+        int result = options->is_relink ? relink(image, parent, &link.link, &why)
+                                        : rebase(options, image, parent, &link.link);
+        if (result < 0)
+            exit_code = tool_fail_file(path, result, &why);
+    }
+    tool_link_deinit(&link);
+    return exit_code;
+}
+
 int tool_rebase(struct tool_options *options)
 {
     const char *path = options->arguments[0], *parent_path = options->arguments[1];
-    CLEANUP_FREE char *relative = tool_relative_path(path, parent_path);
     CLEANUP_FREE char *absolute = realpath(parent_path, NULL);
     struct vhd_image *image, *parent;
     struct vhd_information is, wanted;
-    TEXT(why, 1024);
     CLEANUP_FREE char *itself = realpath(path, NULL);
     if (itself != NULL && absolute != NULL && strcmp(itself, absolute) == 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: no image is its own parent", path);
@@ -95,7 +110,6 @@ int tool_rebase(struct tool_options *options)
     exit_code = tool_open(options, parent_path, 0, &parent);
     if (exit_code != TOOL_EXIT_OK)
         return tool_close(image, path, exit_code);
-    struct vhd_link link = {parent, relative, absolute};
     vhd_image_information(image, &is);
     vhd_image_information(parent, &wanted);
     if (is.kind != VHD_DIFFERENCING || is.format != wanted.format) {
@@ -107,10 +121,7 @@ int tool_rebase(struct tool_options *options)
             tool_fail(TOOL_EXIT_FAILURE, "%s has %u-byte sectors, but %s has %u-byte sectors", path,
                       is.sector_bytes, parent_path, wanted.sector_bytes);
     } else {
-        int result = options->is_relink ? relink(image, parent, &link, &why)
-                                        : rebase(options, image, parent, &link);
-        if (result < 0)
-            exit_code = tool_fail_file(path, result, &why);
+        exit_code = change_parent(options, image, parent);
     }
     vhd_image_close(parent);
     return tool_close(image, path, exit_code);

@@ -30,7 +30,8 @@ static int create_child(const struct tool_options *options, const struct vhd_ima
 
 int tool_snapshot(struct tool_options *options)
 {
-    const char *path = options->arguments[0];
+    const char *path = options->arguments[0], *child_path = options->arguments[1];
+    enum vhd_format named = vhd_format_of_name(child_path);
     struct vhd_image *parent;
     struct vhd_information information;
     int exit_code = tool_open(options, path, 0, &parent);
@@ -40,6 +41,10 @@ int tool_snapshot(struct tool_options *options)
     if (information.format == VHD_FORMAT_RAW)
         exit_code =
             tool_fail(TOOL_EXIT_FAILURE, "%s: a raw disk cannot be a parent: convert it", path);
+    else if (named != VHD_FORMAT_AUTO && named != information.format)
+        exit_code = tool_fail(TOOL_EXIT_FAILURE,
+                              "%s: a child has the format of its parent; end its name in .%s",
+                              child_path, tool_format_text(information.format));
     else
         exit_code = create_child(options, parent, information.format);
     vhd_image_close(parent);

@@ -150,7 +150,7 @@ static int open_parent(struct chain *chain, struct vhd_image *child)
         if (!error_is_check(result)) // the first file that was there tells most
             result = tried;
     }
-    if (error_is_check(result))
+    if (error_is_check(result) && chain->why->length > 0)
         return result;
     text_init(chain->why, chain->why->bytes, chain->why->capacity);
     text_add(chain->why, "the parent of %s, %s, cannot be opened: %s", child->file->name,

@@ -52,6 +52,9 @@ const char *tool_format_text(enum vhd_format format);
 // With VHD_CHAIN_WRITABLE, SIGINT, SIGTERM and SIGHUP wait for a progress report from here on.
 int tool_open(struct tool_options *options, const char *path, unsigned flags,
               struct vhd_image **image);
+// The same without a message: 0, or the library's error.
+int tool_try_open(const struct tool_options *options, const char *path, unsigned flags,
+                  struct vhd_image **image, struct text *why);
 // Makes an image that has no name yet and opens it for writing; closing it discards it. From here
 // on SIGINT, SIGTERM and SIGHUP wait for a progress report or tool_commit_image.
 int tool_create_image(const char *path, const struct vhd_create_request *request,

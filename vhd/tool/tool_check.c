@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/cli/json.h"
+#include "base/error.h"
 #include "base/escape.h"
 #include "vhd/edit/check.h"
 #include "vhd/tool/tool.h"
@@ -53,27 +54,63 @@ static void print_json(const struct tool_check *tool, const char *path, const ch
     json_object_put(object);
 }
 
+// Other errors say nothing about the image: it could not be read, or it is of a newer kind.
+static bool is_damage(int error)
+{
+    return error_is_check(error) && error != -ERROR_IMAGE_FEATURE;
+}
+
+static int report_open_failure(struct tool_check *tool, const char *path, int error,
+                               const struct text *why)
+{
+    int exit_code = tool_fail_file(path, error, why);
+    if (!is_damage(error))
+        return exit_code;
+    if (tool->is_json) {
+        tool->check.problem_count = 1;
+        report(&tool->check, why->length > 0 ? why->bytes : error_text(error));
+        print_json(tool, path, "");
+    }
+    return TOOL_EXIT_DAMAGED;
+}
+
+static int check_image(struct tool_check *tool, struct vhd_image *image, const char *path,
+                       bool is_repair)
+{
+    struct vhd_posix_opener opener;
+    struct vhd_check *check = &tool->check;
+    TEXT(why, 1024);
+    vhd_posix_opener_init(&opener, 0);
+    vhd_chain_open_parents(&opener.opener, image, 0, &why);
+    int result = vhd_check_image(image, is_repair, check);
+    if (result < 0) {
+        tool_fail_file(path, result, NULL);
+        check->repaired_count = 0; // no repair is known to be durable
+        if (check->problem_count == 0 && !is_damage(result))
+            return TOOL_EXIT_FAILURE;
+        if (check->problem_count == 0) {
+            check->problem_count = 1;
+            report(check, error_text(result));
+        }
+    }
+    (tool->is_json ? print_json : print)(tool, path, why.bytes);
+    bool is_fine = check->problem_count == check->repaired_count && why.length == 0;
+    return is_fine ? TOOL_EXIT_OK : TOOL_EXIT_DAMAGED;
+}
+
 int tool_check(struct tool_options *options)
 {
     const char *path = options->arguments[0];
-    struct tool_check tool = {.check.report = report, .is_json = options->is_json};
-    struct vhd_posix_opener opener;
+    struct tool_check tool = {
+        .check.report = report, .is_json = options->is_json, .findings = json_object_new_array()};
     struct vhd_image *image;
     TEXT(why, 1024);
     options->from = options->format;
     unsigned flags = VHD_CHAIN_NO_PARENTS | (options->is_repair ? VHD_CHAIN_WRITABLE : 0);
-    int exit_code = tool_open(options, path, flags, &image);
-    if (exit_code != TOOL_EXIT_OK)
-        return exit_code == TOOL_EXIT_FAILURE ? TOOL_EXIT_DAMAGED : exit_code;
-    vhd_posix_opener_init(&opener, 0);
-    vhd_chain_open_parents(&opener.opener, image, 0, &why);
-    tool.findings = json_object_new_array();
-    int result = vhd_check_image(image, options->is_repair, &tool.check);
-    if (result < 0)
-        exit_code = tool_fail_file(path, result, NULL);
-    (options->is_json ? print_json : print)(&tool, path, why.bytes);
+    int result = tool_try_open(options, path, flags, &image, &why);
+    int exit_code =
+        result < 0 ? report_open_failure(&tool, path, result, &why)
+                   : tool_close(image, path, check_image(&tool, image, path, options->is_repair));
     json_object_put(tool.findings);
-    bool is_fine = tool.check.problem_count == tool.check.repaired_count && why.length == 0;
-    return tool_close(image, path,
-                      exit_code != TOOL_EXIT_OK || !is_fine ? TOOL_EXIT_DAMAGED : TOOL_EXIT_OK);
+    return exit_code;
 }

@@ -19,18 +19,24 @@ static void defer_signals(void)
     stop_request_init(&stop);
 }
 
-int tool_open(struct tool_options *options, const char *path, unsigned flags,
-              struct vhd_image **image)
+int tool_try_open(const struct tool_options *options, const char *path, unsigned flags,
+                  struct vhd_image **image, struct text *why)
 {
     struct vhd_posix_opener opener;
-    TEXT(why, 1024);
     enum vhd_format format = options->from;
     if (format == VHD_FORMAT_AUTO)
         format = vhd_format_of_name(path);
     if (flags & VHD_CHAIN_WRITABLE) // closing restores the time that a VHD's children go by
         defer_signals();
     vhd_posix_opener_init(&opener, 0);
-    int result = vhd_chain_open(&opener.opener, path, format, flags, image, &why);
+    return vhd_chain_open(&opener.opener, path, format, flags, image, why);
+}
+
+int tool_open(struct tool_options *options, const char *path, unsigned flags,
+              struct vhd_image **image)
+{
+    TEXT(why, 1024);
+    int result = tool_try_open(options, path, flags, image, &why);
     return result < 0 ? tool_fail_file(path, result, &why) : TOOL_EXIT_OK;
 }
 

@@ -15,7 +15,7 @@
 #include "hypervisor/storage/backup_check.h"
 
 #define HAS              ".backup"
-#define GETS             ".backup-next"
+#define GETS             VM_UNPACKING
 #define NEXT_DESCRIPTION "." VM_DESCRIPTION
 
 struct unpacking {

@@ -36,6 +36,9 @@ bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
 // exit status.
 int tool_on_vm(const struct cli_call *call,
                int (*work)(struct vm *vm, const struct tool_options *options));
+// The same, after tool_parse().
+int tool_on_target(const struct tool_options *options,
+                   int (*work)(struct vm *vm, const struct tool_options *options));
 
 // What its keeper answers, on whichever node; the caller's, or NULL.
 struct json_object *tool_ask(const struct vm *vm, const char *command);

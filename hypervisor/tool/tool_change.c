@@ -7,6 +7,7 @@
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_remains.h"
 
 // --- set -----------------------------------------------------------------------------------------
 
@@ -89,7 +90,14 @@ static int run_set(const struct cli_call *call)
 
 static int run_delete(const struct cli_call *call)
 {
-    return tool_on_vm(call, delete);
+    struct tool_options options;
+    TEXT(why, PATH_MAX + 200);
+    int status = tool_parse(call, &options);
+    if (status >= 0)
+        return status;
+    if (!vm_remains_exist(options.target))
+        return tool_on_target(&options, delete);
+    return vm_remains_remove(options.target, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -108,6 +116,8 @@ const struct cli_command tool_delete_command = {
     .name = "delete",
     .operands = "NAME",
     .summary = "Delete a stopped VM and everything in its directory",
+    .notes = "Also removes what a killed create, import, clone, define, unpack or delete has left "
+             "of a VM.",
     .examples = "lunvm delete web\n",
     .options = {tool_outcome_options},
     .run = run_delete,

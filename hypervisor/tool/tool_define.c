@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/tool/tool.h"
@@ -45,11 +46,11 @@ static bool has_files(const struct vm *vm, struct text *why)
 }
 
 // `edited`: NULL, or the description that the file began as.
-static bool replace(const char *directory, const char *file, const struct vm *edited,
+static bool replace(const char *directory, int input, const char *file, const struct vm *edited,
                     struct text *why)
 {
     static struct vm vm;
-    if (!vm_read(&vm, file, directory, why))
+    if (!vm_read(&vm, input, file, directory, why))
         return false;
     bool is_saved = has_files(&vm, why) && vm_check_description(&vm, why) &&
                     vm_access_grant_new(&vm, edited, why) && card_pool_claim(&vm, why) &&
@@ -60,20 +61,29 @@ static bool replace(const char *directory, const char *file, const struct vm *ed
 
 // --- define --------------------------------------------------------------------------------------
 
+// Another `define` may have had the lock first.
+static void remove_unless_defined(const struct vm *vm)
+{
+    CLEANUP_CLOSE int description = vm_open(vm, VM_DESCRIPTION, O_PATH, 0);
+    if (description != -ENOENT)
+        return;
+    vm_remove_file(vm, VM_LOCK);
+    rmdir(vm->directory);
+}
+
 // Also of a machine whose vm.json has been broken.
 static bool define(const char *target, const char *file, struct text *why)
 {
     static struct vm vm;
-    TEXT(lock, PATH_MAX + 16);
+    CLEANUP_CLOSE int input = vm_open_input(file, why);
+    if (input < 0)
+        return false;
     bool is_new = path_named_mkdir(target, 0755) == 0;
     if (!vm_find(&vm, target, why))
         return false;
-    bool is_done = vm_lock(&vm, why) && replace(vm.directory, file, NULL, why);
-    if (is_new && !is_done) {
-        text_add(&lock, "%s/running", vm.directory);
-        unlink(lock.bytes);
-        rmdir(vm.directory);
-    }
+    bool is_done = vm_lock(&vm, why) && replace(vm.directory, input, file, NULL, why);
+    if (is_new && !is_done)
+        remove_unless_defined(&vm);
     vm_unload(&vm);
     return is_done;
 }
@@ -137,8 +147,9 @@ static int edit(struct vm *vm, const struct tool_options *options)
     bool is_done = run_editor(path);
     if (!is_done)
         text_add(&why, "the editor has failed (VISUAL and EDITOR name one)");
-    is_done = is_done && vm_take(vm, &why) && is_as_it_was(vm, before, &why) &&
-              replace(vm->directory, path, vm, &why);
+    CLEANUP_CLOSE int input = is_done ? vm_open_input(path, &why) : -1;
+    is_done = input >= 0 && vm_take(vm, &why) && is_as_it_was(vm, before, &why) &&
+              replace(vm->directory, input, path, vm, &why);
     json_object_put(before);
     if (!is_done)
         return tool_fail("%s\nlunvm: what you have written is still in %s", why.bytes, path);

@@ -8,21 +8,30 @@
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_remains.h"
+
+int tool_on_target(const struct tool_options *options,
+                   int (*work)(struct vm *vm, const struct tool_options *options))
+{
+    static struct vm vm;
+    TEXT(why, PATH_MAX + 200);
+    if (!vm_load(&vm, options->target, &why))
+        return tool_fail("%s%s", why.bytes,
+                         vm_remains_exist(options->target)
+                             ? "; a command has not finished this VM, and if it was interrupted, "
+                               "`lunvm delete` removes what it left"
+                             : "");
+    int status = work(&vm, options);
+    vm_unload(&vm);
+    return status;
+}
 
 int tool_on_vm(const struct cli_call *call,
                int (*work)(struct vm *vm, const struct tool_options *options))
 {
-    static struct vm vm;
     struct tool_options options;
-    TEXT(why, PATH_MAX + 200);
     int status = tool_parse(call, &options);
-    if (status >= 0)
-        return status;
-    if (!vm_load(&vm, options.target, &why))
-        return tool_fail("%s", why.bytes);
-    status = work(&vm, &options);
-    vm_unload(&vm);
-    return status;
+    return status >= 0 ? status : tool_on_target(&options, work);
 }
 
 struct json_object *tool_ask(const struct vm *vm, const char *command)

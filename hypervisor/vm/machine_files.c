@@ -20,6 +20,7 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/vm/name_lock.h"
+#include "hypervisor/vm/signal_cleanup.h"
 
 static bool fail(struct text *why, const char *path)
 {
@@ -75,6 +76,19 @@ static bool has_parent(const char *partial, struct text *why)
     return access(dirname(parent), F_OK) == 0 || fail(why, parent);
 }
 
+struct unfinished {
+    const char *partial;
+    struct name_lock *lock;
+};
+
+static void abandon(void *context)
+{
+    const struct unfinished *unfinished = context;
+    TEXT(ignored, 1);
+    throw_away(unfinished->partial, &ignored);
+    name_lock_release(unfinished->lock);
+}
+
 bool machine_directory_make(const char *target,
                             bool (*fill)(void *context, const char *partial, struct text *why),
                             void *context, struct text *why)
@@ -90,16 +104,19 @@ bool machine_directory_make(const char *target,
     name_partial(target, &partial);
     if (!has_parent(partial.bytes, why) || !name_lock_acquire(&lock, target, why))
         return false;
+    struct unfinished unfinished = {partial.bytes, &lock};
+    signal_cleanup_begin(abandon, &unfinished);
     bool is_made = throw_away(partial.bytes, why) && fill(context, partial.bytes, why);
     if (is_made && !rename_beside(partial.bytes, target, RENAME_NOREPLACE))
         is_made = fail(why, target);
     if (!is_made)
         throw_away(partial.bytes, &ignored);
+    signal_cleanup_end();
     name_lock_release(&lock);
     return is_made;
 }
 
-bool machine_directory_remove(const char *directory, struct text *why)
+static bool remove_locked(const char *directory, bool is_partial_only, struct text *why)
 {
     TEXT(partial, PATH_MAX + 16);
     struct name_lock lock;
@@ -109,12 +126,23 @@ bool machine_directory_remove(const char *directory, struct text *why)
     if (!is_locked && lock.file != -ENOSPC && lock.file != -EDQUOT)
         return false;
     text_init(why, why->bytes, why->capacity);
-    bool is_removed = throw_away(partial.bytes, why) &&
-                      (rename_beside(directory, partial.bytes, 0) || fail(why, directory)) &&
-                      throw_away(partial.bytes, why);
+    bool is_removed = throw_away(partial.bytes, why);
+    if (is_removed && !is_partial_only)
+        is_removed = (rename_beside(directory, partial.bytes, 0) || fail(why, directory)) &&
+                     throw_away(partial.bytes, why);
     if (is_locked)
         name_lock_release(&lock);
     return is_removed;
+}
+
+bool machine_directory_remove(const char *directory, struct text *why)
+{
+    return remove_locked(directory, false, why);
+}
+
+bool machine_directory_remove_partial(const char *directory, struct text *why)
+{
+    return remove_locked(directory, true, why);
 }
 
 // --- files ---------------------------------------------------------------------------------------

@@ -11,11 +11,14 @@ struct text;
 
 #define MACHINE_SNAPSHOTS ".snapshots" // where `lunfs snapshot` has them
 
-// `target` appears when `fill` has made all of `partial`, which is not there yet.
+// `target` appears when `fill` has made all of `partial`, which is not there yet. SIGINT, SIGTERM
+// and SIGHUP remove `partial` before they end the process.
 bool machine_directory_make(const char *target,
                             bool (*fill)(void *context, const char *partial, struct text *why),
                             void *context, struct text *why);
 bool machine_directory_remove(const char *directory, struct text *why);
+// Removes only what one of these two has left beside `directory` when it was killed.
+bool machine_directory_remove_partial(const char *directory, struct text *why);
 
 // It is not there any more, also if it was immutable as a part of a snapshot. False with errno.
 bool machine_file_remove(const char *path);

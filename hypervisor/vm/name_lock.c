@@ -9,6 +9,8 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 
+enum { TRIES = 50, REST_US = 10000 };
+
 // The last holder may have removed the file between the open and the lock.
 static bool has_name(const struct name_lock *lock, int file)
 {
@@ -40,6 +42,11 @@ bool name_lock_acquire(struct name_lock *lock, const char *directory, struct tex
     lock->parent = path_named_parent(directory, name);
     snprintf(lock->name, sizeof(lock->name), ".%.240s.lock", name);
     lock->file = lock->parent >= 0 ? open_locked(lock) : lock->parent;
+    // The child of a killed command (signal_cleanup.h) holds the lock a moment longer.
+    for (int i = 1; i < TRIES && lock->file == -EAGAIN; i++) {
+        usleep(REST_US);
+        lock->file = open_locked(lock);
+    }
     if (lock->file >= 0)
         return true;
     text_add(why, "%s: %s", directory,

@@ -14,7 +14,7 @@ struct name_lock {
     char name[NAME_MAX + 1];
 };
 
-// Does not wait. False with one sentence in `why`, and -errno in lock->file.
+// Waits half a second at most. False with one sentence in `why`, and -errno in lock->file.
 bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why);
 // Removes the file.
 void name_lock_release(struct name_lock *lock);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -361,15 +362,37 @@ static void note_origin(struct vm *vm, int description)
     vm->origin.mode = found.st_mode & DEFFILEMODE;
 }
 
-bool vm_read(struct vm *vm, const char *file, const char *directory, struct text *why)
+// A file in memory with all that comes through a pipe or from a terminal; -1 with errno.
+static int buffer_stream(const char *file)
+{
+    CLEANUP_FREE char *bytes = memory_new(FILE_BYTES_MAX);
+    CLEANUP_CLOSE int stream = open(file, O_RDONLY | O_CLOEXEC);
+    size_t count = read_all(stream, bytes);
+    int copy = count > 0 || errno == 0 ? memfd_create("description", MFD_CLOEXEC) : -1;
+    if (copy < 0 || pwrite(copy, bytes, count, 0) == (ssize_t)count)
+        return copy;
+    close(copy);
+    errno = ENOMEM;
+    return -1;
+}
+
+int vm_open_input(const char *file, struct text *why)
+{
+    int input = path_named_open(file, O_RDONLY, 0);
+    if (input == -ENXIO)
+        input = buffer_stream(file);
+    if (input < 0)
+        text_add(why, "%s: %s", file, path_beneath_error_text(-errno));
+    return input >= 0 ? input : -1;
+}
+
+bool vm_read(struct vm *vm, int input, const char *file, const char *directory, struct text *why)
 {
     if (!vm_find(vm, directory, why))
         return false;
     CLEANUP_CLOSE int replaced = vm_open(vm, VM_DESCRIPTION, O_PATH, 0);
     note_origin(vm, replaced);
-    CLEANUP_CLOSE int opened = path_named_open(file, O_RDONLY, 0);
-    CLEANUP_CLOSE int pipe = opened == -ENXIO ? open(file, O_RDONLY | O_CLOEXEC) : -1;
-    return read_description(vm, pipe >= 0 ? pipe : opened, file, why);
+    return read_description(vm, input, file, why);
 }
 
 bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct text *why)

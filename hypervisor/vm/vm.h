@@ -76,8 +76,12 @@ void vm_unload(struct vm *vm); // and unlocks it
 const char *vm_keep(struct vm *vm, const char *text);
 const char *vm_keep_path(struct vm *vm, const char *name);
 void vm_forget(struct vm *vm, const char *text);
-// Reads a description from `file` for a machine that is to stand in `directory`, which is there.
-bool vm_read(struct vm *vm, const char *file, const char *directory, struct text *why);
+// A descriptor for vm_read, or -1. A pipe is read to its end here, so that the caller need not wait
+// for input while it holds a lock or has half made a VM.
+int vm_open_input(const char *file, struct text *why);
+// Reads a description from `input`, which messages call `file`, for a machine that is to stand in
+// `directory`, which is there.
+bool vm_read(struct vm *vm, int input, const char *file, const char *directory, struct text *why);
 // Loads the description `name` of the VM's directory, such as a snapshot's, in place of vm.json.
 bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct text *why);
 // What vm.json says; the caller's.
@@ -96,6 +100,7 @@ uint64_t vm_reserved_bytes(const struct vm *vm);
 #define VM_STATE       "state"
 #define VM_SPOOL       ".memory" // of one that moves through the volume
 #define VM_LOCK        "running"
+#define VM_UNPACKING   ".backup-next" // a link, while a backup is being unpacked
 #define VM_SERIALS     "serials.json"
 enum { VM_PATH_BYTES = PATH_MAX + 2 * NAME_MAX + 16 };
 

@@ -11,6 +11,7 @@
 #include "base/host/mount_type.h"
 #include "base/text.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_remains.h"
 
 #define MACHINES "/vms"
 
@@ -114,6 +115,16 @@ static bool place_new(const struct paths *volumes, const char *name, const char 
     return true;
 }
 
+static void find_remains(const struct paths *volumes, const char *name, struct paths *found)
+{
+    for (size_t i = 0; i < volumes->count * FOLDERS; i++) {
+        TEXT(path, PATH_MAX);
+        text_add(&path, "%s%s/%s", volumes->each[i / FOLDERS], folders[i % FOLDERS], name);
+        if (vm_remains_exist(path.bytes))
+            paths_add(found, path.bytes);
+    }
+}
+
 bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX], struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
@@ -134,6 +145,8 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
         return false;
     if (found.count == 0 && near != NULL)
         return place_new(&volumes, name, near, &out, why);
+    if (found.count == 0)
+        find_remains(&volumes, name, &found);
     if (found.count == 0)
         text_add(why, "%s: there is no such machine: `lunvm list` shows them", name);
     else if (found.count > 1)

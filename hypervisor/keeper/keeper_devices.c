@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_parts.h"
 
 // What whoever asked waits for (control_socket_config): no number of a report's.
@@ -206,7 +207,8 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
         text_add(why, "a card is added with tap, a device of the host, and mac, its address");
         return false;
     }
-    if (!value_parse_mac(mac, card.mac, why) || !card_open(&files, tap, why))
+    if (!value_parse_mac(mac, card.mac, why) || !vm_check_mac(card.mac, why) ||
+        !card_open(&files, tap, why))
         return false;
     bool is_taken = take_card(keeper, &card, why);
     bool is_done = is_taken && card_pool_claim(keeper->vm, why) && save(keeper, why) &&

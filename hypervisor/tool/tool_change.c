@@ -7,14 +7,16 @@
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_remains.h"
 
 // --- set -----------------------------------------------------------------------------------------
 
-static bool alter_settings(struct vm *vm, const struct tool_options *options, struct text *why)
+static bool alter_memory(struct vm *vm, const struct tool_options *options, struct text *why)
 {
     const struct machine_options *wanted = &options->machine;
     struct machine_options *machine = &vm->machine;
+    struct vm_memory_sizes before = vm_memory_sizes_of(machine, &vm->memory);
     if (tool_is_given(options, "memory"))
         machine->memory_bytes = wanted->memory_bytes;
     if (tool_is_given(options, "memory-max"))
@@ -25,6 +27,13 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
         vm->memory.limit_bytes = options->memory.limit_bytes;
     if (tool_is_given(options, "shares"))
         vm->memory.shares = options->memory.shares;
+    return vm_check_memory(vm_memory_sizes_of(machine, &vm->memory), before, why);
+}
+
+static bool alter_settings(struct vm *vm, const struct tool_options *options, struct text *why)
+{
+    const struct machine_options *wanted = &options->machine;
+    struct machine_options *machine = &vm->machine;
     if (tool_is_given(options, "pages"))
         machine->pages = wanted->pages;
     if (tool_is_given(options, "vcpus"))
@@ -61,8 +70,11 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
 static int set(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
-    bool is_done =
-        vm_take(vm, &why) && alter_settings(vm, options, &why) && vm_save(vm, vm->directory, &why);
+    if (!vm_take(vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (!alter_memory(vm, options, &why))
+        return tool_refuse("%s", why.bytes);
+    bool is_done = alter_settings(vm, options, &why) && vm_save(vm, vm->directory, &why);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 

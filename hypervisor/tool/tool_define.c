@@ -45,6 +45,19 @@ static bool has_files(const struct vm *vm, struct text *why)
     return has_all;
 }
 
+// Against the stored description, if that can be loaded.
+static bool check_memory(const struct vm *vm, struct text *why)
+{
+    struct vm stored;
+    struct vm_memory_sizes before = {0};
+    TEXT(ignored, PATH_MAX + 300);
+    if (vm_load(&stored, vm->directory, &ignored)) {
+        before = vm_memory_sizes_of(&stored.machine, &stored.memory);
+        vm_unload(&stored);
+    }
+    return vm_check_memory(vm_memory_sizes_of(&vm->machine, &vm->memory), before, why);
+}
+
 // `edited`: NULL, or the description that the file began as.
 static bool replace(const char *directory, int input, const char *file, const struct vm *edited,
                     struct text *why)
@@ -53,8 +66,8 @@ static bool replace(const char *directory, int input, const char *file, const st
     if (!vm_read(&vm, input, file, directory, why))
         return false;
     bool is_saved = has_files(&vm, why) && vm_check_description(&vm, why) &&
-                    vm_access_grant_new(&vm, edited, why) && card_pool_claim(&vm, why) &&
-                    vm_save(&vm, directory, why);
+                    check_memory(&vm, why) && vm_access_grant_new(&vm, edited, why) &&
+                    card_pool_claim(&vm, why) && vm_save(&vm, directory, why);
     vm_unload(&vm);
     return is_saved;
 }

@@ -11,6 +11,7 @@
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_check.h"
 
 static bool refuse_choice(const struct cli_given *given, const char *choices, struct text *why)
 {
@@ -101,7 +102,7 @@ static bool take_card(struct machine_options *machine, char *value, struct text 
     struct card_options *card = &machine->cards[machine->card_count++];
     card->tap = strsep(&value, ",");
     if (value != NULL)
-        return value_parse_mac(value, card->mac, why);
+        return value_parse_mac(value, card->mac, why) && vm_check_mac(card->mac, why);
     if (tool_choose_mac(card->mac))
         return true;
     text_add(why, "cannot choose a MAC address: the host provides no random numbers");
@@ -274,6 +275,10 @@ int tool_parse(const struct cli_call *call, struct tool_options *options)
 int tool_check_start(const struct tool_options *options)
 {
     const struct boot_options *boot = &options->machine.boot;
+    TEXT(why, VALUE_WHY_BYTES);
+    if (!vm_check_memory(vm_memory_sizes_of(&options->machine, &options->memory),
+                         (struct vm_memory_sizes){0}, &why))
+        return tool_refuse("%s", why.bytes);
     if (options->image != NULL && options->disk_count == MACHINE_DISKS_MAX)
         return tool_refuse("a VM can have at most %d disks, including --image", MACHINE_DISKS_MAX);
     if (boot->kernel == NULL && boot->initrd != NULL)

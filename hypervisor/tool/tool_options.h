@@ -71,5 +71,6 @@ int tool_parse(const struct cli_call *call, struct tool_options *options);
 int tool_take_arguments(const struct cli_call *call, struct tool_options *options);
 // `name` is the option's long name.
 bool tool_is_given(const struct tool_options *options, const char *name);
-// 0, or TOOL_EXIT_USAGE: there is nothing that the machine could start.
+// 0, or TOOL_EXIT_USAGE: there is nothing that the machine could start, or its memory sizes
+// conflict.
 int tool_check_start(const struct tool_options *options);

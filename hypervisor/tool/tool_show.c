@@ -37,19 +37,41 @@ static void print_start(const struct boot_options *boot)
     escape_printf("append   %s\n", boot->command_line);
 }
 
+// Nothing for a size that is not set.
+static void print_size(const char *label, uint64_t bytes)
+{
+    TEXT(size, 32);
+    text_add_size(&size, bytes);
+    if (bytes != 0)
+        printf("%-8s %s\n", label, size.bytes);
+}
+
+static void print_memory(const struct vm *vm)
+{
+    print_size("memory", vm->machine.memory_bytes);
+    print_size("memory-max", vm->machine.memory_max_bytes);
+    print_size("reserve", vm->memory.reserved_bytes);
+    print_size("limit", vm->memory.limit_bytes);
+    if (vm->memory.shares != 0)
+        printf("shares   %" PRIu64 "\n", vm->memory.shares);
+    if (vm->machine.pages != GUEST_PAGES_THP)
+        printf("pages    %s\n", guest_pages_names[vm->machine.pages]);
+}
+
 static void print(const struct vm *vm, const struct vm_runner *runner, const char *state)
 {
     const struct machine_options *machine = &vm->machine;
-    TEXT(memory, 32);
-    text_add_size(&memory, machine->memory_bytes);
     escape_printf("machine  %s\nstate    %s%s%s\n", vm->directory, state,
                   runner->is_running ? " on " : "", runner->is_running ? runner->node : "");
-    escape_printf("memory   %s\nvcpus    %u\n", memory.bytes, machine->vcpu_count);
+    print_memory(vm);
+    printf("vcpus    %u\n", machine->vcpu_count);
     if (machine->vsock_cid != 0)
         printf("vsock    %u\n", machine->vsock_cid);
     print_start(&machine->boot);
     for (unsigned i = 0; i < vm->disk_count; i++)
         print_disk(vm->disks[i]);
+    if (vm->on_disk_loss != VM_LOSS_PAUSE)
+        printf("on-disk-loss %s\n", vm_loss_names[vm->on_disk_loss]);
     for (unsigned i = 0; i < machine->card_count; i++) {
         TEXT(mac, 20);
         card_add_mac(&mac, machine->cards[i].mac);

@@ -17,6 +17,56 @@ bool vm_check_tap_name(const char *name, struct text *why)
     return is_valid;
 }
 
+bool vm_check_mac(const uint8_t mac[CARD_MAC_BYTES], struct text *why)
+{
+    static const uint8_t zero[CARD_MAC_BYTES];
+    bool is_valid = memcmp(mac, zero, sizeof(zero)) != 0;
+    if (!is_valid)
+        text_add(why, "invalid MAC address '00:00:00:00:00:00': it must not be all zeros (example: "
+                      "02:12:34:56:78:9a)");
+    return is_valid;
+}
+
+struct vm_memory_sizes vm_memory_sizes_of(const struct machine_options *machine,
+                                          const struct vm_memory *memory)
+{
+    return (struct vm_memory_sizes){machine->memory_bytes, machine->memory_max_bytes,
+                                    memory->reserved_bytes, memory->limit_bytes};
+}
+
+static bool check_fits(const char *name, uint64_t bytes, const char *bound_name,
+                       uint64_t bound_bytes, struct text *why)
+{
+    if (bound_bytes == 0 || bytes <= bound_bytes)
+        return true;
+    text_add(why, "%s (", name);
+    text_add_size(why, bytes);
+    text_add(why, ") is larger than %s (", bound_name);
+    text_add_size(why, bound_bytes);
+    text_add(why, "): change one of them");
+    return false;
+}
+
+static uint64_t most_bytes(struct vm_memory_sizes sizes)
+{
+    return sizes.max_bytes > sizes.bytes ? sizes.max_bytes : sizes.bytes;
+}
+
+// Memory may be raised past an existing maximum, which then has no effect.
+bool vm_check_memory(struct vm_memory_sizes now, struct vm_memory_sizes before, struct text *why)
+{
+    bool is_same_reservation = now.reserved_bytes == before.reserved_bytes;
+    if (now.max_bytes != before.max_bytes &&
+        !check_fits("--memory", now.bytes, "--memory-max", now.max_bytes, why))
+        return false;
+    if ((!is_same_reservation || most_bytes(now) < most_bytes(before)) &&
+        !check_fits("--reserve", now.reserved_bytes,
+                    now.max_bytes > now.bytes ? "--memory-max" : "--memory", most_bytes(now), why))
+        return false;
+    return (is_same_reservation && now.limit_bytes == before.limit_bytes) ||
+           check_fits("--reserve", now.reserved_bytes, "--limit", now.limit_bytes, why);
+}
+
 bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why)
 {
     static const char *const reserved[] = {VM_DESCRIPTION, VM_LOCK, VM_STATE, VM_SPOOL, VM_SERIALS};
@@ -81,6 +131,10 @@ bool vm_check_description(const struct vm *vm, struct text *why)
     if (boot->kernel == NULL && boot->firmware == NULL && vm->disk_count == 0) {
         text_add(why, "the description has nothing to boot: name a kernel, firmware or a disk");
         return false;
+    }
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        if (!vm_check_mac(vm->machine.cards[i].mac, why))
+            return false;
     }
     return check_boot_file(boot->kernel, why) && check_boot_file(boot->initrd, why) &&
            check_boot_file(boot->firmware, why) && vm_check_devices(vm, why);

@@ -6,6 +6,7 @@
 #include <linux/memfd.h>
 #include <linux/userfaultfd.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
@@ -25,7 +26,7 @@ const char *const guest_pages_names[] = {[GUEST_PAGES_SMALL] = "4k",
 bool guest_pages_parse(const char *text, enum guest_pages *pages)
 {
     for (*pages = GUEST_PAGES_THP; text != NULL && *pages <= GUEST_PAGES_HUGETLB; ++*pages) {
-        if (strcmp(text, guest_pages_names[*pages]) == 0)
+        if (strcasecmp(text, guest_pages_names[*pages]) == 0)
             return true;
     }
     return false;

@@ -51,20 +51,29 @@ static bool attach_resting(struct vm *vm, const struct tool_options *options, st
     return is_done;
 }
 
+// All are looked up first, because removing one changes what "vdb" means.
+static bool remove_disks(struct vm *vm, const struct tool_options *options, struct text *why)
+{
+    bool is_selected[MACHINE_DISKS_MAX] = {false};
+    for (unsigned i = 0; i < options->disk_count; i++) {
+        int index = vm_select_disk(vm, options->disks[i], why);
+        if (index < 0)
+            return false;
+        is_selected[index] = true;
+    }
+    for (unsigned i = vm->disk_count; i-- > 0;) {
+        if (is_selected[i])
+            vm_remove_disk(vm, i);
+    }
+    return true;
+}
+
 static bool detach_resting(struct vm *vm, const struct tool_options *options, struct text *why)
 {
     const struct machine_options *wanted = &options->machine;
     struct card_options gone[MACHINE_CARDS_MAX];
-    if (!vm_take(vm, why))
+    if (!vm_take(vm, why) || !remove_disks(vm, options, why))
         return false;
-    for (unsigned i = 0; i < options->disk_count; i++) {
-        int index = vm_find_disk(vm, options->disks[i]);
-        if (index < 0) {
-            text_add(why, "%s: the machine has no such disk", options->disks[i]);
-            return false;
-        }
-        vm_remove_disk(vm, (unsigned)index);
-    }
     for (unsigned i = 0; i < wanted->card_count; i++) {
         int index = vm_find_card(vm, wanted->cards[i].tap, why);
         if (index < 0)
@@ -156,9 +165,7 @@ static bool detach_running(const struct vm *vm, const struct tool_options *optio
     const struct machine_options *wanted = &options->machine;
     for (unsigned i = 0; i < options->disk_count; i++) {
         const char *wish = options->disks[i];
-        int index = vm_find_disk(vm, wish);
-        if (index < 0)
-            text_add(why, "%s: the machine has no such disk", wish);
+        int index = vm_select_disk(vm, wish, why);
         if (index < 0 || !unplug(vm, vm->disks[index], wish, options->is_forced, why))
             return false;
     }

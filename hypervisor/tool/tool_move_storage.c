@@ -154,9 +154,8 @@ static int move_disks(struct vm *vm, const struct tool_options *options)
     int status = TOOL_EXIT_OK;
     unsigned count = options->disk_count > 0 ? options->disk_count : vm->disk_count;
     for (unsigned i = 0; i < count && status == TOOL_EXIT_OK; i++) {
-        int index = options->disk_count > 0 ? vm_find_disk(vm, options->disks[i]) : (int)i;
-        status = index >= 0 ? move_disk(&moving, (unsigned)index)
-                            : tool_fail("%s: the machine has no such disk", options->disks[i]);
+        int index = options->disk_count > 0 ? vm_select_disk(vm, options->disks[i], &why) : (int)i;
+        status = index >= 0 ? move_disk(&moving, (unsigned)index) : tool_fail("%s", why.bytes);
     }
     return status;
 }

@@ -26,7 +26,8 @@ const struct cli_option tool_hardware_options[] = {
     {.name = "memory-max",
      .value = "SIZE",
      .id = TOOL_OPTION_MEMORY_MAX,
-     .help = "Size to which memory can grow while the VM runs (default: no growth)"},
+     .help = "Size to which memory can grow while the VM runs; 0 or none for no growth (default: "
+             "none)"},
     {.name = "pages",
      .value = "4k|ksm|thp|hugetlb",
      .id = TOOL_OPTION_PAGES,
@@ -38,7 +39,7 @@ const struct cli_option tool_hardware_options[] = {
     {.name = "vsock",
      .value = "CID",
      .id = TOOL_OPTION_VSOCK,
-     .help = "Add a vsock device with this context ID, 3 or higher"},
+     .help = "Add a vsock device with this context ID, 3 or higher (default: none)"},
     {0},
 };
 
@@ -46,11 +47,12 @@ const struct cli_option tool_policy_options[] = {
     {.name = "reserve",
      .value = "SIZE",
      .id = TOOL_OPTION_RESERVE,
-     .help = "Memory that is guaranteed to the VM (default: 0, none)"},
+     .help = "Memory that is guaranteed to the VM; 0 or none for no reservation (default: none)"},
     {.name = "limit",
      .value = "SIZE",
      .id = TOOL_OPTION_LIMIT,
-     .help = "Most memory that 'lunvm balance' lets the VM keep (default: 0, no limit)"},
+     .help = "Most memory that 'lunvm balance' lets the VM keep; 0 or none for no limit (default: "
+             "none)"},
     {.name = "shares",
      .value = "N",
      .id = TOOL_OPTION_SHARES,

@@ -2,12 +2,12 @@
 // Interprets the values of lunvm's options. Each take_ function returns false after it has written
 // the reason to `why`.
 #include <string.h>
+#include <strings.h>
 #include <sys/random.h>
 
 #include "base/cli/value.h"
 #include "base/text.h"
 #include "hypervisor/devices/vhost/vhost_vsock.h"
-#include "hypervisor/moving/departure.h"
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
@@ -19,11 +19,18 @@ static bool refuse_choice(const struct cli_given *given, const char *choices, st
     return false;
 }
 
-static bool is_among(const char *value, const char *const *words)
+// Stores the word as the list spells it, which is what other programs and nodes expect.
+static bool take_keyword(const char *value, const char *const *words, const char **keyword)
 {
-    while (*words != NULL && strcmp(*words, value) != 0)
+    while (*words != NULL && strcasecmp(*words, value) != 0)
         words++;
+    *keyword = *words;
     return *words != NULL;
+}
+
+static bool is_none(const char *value)
+{
+    return strcasecmp(value, "none") == 0;
 }
 
 static bool has_room(unsigned count, unsigned max, const char *things, struct text *why)
@@ -46,7 +53,8 @@ static bool take_memory(const struct cli_given *given, bool allows_zero, uint64_
                                     .max = MACHINE_MEMORY_BYTES_MAX,
                                     .step = MACHINE_MEMORY_BYTES_STEP,
                                     .allows_zero = allows_zero};
-    return value_parse_size(given->value, &rule, bytes, why);
+    return value_parse_size(allows_zero && is_none(given->value) ? "0" : given->value, &rule, bytes,
+                            why);
 }
 
 // Shares may have a binary suffix: 1K is 1024.
@@ -113,8 +121,8 @@ static bool take_vsock(struct machine_options *machine, const char *value, struc
 {
     static const struct value_rule rule = {
         .name = "--vsock", .min = VHOST_VSOCK_CID_MIN, .max = VHOST_VSOCK_CID_MAX};
-    uint64_t cid;
-    if (!value_parse_number(value, &rule, &cid, why))
+    uint64_t cid = 0;
+    if (!is_none(value) && !value_parse_number(value, &rule, &cid, why))
         return false;
     machine->vsock_cid = (uint32_t)cid;
     return true;
@@ -151,11 +159,8 @@ static const char **find_text(struct tool_options *options, int id)
         {TOOL_OPTION_INITRD, &options->machine.boot.initrd},
         {TOOL_OPTION_APPEND, &options->machine.boot.command_line},
         {TOOL_OPTION_IMAGE, &options->image},
-        {TOOL_OPTION_FROM, &options->from},
         {TOOL_OPTION_ALLOW_DIR, &options->allowed},
-        {TOOL_OPTION_FORMAT, &options->format},
         {TOOL_OPTION_SINCE, &options->since},
-        {TOOL_OPTION_IF_BUSY, &options->if_busy},
     };
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         if (texts[i].id == id)
@@ -172,7 +177,7 @@ static bool take_of_vm(struct tool_options *options, const struct cli_given *giv
     case TOOL_OPTION_MEMORY:
         return take_memory(given, false, &machine->memory_bytes, why);
     case TOOL_OPTION_MEMORY_MAX:
-        return take_memory(given, false, &machine->memory_max_bytes, why);
+        return take_memory(given, true, &machine->memory_max_bytes, why);
     case TOOL_OPTION_RESERVE:
         return take_memory(given, true, &options->memory.reserved_bytes, why);
     case TOOL_OPTION_LIMIT:
@@ -210,7 +215,7 @@ static bool take_of_action(struct tool_options *options, const struct cli_given 
     static const char *const sources[] = {"raw",  "vhd", "vhdx", "qcow2",
                                           "vmdk", "vdi", "qed",  NULL};
     static const char *const targets[] = {"raw", "vhd", "vhdx", NULL};
-    enum departure_busy ignored;
+    static const char *const busy_actions[] = {"cancel", "force", "lun", NULL};
     switch (given->option->id) {
     case TOOL_OPTION_POOL:
         return value_parse_size(given->value, &pool, &options->pool_bytes, why);
@@ -221,13 +226,14 @@ static bool take_of_action(struct tool_options *options, const struct cli_given 
     case TOOL_OPTION_STREAMS:
         return value_parse_number(given->value, &streams, &options->stream_count, why);
     case TOOL_OPTION_IF_BUSY:
-        return departure_parse_busy(given->value, &ignored) ||
+        return take_keyword(given->value, busy_actions, &options->if_busy) ||
                refuse_choice(given, "cancel, force or lun", why);
     case TOOL_OPTION_FROM:
-        return is_among(given->value, sources) ||
+        return take_keyword(given->value, sources, &options->from) ||
                refuse_choice(given, "raw, vhd, vhdx, qcow2, vmdk, vdi or qed", why);
     case TOOL_OPTION_FORMAT:
-        return is_among(given->value, targets) || refuse_choice(given, "raw, vhd or vhdx", why);
+        return take_keyword(given->value, targets, &options->format) ||
+               refuse_choice(given, "raw, vhd or vhdx", why);
     default:
         return true;
     }

@@ -74,10 +74,11 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     vm_find_runner(vm, &runner);
     if (!runner.is_running && !vm_take(vm, why))
         return false;
-    int index = vm_find_disk(vm, wish);
-    if (index < 0 || stat(vm->disks[index], &found) != 0) {
-        text_add(why, "%s: %s", wish,
-                 index < 0 ? "the machine has no such disk" : path_beneath_error_text(-errno));
+    int index = vm_select_disk(vm, wish, why);
+    if (index < 0)
+        return false;
+    if (stat(vm->disks[index], &found) != 0) {
+        text_add(why, "%s: %s", wish, path_beneath_error_text(-errno));
         return false;
     }
     text_copy(file, sizeof(file), vm->disks[index]);
@@ -107,7 +108,8 @@ const struct cli_command tool_resize_command = {
     .name = "resize",
     .operands = "NAME DISK SIZE",
     .summary = "Grow a disk of a VM, also while it runs",
-    .notes = "SIZE is the new size, or +SIZE to add to it. "
+    .notes = "DISK is the disk's file, or vda, vdb and so on if the VM is off or has one disk. "
+             "SIZE is the new size, or +SIZE to add to it. "
              "VHD and VHDX disks can grow only while the VM is off. Partitions and file systems "
              "must be grown in the guest.",
     .examples = "lunvm resize web disk0.raw 80G\n"

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -187,7 +188,7 @@ const char *const vm_loss_names[] = {
 bool vm_loss_parse(const char *text, enum vm_loss *loss)
 {
     for (int i = VM_LOSS_PAUSE; i <= VM_LOSS_STOP; i++) {
-        if (text != NULL && strcmp(text, vm_loss_names[i]) == 0) {
+        if (text != NULL && strcasecmp(text, vm_loss_names[i]) == 0) {
             *loss = (enum vm_loss)i;
             return true;
         }

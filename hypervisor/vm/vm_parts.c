@@ -26,6 +26,44 @@ int vm_find_disk(const struct vm *vm, const char *wish)
     return -1;
 }
 
+// 0 for "vda"; -1 if it is no such name.
+static int guest_disk_index(const char *name)
+{
+    bool is_one =
+        strlen(name) == 3 && strncmp(name, "vd", 2) == 0 && name[2] >= 'a' && name[2] <= 'z';
+    return is_one ? name[2] - 'a' : -1;
+}
+
+static bool has_certain_guest_names(const struct vm *vm)
+{
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    return vm->disk_count <= 1 || (!runner.is_running && !vm_is_saved(vm));
+}
+
+int vm_select_disk(const struct vm *vm, const char *wish, struct text *why)
+{
+    int index = vm_find_disk(vm, wish);
+    if (index >= 0)
+        return index;
+    index = guest_disk_index(wish);
+    if (index >= 0 && !has_certain_guest_names(vm))
+        text_add(
+            why,
+            "%s: a running or saved guest may have given this name to any disk, so name the file",
+            wish);
+    else if (index >= 0 && index < (int)vm->disk_count)
+        return index;
+    else
+        text_add(why, "%s: the machine has no such disk", wish);
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        const char *name = vm_inside(vm, vm->disks[i]);
+        text_add(why, "%s%s", i == 0 ? "; its disks are " : ", ",
+                 name != NULL && strchr(name, '/') == NULL ? name : vm->disks[i]);
+    }
+    return -1;
+}
+
 bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why)
 {
     char name[PATH_MAX];

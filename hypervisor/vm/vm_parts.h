@@ -9,6 +9,10 @@
 
 // Which of its disks is meant, by its path or the last part of that; -1: none.
 int vm_find_disk(const struct vm *vm, const char *wish);
+// The same for a command line, where "vda", "vdb" and so on also name the disks in their order. In
+// a running or saved VM a guest's names differ from that order after a hot-plug, so there only a
+// single disk is "vda". -1 with a sentence in `why` that lists the disks.
+int vm_select_disk(const struct vm *vm, const char *wish, struct text *why);
 // Which of its cards, by its address or, if that is one card's alone, its tap device. -1 with one
 // sentence in `why`.
 int vm_find_card(const struct vm *vm, const char *wish, struct text *why);

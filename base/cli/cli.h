@@ -51,7 +51,7 @@ enum {
 // Placeholders (`value` and `operands`) also select what the shell completes. One that contains
 // DIR or MOUNT completes directories; FILE, DEVICE, PATH, LUN, DISK, SOCKET, IMAGE, SOURCE,
 // TARGET, CHILD, PARENT or NEW completes any path; "wait|fail", in lower case, completes these
-// words.
+// words. NAME as the first operand is a VM and completes directories.
 struct cli_option {
     const char *name;    // without the dashes; NULL: it has only letters
     const char *alias;   // a second long name, or NULL

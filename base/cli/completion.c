@@ -141,7 +141,11 @@ static void print_operand(const struct cli_command *command, int index)
     int found = index;
     while (found >= 0 && !cli_operand_get(command, found, &operand))
         found--;
-    print_values(found == index || operand.repeats ? operand.placeholder : "");
+    // A later NAME, such as that of a snapshot, is no path.
+    if (index == 0 && found == 0 && strcmp(operand.placeholder, "NAME") == 0)
+        puts("directories");
+    else
+        print_values(found == index || operand.repeats ? operand.placeholder : "");
 }
 
 // `word` is --NAME=VALUE.

@@ -22,7 +22,7 @@ enum tool_exit {
 struct tool_options {
     const struct cli_call *call;
     bool is_json, is_fixed, is_repair, is_shrink, is_relink, is_delete, is_quiet;
-    enum vhd_format from, format; // --from, --format; VHD_FORMAT_AUTO: not given
+    enum vhd_format from, format; // of the existing and the new image; VHD_FORMAT_AUTO: not given
     uint64_t block_bytes, sector_bytes;
     char *const *arguments; // as many as the table says
 };

@@ -105,7 +105,6 @@ int tool_check(struct tool_options *options)
         .check.report = report, .is_json = options->is_json, .findings = json_object_new_array()};
     struct vhd_image *image;
     TEXT(why, 1024);
-    options->from = options->format;
     unsigned flags = VHD_CHAIN_NO_PARENTS | (options->is_repair ? VHD_CHAIN_WRITABLE : 0);
     int result = tool_try_open(options, path, flags, &image, &why);
     int exit_code =

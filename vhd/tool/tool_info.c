@@ -122,7 +122,7 @@ int tool_info(struct tool_options *options)
     struct vhd_image *image;
     TEXT(why, 1024);
     enum vhd_format format =
-        options->format != VHD_FORMAT_AUTO ? options->format : vhd_format_of_name(path);
+        options->from != VHD_FORMAT_AUTO ? options->from : vhd_format_of_name(path);
     vhd_posix_opener_init(&opener, VHD_POSIX_NO_LOCK);
     int result = vhd_chain_open(&opener.opener, path, format, VHD_CHAIN_NO_PARENTS, &image, &why);
     if (result < 0)

@@ -89,11 +89,13 @@ static const struct cli_option new_image_options[] = {
     {0},
 };
 
+// Where a subcommand has one image, --format and --from are the same.
 static const struct cli_option format_options[] = {
     {.name = "format",
+     .alias = "from",
      .value = FORMATS,
      .help = "Format of FILE (default: by its name)",
-     .id = FORMAT},
+     .id = FROM},
     {0},
 };
 
@@ -176,7 +178,7 @@ static const struct cli_command resize = {
     .notes = "A SIZE that starts with + is added to the present size.",
     .options = {CLI_OPTIONS({.name = "shrink",
                              .help = "Allow a smaller size; the data beyond the new end is lost"}),
-                from_options},
+                format_options},
     .examples = "lunvhd resize disk.vhdx 200G\n"
                 "lunvhd resize disk.vhdx +50G\n",
     .run = run,
@@ -188,7 +190,7 @@ static const struct cli_command compact = {
     .operands = "FILE",
     .summary = "Free the blocks that contain only zeros",
     .notes = "Trim the file systems in the guest first.",
-    .options = {from_options,
+    .options = {format_options,
                 CLI_OPTIONS({.name = "quiet",
                              .letters = "q",
                              .help = "Do not show progress or the old and new file size"}),

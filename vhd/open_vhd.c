@@ -150,13 +150,14 @@ static int read_blocks(struct vhd_image *image, uint64_t size_bytes, struct text
     struct vhd_header_disk *header = &image->vhd.header;
     uint64_t header_offset = be64_get(image->vhd.footer.data_offset);
     image->vhd.header_offset = header_offset;
-    if (header_offset > image->file->size_bytes ||
-        vhd_file_read(image->file, header_offset, header, sizeof(*header)) < 0) {
+    int result = vhd_file_read(image->file, header_offset, header, sizeof(*header));
+    if (result == -ERROR_IMAGE_BLOCK) {
         text_add(why, "the footer places the dynamic header at %llu; the file has %llu bytes",
                  (unsigned long long)header_offset, (unsigned long long)image->file->size_bytes);
         return -ERROR_IMAGE_HEADER;
     }
-    int result = vhd_header_verify(header, size_bytes, why);
+    if (result == 0)
+        result = vhd_header_verify(header, size_bytes, why);
     if (result < 0)
         return result;
     uint64_t table_offset = be64_get(header->table_offset);

@@ -70,7 +70,8 @@ static int read_items(struct vhd_image *image, const struct vhdx_metadata_table_
     if (result == 0)
         result = read_item(image, table, &vhdx_item_disk_id, &metadata->disk_id, 16);
     if (result < 0) {
-        text_add(why, "the metadata lacks a required item");
+        if (error_is_check(result))
+            text_add(why, "the metadata lacks a required item");
         return result;
     }
     metadata->block_bytes = le32_get(file[0]);

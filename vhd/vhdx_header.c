@@ -31,9 +31,12 @@ static int find_header(struct vhd_image *image, struct text *why)
 {
     struct vhdx_header_disk header;
     bool is_found = false;
+    int read_error = 0;
     for (unsigned i = 0; i < 2; i++) {
-        if (vhd_file_read(image->file, header_offset(i), &header, sizeof(header)) < 0 ||
-            !vhdx_header_is_valid(&header))
+        int result = vhd_file_read(image->file, header_offset(i), &header, sizeof(header));
+        if (result < 0 && !error_is_check(result))
+            read_error = result;
+        if (result < 0 || !vhdx_header_is_valid(&header))
             continue;
         if (is_found && le64_get(header.sequence) <= le64_get(image->vhdx.header.sequence))
             continue;
@@ -41,6 +44,8 @@ static int find_header(struct vhd_image *image, struct text *why)
         image->vhdx.header_index = i;
         is_found = true;
     }
+    if (!is_found && read_error < 0)
+        return read_error;
     if (!is_found) {
         text_add(why, "both headers are damaged");
         return -ERROR_IMAGE_HEADER;

@@ -67,18 +67,24 @@ static int check_regions(struct work *work)
 }
 
 // vhd_image_begin writes both anew.
-static void check_headers(struct work *work)
+static int check_headers(struct work *work)
 {
-    struct vhdx_header_disk header;
+    struct vhdx_header_disk headers[2];
+    int results[2];
     for (unsigned i = 0; i < 2; i++) {
         uint64_t offset = VHDX_HEADER_OFFSET + (uint64_t)i * VHDX_TABLE_BYTES;
-        if (vhd_file_read(work->image->file, offset, &header, sizeof(header)) < 0 ||
-            !vhdx_header_is_valid(&header))
+        results[i] = vhd_file_read(work->image->file, offset, &headers[i], sizeof(headers[i]));
+    }
+    if (results[0] < 0 && results[1] < 0) // one unreadable copy is damage that a repair rewrites
+        return results[0];
+    for (unsigned i = 0; i < 2; i++) {
+        if (results[i] < 0 || !vhdx_header_is_valid(&headers[i]))
             found(work, work->is_repair, "header %u is damaged", i + 1);
     }
     if (work->image->has_log)
         found(work, work->is_repair,
               "the image was not closed cleanly: its log has to be replayed");
+    return 0;
 }
 
 // --- blocks ----------------------------------------------------------------------------------
@@ -184,8 +190,9 @@ int vhd_check_image(struct vhd_image *image, bool is_repair, struct vhd_check *c
     if (image->format == VHD_FORMAT_VHD) {
         check_footers(&work);
     } else {
-        check_headers(&work);
-        result = check_regions(&work);
+        result = check_headers(&work);
+        if (result == 0)
+            result = check_regions(&work);
     }
     work.is_at_data = true;
     if (result == 0)

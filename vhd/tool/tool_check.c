@@ -86,7 +86,8 @@ static int check_image(struct tool_check *tool, struct vhd_image *image, const c
     if (result < 0) {
         tool_fail_file(path, result, NULL);
         check->repaired_count = 0; // no repair is known to be durable
-        if (check->problem_count == 0 && !is_damage(result))
+        // An incomplete check gives no verdict; a repair that failed leaves known damage.
+        if (!is_damage(result) && (check->problem_count == 0 || !is_repair))
             return TOOL_EXIT_FAILURE;
         if (check->problem_count == 0) {
             check->problem_count = 1;

@@ -2,6 +2,7 @@
 // Chooses the paths by which a child names its parent, and verifies that they lead there.
 #include <errno.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -17,8 +18,9 @@
 // The directory of a path, absolute and without symbolic links; NULL if there is none.
 static char *real_folder(const char *path)
 {
-    CLEANUP_FREE char *copy = strdup(path);
-    return copy == NULL ? NULL : realpath(dirname(copy), NULL);
+    char copy[PATH_MAX]; // the caller has opened the path, so it fits
+    text_copy(copy, sizeof(copy), path);
+    return realpath(dirname(copy), NULL);
 }
 
 // The length of the directories that two absolute paths have in common, without the last slash.

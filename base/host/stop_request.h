@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Ctrl-C for tools that have something to put back before they end: SIGINT, SIGTERM and SIGHUP wait
 // until the tool looks, at places where it can stop. The next one ends the process at once, as
-// usual; it was asked twice. One that the caller's shell ignores stays ignored.
+// usual; it was asked twice. SIGHUP stays ignored if the caller ignores it.
 #pragma once
 
 #include <stdbool.h>

@@ -29,7 +29,7 @@ struct path_permissions {
     uid_t uid;
     gid_t gid;
     mode_t mode;
-    ssize_t acl_bytes;                    // 0: there is no ACL; negative: it could not be read
+    ssize_t acl_bytes;                     // 0: there is no ACL; negative: it could not be read
     unsigned char acl[PATH_ACL_BYTES_MAX]; // the value of PATH_ACL_NAME
 };
 
@@ -43,4 +43,4 @@ bool path_owners_are_locked_out(const struct path_owners *owners);
 // Whether all of them may read the file, or read and write it. Users may always use their own
 // files.
 bool path_owners_may_open(const struct path_owners *owners, const struct path_permissions *file,
-                         bool is_writable);
+                          bool is_writable);

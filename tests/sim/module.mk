@@ -140,21 +140,21 @@ endif
 # that the libraries' are not linked.
 RING3_SIM_SOURCES := tests/sim/cluster/checks/ring3_check.c tests/sim/cluster/checks/ring3_check_fenced.c tests/sim/cluster/checks/ring3_check_frozen.c \
                      tests/sim/cluster/checks/ring3_check_journals.c tests/sim/cluster/checks/ring3_check_quota.c tests/sim/cluster/checks/ring3_check_replay.c \
-                     tests/sim/cluster/checks/ring3_check_rights.c tests/sim/cluster/work/ring3_client.c \
-                     tests/sim/cluster/work/ring3_content.c tests/sim/cluster/work/ring3_copy.c tests/sim/lib/still_device.c \
+                     tests/sim/cluster/checks/ring3_check_rights.c tests/sim/cluster/workload/ring3_client.c \
+                     tests/sim/cluster/workload/ring3_content.c tests/sim/cluster/workload/ring3_copy.c tests/sim/lib/still_device.c \
                      tests/sim/cluster/ring3_corosync.c tests/sim/cluster/faults/ring3_faults.c \
                      tests/sim/cluster/faults/ring3_faults_disk.c tests/sim/cluster/faults/ring3_faults_network.c \
-                     tests/sim/cluster/faults/ring3_faults_outage.c tests/sim/cluster/faults/ring3_faults_nodes.c tests/sim/cluster/work/ring3_files.c \
+                     tests/sim/cluster/faults/ring3_faults_outage.c tests/sim/cluster/faults/ring3_faults_nodes.c tests/sim/cluster/workload/ring3_files.c \
                      tests/sim/cluster/ring3_freeze.c tests/sim/cluster/ring3_grow.c tests/sim/cluster/ring3_guard.c tests/sim/cluster/faults/ring3_harm.c \
                      tests/sim/cluster/ring3_end.c tests/sim/cluster/faults/ring3_drills.c tests/sim/cluster/ring3_heartbeat.c tests/sim/cluster/ring3_history.c \
-                     tests/sim/cluster/ring3_life.c tests/sim/cluster/ring3_luns.c tests/sim/cluster/work/ring3_machine.c tests/sim/cluster/ring3_move.c tests/sim/cluster/ring3_removal.c tests/sim/cluster/work/ring3_model.c \
-                     tests/sim/cluster/work/ring3_acl.c tests/sim/cluster/work/ring3_attributes.c tests/sim/cluster/work/ring3_lane.c \
-                     tests/sim/cluster/work/ring3_looks.c tests/sim/cluster/work/ring3_projects.c tests/sim/cluster/work/ring3_protection.c tests/sim/cluster/work/ring3_quota.c tests/sim/cluster/work/ring3_set_id.c tests/sim/cluster/work/ring3_space.c \
-                     tests/sim/cluster/work/ring3_special.c tests/sim/cluster/work/ring3_disk.c tests/sim/cluster/work/ring3_guest.c tests/sim/cluster/ring3_rejoin.c hypervisor/moving/hand_over_rule.c \
-                     tests/sim/cluster/work/ring3_times.c tests/sim/cluster/work/ring3_xattrs.c tests/sim/node/ring2_tree.c \
-                     tests/sim/cluster/work/ring3_names.c tests/sim/cluster/work/ring3_ranges.c tests/sim/cluster/work/ring3_sight.c \
+                     tests/sim/cluster/ring3_life.c tests/sim/cluster/ring3_luns.c tests/sim/cluster/workload/ring3_machine.c tests/sim/cluster/ring3_move.c tests/sim/cluster/ring3_removal.c tests/sim/cluster/workload/ring3_model.c \
+                     tests/sim/cluster/workload/ring3_acl.c tests/sim/cluster/workload/ring3_attributes.c tests/sim/cluster/workload/ring3_lane.c \
+                     tests/sim/cluster/workload/ring3_looks.c tests/sim/cluster/workload/ring3_projects.c tests/sim/cluster/workload/ring3_protection.c tests/sim/cluster/workload/ring3_quota.c tests/sim/cluster/workload/ring3_set_id.c tests/sim/cluster/workload/ring3_space.c \
+                     tests/sim/cluster/workload/ring3_special.c tests/sim/cluster/workload/ring3_disk.c tests/sim/cluster/workload/ring3_guest.c tests/sim/cluster/ring3_rejoin.c hypervisor/moving/hand_over_rule.c \
+                     tests/sim/cluster/workload/ring3_times.c tests/sim/cluster/workload/ring3_xattrs.c tests/sim/node/ring2_tree.c \
+                     tests/sim/cluster/workload/ring3_names.c tests/sim/cluster/workload/ring3_ranges.c tests/sim/cluster/workload/ring3_sight.c \
                      tests/sim/lib/reservations.c tests/sim/cluster/ring3_reservation.c tests/sim/cluster/ring3_still.c \
-                     tests/sim/cluster/ring3_transport.c tests/sim/cluster/work/ring3_tree.c \
+                     tests/sim/cluster/ring3_transport.c tests/sim/cluster/workload/ring3_tree.c \
                      tests/sim/lib/totem.c tests/sim/node/ring2_fsck.c \
                      tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_node.c tests/sim/lib/disk.c \
                      tests/sim/lib/disk_pages.c tests/sim/lib/world.c tests/sim/mutation/sabotage_switch.c

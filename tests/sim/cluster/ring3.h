@@ -39,7 +39,7 @@
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/io_retry.h"
-#include "tests/sim/cluster/work/ring3_model.h"
+#include "tests/sim/cluster/workload/ring3_model.h"
 #include "tests/sim/lib/reservations.h"
 #include "tests/sim/lib/world.h"
 

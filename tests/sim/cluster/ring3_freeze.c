@@ -19,7 +19,7 @@
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 #include "tests/sim/cluster/ring3.h"
-#include "tests/sim/cluster/work/ring3_tree.h"
+#include "tests/sim/cluster/workload/ring3_tree.h"
 #include "tests/sim/lib/disk.h"
 #include "tests/sim/node/ring2_fsck.h"
 

@@ -16,8 +16,8 @@
 #include "fs/volume/volume.h"
 #include "tests/sim/cluster/faults/ring3_drills.h"
 #include "tests/sim/cluster/ring3.h"
-#include "tests/sim/cluster/work/ring3_quota.h"
-#include "tests/sim/cluster/work/ring3_tree.h"
+#include "tests/sim/cluster/workload/ring3_quota.h"
+#include "tests/sim/cluster/workload/ring3_tree.h"
 #include "tests/sim/lib/disk.h"
 #include "tests/sim/node/ring2_node.h"
 

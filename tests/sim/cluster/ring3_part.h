@@ -2,7 +2,7 @@
 // Inside ring3_files.c, ring3_space.c and ring3_protection.c.
 #pragma once
 
-#include "tests/sim/cluster/work/ring3_client.h"
+#include "tests/sim/cluster/workload/ring3_client.h"
 
 // Cells of a file.
 struct ring3_part {

@@ -2,7 +2,7 @@
 // Inside ring3_looks.c and ring3_names.c.
 #pragma once
 
-#include "tests/sim/cluster/work/ring3_client.h"
+#include "tests/sim/cluster/workload/ring3_client.h"
 
 // A place for a name.
 struct ring3_place {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Limits hold for the cluster (docs/quotas.md): an owner never has more than its hard limit, and is
 // refused only what would be more, whatever nodes have been lent of it.
-#include "tests/sim/cluster/work/ring3_quota.h"
+#include "tests/sim/cluster/workload/ring3_quota.h"
 
 // A death takes back what was not durable, also a truncation.
 static bool is_certain(const struct ring3_quota *quota, const struct ring3_quota_file *file)

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "fs/volume/volume.h"
-#include "tests/sim/cluster/work/ring3_attributes.h"
+#include "tests/sim/cluster/workload/ring3_attributes.h"
 
 void ring3_act_say_object(struct ring3_act *act, const struct ring3_object *object)
 {

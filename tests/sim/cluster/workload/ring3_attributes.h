@@ -2,7 +2,7 @@
 // What is done to an object of the client's own, by kinds of attributes.
 #pragma once
 
-#include "tests/sim/cluster/work/ring3_client.h"
+#include "tests/sim/cluster/workload/ring3_client.h"
 
 // ring3_acl.c. A list is a number: 0 is none.
 void ring3_acl_step(struct ring3_client *client, struct ring3_object *object);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/cluster/work/ring3_attributes.h"
+#include "tests/sim/cluster/workload/ring3_attributes.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "base/runtime/coroutine.h"
 #include "fs/volume/volume.h"
 #include "tests/sim/cluster/ring3_part.h"
-#include "tests/sim/cluster/work/ring3_special.h"
+#include "tests/sim/cluster/workload/ring3_special.h"
 
 uint64_t ring3_choose(struct ring3_client *client, uint64_t bound)
 {

@@ -7,7 +7,7 @@
 #include "fs/locks/range_locks.h"
 #include "fs/operations/operation.h"
 #include "tests/sim/cluster/ring3.h"
-#include "tests/sim/cluster/work/ring3_tree.h"
+#include "tests/sim/cluster/workload/ring3_tree.h"
 
 enum { RING3_HANDLES = 4 };
 

@@ -4,7 +4,7 @@
 // or an older write is told from the right one.
 #pragma once
 
-#include "tests/sim/cluster/work/ring3_model.h"
+#include "tests/sim/cluster/workload/ring3_model.h"
 
 enum {
     RING3_CELL_BYTES = 512,

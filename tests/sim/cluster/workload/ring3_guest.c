@@ -14,7 +14,7 @@
 #include "base/memory.h"
 #include "fs/volume/volume.h"
 #include "hypervisor/moving/hand_over_rule.h"
-#include "tests/sim/cluster/work/ring3_disk.h"
+#include "tests/sim/cluster/workload/ring3_disk.h"
 
 enum { DISKS = 2, BLOCKS = 32 };
 

@@ -6,7 +6,7 @@
 #include "fs/files/open_file.h"
 #include "fs/lanes/lane.h"
 #include "fs/lanes/pass.h"
-#include "tests/sim/cluster/work/ring3_client.h"
+#include "tests/sim/cluster/workload/ring3_client.h"
 
 // Behind the seam buffers are aligned to a block; a lane's need only be to a sector.
 static long transfer_piece(struct ring3_life *life, bool is_write, uint64_t at, uint8_t *bytes,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/cluster/work/ring3_model.h"
+#include "tests/sim/cluster/workload/ring3_model.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "fs/volume/volume.h"
 #include "tests/sim/cluster/ring3_place.h"
-#include "tests/sim/cluster/work/ring3_attributes.h"
+#include "tests/sim/cluster/workload/ring3_attributes.h"
 
 // --- choosing ------------------------------------------------------------------------------------
 

@@ -6,8 +6,8 @@
 
 #include "fs/volume/volume.h"
 #include "tests/sim/cluster/ring3_place.h"
-#include "tests/sim/cluster/work/ring3_attributes.h"
-#include "tests/sim/cluster/work/ring3_special.h"
+#include "tests/sim/cluster/workload/ring3_attributes.h"
+#include "tests/sim/cluster/workload/ring3_special.h"
 
 // Both follow from the directory.
 static uint32_t project_of(const struct ring3_object *directory)

@@ -10,8 +10,8 @@
 #include "fs/volume/volume.h"
 #include "tests/sim/cluster/ring3_part.h"
 #include "tests/sim/cluster/ring3_place.h"
-#include "tests/sim/cluster/work/ring3_attributes.h"
-#include "tests/sim/cluster/work/ring3_special.h"
+#include "tests/sim/cluster/workload/ring3_attributes.h"
+#include "tests/sim/cluster/workload/ring3_special.h"
 
 static bool set(struct ring3_client *client, struct ring3_object *object, uint32_t protection)
 {

@@ -10,7 +10,7 @@
 #include "fs/cluster/membership/membership.h"
 #include "fs/locks/range_locks_dlm.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/cluster/work/ring3_client.h"
+#include "tests/sim/cluster/workload/ring3_client.h"
 
 // Lives until it was answered, or with its life.
 struct ring3_lock_request {

@@ -2,8 +2,8 @@
 // Set-id bits: a file that lends its owner's rights to whoever runs it loses the bits when somebody
 // changes it, on whatever node, and all nodes see that.
 #include "fs/volume/volume.h"
-#include "tests/sim/cluster/work/ring3_attributes.h"
-#include "tests/sim/cluster/work/ring3_special.h"
+#include "tests/sim/cluster/workload/ring3_attributes.h"
+#include "tests/sim/cluster/workload/ring3_special.h"
 
 // Without group execution the group's bit means something else, and stays.
 static mode_t without_bits(mode_t mode)

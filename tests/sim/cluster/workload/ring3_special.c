@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/sim/cluster/work/ring3_special.h"
+#include "tests/sim/cluster/workload/ring3_special.h"
 
 #include "fs/volume/volume.h"
 

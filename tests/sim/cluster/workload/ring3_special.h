@@ -4,7 +4,7 @@
 // before and synced. Until that is done the client does nothing else.
 #pragma once
 
-#include "tests/sim/cluster/work/ring3_client.h"
+#include "tests/sim/cluster/workload/ring3_client.h"
 
 // `undo` makes `object` as before and syncs that; false: not yet, it is called again.
 void ring3_special_begin(struct ring3_client *client, struct ring3_object *object,

@@ -4,7 +4,7 @@
 #include <limits.h>
 
 #include "fs/volume/volume.h"
-#include "tests/sim/cluster/work/ring3_attributes.h"
+#include "tests/sim/cluster/workload/ring3_attributes.h"
 
 static const struct timespec corners[] = {
     {0, 0},

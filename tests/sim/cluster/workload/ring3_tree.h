@@ -6,8 +6,8 @@
 
 #include <sys/types.h>
 
-#include "tests/sim/cluster/work/ring3_content.h"
-#include "tests/sim/cluster/work/ring3_model.h"
+#include "tests/sim/cluster/workload/ring3_content.h"
+#include "tests/sim/cluster/workload/ring3_model.h"
 
 enum {
     RING3_NAMES = 7, // of a client in a directory

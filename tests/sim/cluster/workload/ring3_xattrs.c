@@ -7,7 +7,7 @@
 
 #include "fs/format/acl.h"
 #include "fs/volume/volume.h"
-#include "tests/sim/cluster/work/ring3_attributes.h"
+#include "tests/sim/cluster/workload/ring3_attributes.h"
 
 enum { SHORT_BYTES_MAX = 700, BYTES_MAX = 9000 };
 

@@ -9,7 +9,8 @@
 //                              └────┘
 //
 // One core per node and volume. All functions of one core are called from one thread, and none
-// from inside another. docs/dlm.md tells the protocol; rule numbers are those of docs/protocols.md.
+// from inside another. docs/internals/locking.md tells the protocol; rule numbers are those of
+// docs/internals/safety-rules.md.
 //
 // What the owner of a core guarantees (each is checked where the core can see it):
 //  - Frames between two incarnations arrive once and in order, or not at all from some point on

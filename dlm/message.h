@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What lock cores say to each other, byte by byte. Little-endian, no padding left to the compiler,
-// reserved bytes (`zero`) are 0 and checked. docs/dlm.md has the pictures.
+// reserved bytes (`zero`) are 0 and checked. docs/internals/locking.md has the pictures.
 //
 //   session frame ( dlm/session.h )
 //   └─ frame header: who says it, in which epoch, at which logical time

@@ -65,14 +65,14 @@ install: all
 	$(INSTALL) -m 0644 fs/system/lunfs-volume@.service hypervisor/*/*.service $(DESTDIR)$(UNITDIR)
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(GENERATORDIR) fs/system/lunfs-fstab-generator
 	$(INSTALL) -m 0644 fs/system/61-lunfs.rules $(DESTDIR)$(UDEVDIR)
-	$(INSTALL) -m 0644 docs/man/*.8 $(DESTDIR)$(MANDIR)/man8
+	$(INSTALL) -m 0644 docs/reference/man/*.8 $(DESTDIR)$(MANDIR)/man8
 	$(INSTALL) -d $(DESTDIR)$(BASH_COMPLETION_DIR) $(DESTDIR)$(ZSH_COMPLETION_DIR)
-	umask 022 && for program in $$(docs/man/generate programs); do \
+	umask 022 && for program in $$(docs/reference/man/generate programs); do \
 	    $(DESTDIR)$(SBINDIR)/$$program --generate=bash > $(DESTDIR)$(BASH_COMPLETION_DIR)/$$program && \
 	    $(DESTDIR)$(SBINDIR)/$$program --generate=zsh > $(DESTDIR)$(ZSH_COMPLETION_DIR)/_$$program || exit 1; \
 	done
 
-# Rewrites the synopses and option lists in docs/man from the programs' tables.
+# Rewrites the synopses and option lists in docs/reference/man from the programs' tables.
 .PHONY: man
 man: all
-	@BUILD=$(BUILD) docs/man/generate update
+	@BUILD=$(BUILD) docs/reference/man/generate update

@@ -8,4 +8,4 @@ fsck.lunfs_LIBRARIES := fsck fs journal base
 
 .PHONY: problems-page
 problems-page:
-	@fsck/problems-page > docs/fsck-problems.md
+	@fsck/problems-page > docs/reference/fsck-problems.md

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The metadata journal of one node slot: transactions of whole 4 KiB blocks, gathered in memory,
 // committed as a group into one record of a ring on the LUN, written in place later, replayed by a
-// survivor. docs/journal.md has the pictures and the timelines. The journal knows blocks and lock
-// names, not files: what a block looks like inside comes by callbacks.
+// survivor. docs/internals/journal.md has the pictures and the timelines. The journal knows blocks
+// and lock names, not files: what a block looks like inside comes by callbacks.
 //
 //   begin ── change ─ change ─ revoke ── end          one handle: one operation, all or nothing
 //     └──────── many handles ───────┐

@@ -6,8 +6,8 @@
 // Any thread may look up while the image's owner allocates: a word is read and written in one
 // piece, and the data is in the file before the word says so. Words only go from 'not there' to
 // 'there' while threads look; whatever takes a block away or moves it (resize, compact, coalesce,
-// close) first sees to it that no thread is inside, as for a file's extents (docs/protocols.md,
-// rule 3).
+// close) first sees to it that no thread is inside, as for a file's extents
+// (docs/internals/safety-rules.md, rule 3).
 #pragma once
 
 #include <stdbool.h>

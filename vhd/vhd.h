@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Disk images: raw, VHD and VHDX; fixed, dynamic and differencing. docs/vhd.md has the overview.
+// Disk images: raw, VHD and VHDX; fixed, dynamic and differencing. docs/internals/vhd.md has the
+// overview.
 //
 //   open ──► vhd_image_map ──► any thread: where does this range lie?  (vhd/map.h)
 //        └─► read, write, zero, flush: one caller at a time

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an administrator changes of the volume itself while nodes have it mounted: its label and its
-// size (docs/volumes.md has the timelines). The superblock is written in place, past the journal,
-// under LOCK_SUPERBLOCK; the other nodes, which keep that lock SHARED, read it again at once.
+// size (docs/admin/volumes.md has the timelines). The superblock is written in place, past the
+// journal, under LOCK_SUPERBLOCK; the other nodes, which keep that lock SHARED, read it again at
+// once.
 //
 // On the core's thread; from a coroutine that holds no lock. Nothing is left half done: who gets no
 // answer may ask again.

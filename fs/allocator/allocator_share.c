@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Owners of blocks beyond the first: what clones change in a group (docs/clones.md).
+// Owners of blocks beyond the first: what clones change in a group (docs/internals/clones.md).
 #include <errno.h>
 
 #include "base/error.h"

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Giving a file's blocks to another file, too (docs/clones.md). In as many transactions as it
-// takes, each of which leaves two files that are right: what the second one has so far, it owns.
+// Giving a file's blocks to another file, too (docs/internals/clones.md). In as many transactions
+// as it takes, each of which leaves two files that are right: what the second one has so far, it
+// owns.
 #pragma once
 
 #include <stdint.h>

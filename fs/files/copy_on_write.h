@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Writing where blocks may have other owners (docs/clones.md): what is there is copied to blocks of
-// the file's own, changed on the way, in units of 64 KiB.
+// Writing where blocks may have other owners (docs/internals/clones.md): what is there is copied to
+// blocks of the file's own, changed on the way, in units of 64 KiB.
 //
 //   spare blocks of the inode ◄── what is there, with what is written in it ── on the device
 //   one transaction:  map: new blocks in the place of the old ─ old ones to the inode's past blocks

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Pages of files that the kernel keeps (docs/caching.md): what this node's open files ask of the
-// loan beyond what the lock does by itself. Core; all that waits is called in a coroutine.
+// Pages of files that the kernel keeps (docs/internals/caching.md): what this node's open files ask
+// of the loan beyond what the lock does by itself. Core; all that waits is called in a coroutine.
 //
 //   nobody here may map it to write      SHARED is enough to fill pages; they go with SHARED
 //   somebody may (open O_RDWR)           the kernel does not say when a page is written: pages are

@@ -66,7 +66,7 @@ enum {
 
 #define FORMAT_FILE_BYTES_MAX   ((uint64_t)1 << 62)
 // Extents of a file from these of its blocks on are no part of it: blocks that copies go to, and
-// blocks that it gave up and that are still to be given back (docs/clones.md).
+// blocks that it gave up and that are still to be given back (docs/internals/clones.md).
 #define FORMAT_FILE_SPARE_BLOCK (FORMAT_FILE_BYTES_MAX >> FORMAT_BLOCK_SHIFT)
 #define FORMAT_FILE_PAST_BLOCK  (FORMAT_FILE_SPARE_BLOCK + FORMAT_FILE_SPARE_BLOCK / 2)
 #define FORMAT_FILE_BLOCKS_END  (FORMAT_FILE_SPARE_BLOCK * 2)

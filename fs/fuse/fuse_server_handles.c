@@ -208,8 +208,8 @@ struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
     handle->is_lost = file == NULL;
     handle->pass = file != NULL ? open_file_pass(file) : NULL;
     handle->flags = flags;
-    // Writable descriptors bypass the page cache (docs/caching.md). So does strictatime, because a
-    // read from the cache would not reach the daemon to update the access time.
+    // Writable descriptors bypass the page cache (docs/internals/caching.md). So does strictatime,
+    // because a read from the cache would not reach the daemon to update the access time.
     handle->is_cached = server->keeps_pages && !is_writable(handle) && (flags & O_DIRECT) == 0 &&
                         !server->volume->options.strict_atime;
     server->handle_table[record - server->state->files] = handle;

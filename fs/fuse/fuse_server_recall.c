@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Loans to the kernel: what an answer lets it keep, and how it is told to drop that
-// (docs/caching.md).
+// (docs/internals/caching.md).
 //
 //   core, before a right goes              recall threads                  kernel
 //     recall: on the list, waits ──wakes──► all that is on the list:

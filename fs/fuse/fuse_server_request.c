@@ -361,7 +361,8 @@ void fuse_request_drain(struct fuse_server *server)
 // --- answers shared by several kinds ---------------------------------------------------------
 
 // Attributes are never lent with a name: the kernel may know the inode by this answer only, and
-// then could not be told to drop them before it has taken the answer in (docs/caching.md).
+// then could not be told to drop them before it has taken the answer in
+// (docs/internals/caching.md).
 void fuse_entry_from_attributes(const struct fuse_server *server, const struct attributes *from,
                                 struct fuse_entry_param *entry)
 {

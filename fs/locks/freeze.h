@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The volume held still on all nodes, so that a copy of the LUN is whole without a replay (rule
-// 24; docs/freeze.md has the timelines).
+// 24; docs/internals/freeze.md has the timelines).
 //
 // LOCK_FREEZE is shared by whoever changes something, for as long as the change takes, and kept by
 // each node like any other right. Who has it EXCLUSIVE has frozen the volume:

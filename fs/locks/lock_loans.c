@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Loans: what the kernel may keep of what a lock protects without asking again. docs/caching.md has
-// the whole; this is the part that a lock has in it.
+// Loans: what the kernel may keep of what a lock protects without asking again.
+// docs/internals/caching.md has the whole; this is the part that a lock has in it.
 //
 //   lend      the right is here and stays: noted at the lock
 //   callback  is_demoting: nothing more is lent ─► recall ─► reads that were let in end ─► quiesce

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Clones of several files as of one moment (docs/clones.md).
+// Clones of several files as of one moment (docs/internals/clones.md).
 #pragma once
 
 #include <stdbool.h>

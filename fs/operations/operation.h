@@ -171,8 +171,8 @@ ssize_t operation_write(struct volume *volume, struct open_file *file, uint64_t 
 ssize_t operation_write_pages(struct volume *volume, struct open_file *file, uint64_t offset,
                               const void *buffer, size_t length);
 // `to`, a regular file, becomes a clone of `from`, another one: it has its content and size as of
-// one moment, in blocks that both own until one of them writes there (docs/clones.md). 0; -EINVAL,
-// -EPERM; after -ENOSPC, -EDQUOT and other errors `to` is empty.
+// one moment, in blocks that both own until one of them writes there (docs/internals/clones.md). 0;
+// -EINVAL, -EPERM; after -ENOSPC, -EDQUOT and other errors `to` is empty.
 int operation_clone(struct volume *volume, uint64_t from, struct open_file *to);
 // The same for a range that begins with a block in both files, as far as `to` has no data there:
 // bytes, 0 if it is to be copied.

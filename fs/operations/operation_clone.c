@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Clones: a file that has the blocks of another one, as of one moment (docs/clones.md).
+// Clones: a file that has the blocks of another one, as of one moment (docs/internals/clones.md).
 //
 //   LOCK_INODE EX of both ─► lanes of the first are drained ─► first writes in its map: the moment
 //     ─► blocks get owners, step by step ─► the first is written again, by copy on write

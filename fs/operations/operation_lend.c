@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What an answer may let the kernel keep (docs/caching.md).
+// What an answer may let the kernel keep (docs/internals/caching.md).
 #include "fs/files/inode_table.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"

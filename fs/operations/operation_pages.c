@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Pages that the kernel keeps of open files (docs/caching.md): reads that fill them, and the opens
-// and closes that change what filling them takes.
+// Pages that the kernel keeps of open files (docs/internals/caching.md): reads that fill them, and
+// the opens and closes that change what filling them takes.
 #include <fcntl.h>
 
 #include "fs/files/inode_table.h"

@@ -7,7 +7,7 @@
 //   <- {"ok": false, "error": "no such node", "errno": 2, "code": 0}
 //
 // `code` is a number of errors.def if a check of ours failed, else 0. Unknown members are ignored
-// on both sides, so that either may be newer. docs/daemon.md lists verbs and members.
+// on both sides, so that either may be newer. docs/internals/daemon.md lists verbs and members.
 #pragma once
 
 enum {

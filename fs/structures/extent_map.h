@@ -4,11 +4,11 @@
 //
 // Extents never overlap; neighbours that continue each other on the volume with equal flags are
 // merged. Written ones may be shared: other files, or this one elsewhere, may own the same blocks,
-// so nobody writes there (docs/clones.md). Behind the largest file there is room for what the inode
-// owns besides (FORMAT_FILE_SPARE_BLOCK, FORMAT_FILE_PAST_BLOCK): only calls that are given such
-// places see it, and it does not count in the inode's blocks. Values from disk are checked (length,
-// order, inside a group's data: geometry_is_data_range) and give -ERROR_CORRUPT_INODE, logged, if
-// wrong.
+// so nobody writes there (docs/internals/clones.md). Behind the largest file there is room for what
+// the inode owns besides (FORMAT_FILE_SPARE_BLOCK, FORMAT_FILE_PAST_BLOCK): only calls that are
+// given such places see it, and it does not count in the inode's blocks. Values from disk are
+// checked (length, order, inside a group's data: geometry_is_data_range) and give
+// -ERROR_CORRUPT_INODE, logged, if wrong.
 //
 // The caller holds LOCK_INODE (EXCLUSIVE to change) and for changes has drained the file's passes
 // where rule 3 says so. Changes take `inode->space` for tree nodes; data blocks that come free are

@@ -47,7 +47,7 @@ struct volume_options {
     uint64_t cache_bytes;   // of metadata kept in memory; 0: CACHE_BYTES_DEFAULT
     uint32_t shown_extents; // of a file that lanes are shown at once; 0: OPEN_INODE_SHOWN_EXTENTS
     bool keep_pages;        // the kernel may keep data, and
-    bool keep_names;        // the kernel may keep names and attributes (docs/caching.md)
+    bool keep_names;        // the kernel may keep names and attributes (docs/internals/caching.md)
 };
 
 // Where the data of the LUN that leaves stands, and where it is copied to. In struct volume; all 0:

@@ -4,8 +4,8 @@
 //   0 ─ low ─► 3 GiB        hole: devices, APICs        4 GiB ─ high ─►
 //
 // It is one memfd: a vhost-user back end maps the same pages. It is never a mapping of a file on
-// lunfs, whose daemon would have to serve faults of its own lanes (docs/protocols.md, rule 22).
-// Memory that is private, or not all there yet, no other process may map: bounce.h.
+// lunfs, whose daemon would have to serve faults of its own lanes (docs/internals/safety-rules.md,
+// rule 22). Memory that is private, or not all there yet, no other process may map: bounce.h.
 #pragma once
 
 #include <stdbool.h>

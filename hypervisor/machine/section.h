@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A machine's state is a stream of sections: in a file, between hosts, and between the machine's
-// process and whoever moves it (docs/moving.md has their names and order).
+// process and whoever moves it (docs/internals/live-migration.md has their names and order).
 //
 //   │ name, 16 │ version │ length │ checksum of the bytes │ of the 28 before │ bytes ...
 //

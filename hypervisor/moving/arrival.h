@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The other side of a move (docs/moving.md): from another node, or from a saved machine's file. All
-// that can be refused is refused before the source gives its disks up.
+// The other side of a move (docs/internals/live-migration.md): from another node, or from a saved
+// machine's file. All that can be refused is refused before the source gives its disks up.
 //
 //   arrival_accept or _open ─► a keeper begins ─► arrival_receive ─► the disks ─► arrival_end
 #pragma once

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The source's side of a move, to another node or into a file (docs/moving.md). It runs in a
-// process of its own, the mover, which may be killed at any moment: what its keeper has to know
-// then stands in memory that they share, before it is done.
+// The source's side of a move, to another node or into a file (docs/internals/live-migration.md).
+// It runs in a process of its own, the mover, which may be killed at any moment: what its keeper
+// has to know then stands in memory that they share, before it is done.
 #pragma once
 
 #include <stdatomic.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes a disk of another hypervisor one self-contained file in a VM's directory, with mode 0600.
-// docs/vhd.md has the rules: what decides the format, what is refused, and which other files an
-// image may name.
+// docs/internals/vhd.md has the rules: what decides the format, what is refused, and which other
+// files an image may name.
 #pragma once
 
 #include <limits.h>

@@ -4,7 +4,7 @@
 //   DIRECTORY/vm.json    what it is; replaced as a whole
 //             running    whoever runs or changes it holds a lock on this file, which goes with him,
 //                        and has written there which node that is, and in which group it is reached
-//             state      of a machine that is saved (docs/moving.md)
+//             state      of a machine that is saved (docs/internals/live-migration.md)
 //             serials.json   the serial numbers of its disks (disk_serials.h)
 //             kernel, initrd, disk0.raw ...
 //

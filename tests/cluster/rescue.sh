@@ -108,7 +108,7 @@ files_are_back() {
     is_spotless
     lunfs_mount n1 local
     inventory > "$RUN_DIR/inventory-now"
-    node_exec n1 cp -r "$REPOSITORY/docs/man" "$MOUNT/written-afterwards"
+    node_exec n1 cp -r "$REPOSITORY/docs/reference/man" "$MOUNT/written-afterwards"
     lunfs_umount n1
     diff "$RUN_DIR/inventory" "$RUN_DIR/inventory-now" || fail "the files differ"
     is_spotless

@@ -2,7 +2,7 @@
 // Fuzzing of what reads bytes that others wrote. Each target is one file which defines fuzz_target;
 // it is linked twice: with libFuzzer, which looks for new inputs (fuzz_libfuzzer.c), and with a
 // replayer (fuzz_replay.c), which gives it the inputs of tests/fuzz/corpus and demands that they
-// reach all that the target names. docs/testing.md has the commands.
+// reach all that the target names. docs/internals/testing.md has the commands.
 //
 // An input is a script for the target: it says what to build and what to spoil, and the target puts
 // checksums right where the script wants it, or nothing behind the checksum would ever be reached.

@@ -174,7 +174,7 @@ machines_define() {
 # --- power ---------------------------------------------------------------------------------------------
 
 # _vm_boot VM MIB INIT QEMU_OPTION...
-# One CPU and a byte to the second serial port twice a second: see docs/testing.md, "One emulated processor".
+# One CPU and a byte to the second serial port twice a second: see docs/internals/testing.md, "One emulated processor".
 _vm_boot() {
     local vm=$1 folder=$RUN_DIR/$1 options=("${@:4}") tap index=0
     while read -r _ tap _; do

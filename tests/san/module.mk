@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The SAN harness: docs/testing.md, "The SAN harness".
+# The SAN harness: docs/internals/testing.md, "The SAN harness".
 
 TEST_PROGRAMS += tests/records
 tests/records_SOURCES := tests/san/records.c

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The quotas of owners (docs/quotas.md). Buckets and ledgers are read when groups were, because the
-// buckets' trees use space; inodes add what they have in pass 3; at the end, when all else is
-// known, it is compared:
+// The quotas of owners (docs/admin/quotas.md). Buckets and ledgers are read when groups were,
+// because the buckets' trees use space; inodes add what they have in pass 3; at the end, when all
+// else is known, it is compared:
 //
 //   used of the record + spent of all ledgers = what the inodes have
 //   lent of the record = the shares of all ledgers        holders of the record = whose they are

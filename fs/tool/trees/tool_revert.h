@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunfs snapshot revert (docs/clones.md).
+// lunfs snapshot revert (docs/internals/clones.md).
 //
 //   stage    .snapshots/.revert.partial/ gets clones of the snapshot's files
 //   check    each can take the place of the file with its name; else nothing has changed

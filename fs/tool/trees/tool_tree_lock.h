@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The locks that order clones and snapshots on all nodes (docs/clones.md). A lock on a directory
-// holds on one node only, so these are fcntl locks on empty files. They end with the process.
+// The locks that order clones and snapshots on all nodes (docs/internals/clones.md). A lock on a
+// directory holds on one node only, so these are fcntl locks on empty files. They end with the
+// process.
 //
 //   DIRECTORY/.snapshots/.lock   exclusive: create, revert or delete a snapshot of DIRECTORY
 //                                shared: work on a tree above or below DIRECTORY, or clone it

@@ -2,10 +2,11 @@
 // Three nodes that lend to their kernels: the production lock table over real lock cores, and a
 // model of what a kernel keeps. One seed is one history.
 //
-// The model has what docs/caching.md says of the kernel and no more: attributes and names that were
-// lent are used without a question; an answer is dated by its question (attribute versions, epochs)
-// and may arrive long after the recall that it crossed; dropping what is kept of an inode may have
-// to wait for that inode's reads, which need the right. Pages are in loan_pages.c. Checked:
+// The model has what docs/internals/caching.md says of the kernel and no more: attributes and names
+// that were lent are used without a question; an answer is dated by its question (attribute
+// versions, epochs) and may arrive long after the recall that it crossed; dropping what is kept of
+// an inode may have to wait for that inode's reads, which need the right. Pages are in
+// loan_pages.c. Checked:
 //
 //   no process is told less than what was complete when it asked, by whichever node
 //   no page is older than what was complete when it was read or changed, no older one is written

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// A block goes bad while the volume is in use (docs/protocols.md, I7): on a copy of the disk after
-// a power cut two nodes mount, one byte of a block is changed behind their backs, and both go on to
-// work. What needs the block fails with a check's error; all else is answered; both nodes come to
-// know, the superblock says so, and nobody's mount ends.
+// A block goes bad while the volume is in use (docs/internals/safety-rules.md, I7): on a copy of
+// the disk after a power cut two nodes mount, one byte of a block is changed behind their backs,
+// and both go on to work. What needs the block fails with a check's error; all else is answered;
+// both nodes come to know, the superblock says so, and nobody's mount ends.
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// View changes, one timeline of docs/protocols.md a test.
+// View changes, one timeline of docs/internals/safety-rules.md a test.
 #include "tests/unit/dlm/test_dlm_cluster.h"
 
 #include <errno.h>

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Golden traces: the protocols that people must understand, as logs of what each core hears (<-)
-// and tells its owner (->). They stand in tests/sim/lock/golden, and docs/lock-traces.md shows and
-// explains them: both must be what the cores say today. UPDATE_GOLDEN=1 writes the former anew.
+// and tells its owner (->). They stand in tests/sim/lock/golden, and docs/internals/lock-traces.md
+// shows and explains them: both must be what the cores say today. UPDATE_GOLDEN=1 writes the former
+// anew.
 #include "tests/unit/dlm/test_dlm_cluster.h"
 
 #include <stdio.h>
@@ -146,7 +147,7 @@ static void indent(const char *trace, struct text *block)
 
 static void compare(const char *story, const struct text *trace)
 {
-    static const char page[] = "docs/lock-traces.md";
+    static const char page[] = "docs/internals/lock-traces.md";
     char path[100], golden[TRACE_BYTES];
     snprintf(path, sizeof(path), "tests/sim/lock/golden/lock_%s.txt", story);
     assert_false(trace->truncated);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// docs/on-disk-format.md shows every field of every structure where it stands. Run from the
-// repository's root, or with REPOSITORY set to it.
+// docs/reference/on-disk-format.md shows every field of every structure where it stands. Run from
+// the repository's root, or with REPOSITORY set to it.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,7 +18,7 @@ static char *read_page(void)
 {
     const char *repository = getenv("REPOSITORY");
     TEXT(path, 1024);
-    text_add(&path, "%s/docs/on-disk-format.md", repository != NULL ? repository : ".");
+    text_add(&path, "%s/docs/reference/on-disk-format.md", repository != NULL ? repository : ".");
     FILE *file = fopen(path.bytes, "r");
     if (file == NULL)
         fail_msg("%s cannot be read", path.bytes);

@@ -123,13 +123,14 @@ _port_add() {
 
 _corosync_configure() {
     local cluster=$1 node count=0
+    local totem=("transport: knet" "crypto_cipher: aes256" "crypto_hash: sha256")
+    [ "${COROSYNC_STYLE:-}" != proxmox ] ||
+        totem=("secauth: on" "ip_version: ipv4-6" "link_mode: passive" "config_version: 2" "token_coefficient: 125")
     cat << END
 totem {
     version: 2
     cluster_name: $cluster
-    transport: knet
-    crypto_cipher: aes256
-    crypto_hash: sha256
+$(printf '    %s\n' "${totem[@]}")
     token: $COROSYNC_TOKEN_MS
 }
 nodelist {

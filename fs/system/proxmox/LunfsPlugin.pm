@@ -1,0 +1,421 @@
+# SPDX-License-Identifier: Apache-2.0
+# The Proxmox VE storage type `lunfs`: a directory on a mounted lunfs volume, shared by all nodes.
+#
+# It is Proxmox's directory storage, plus snapshots, rollback and linked clones of raw disks, which
+# are lunfs clones. Other formats and content types are left to the base class.
+#
+#     images/100/vm-100-disk-0.raw                      a disk
+#     images/100/vm-100-disk-0.raw.snapshots/NAME.raw   its snapshots; Proxmox does not list them
+#
+# Activating a disk takes no lock, because both hosts have it open during a live migration.
+# Proxmox's daemons run with taint checks, and the order of arguments differs between methods.
+package PVE::Storage::Custom::LunfsPlugin;    ## no critic (RequireFilenameMatchesPackage)
+
+use strict;
+use warnings;
+
+use Cwd qw(abs_path);
+use Errno qw(EACCES EAGAIN ENOENT);
+use Fcntl qw(F_WRLCK O_DIRECTORY O_RDONLY O_RDWR SEEK_SET);
+use File::Basename qw(dirname);
+use IO::Handle;
+use JSON::PP qw(decode_json);
+use List::Util qw(min);
+use Time::HiRes ();
+
+use PVE::Tools ();
+
+use parent qw(PVE::Storage::DirPlugin);
+
+my $API_VERSION_MAX = 15;
+my $F_OFD_SETLK     = 37;
+my $CLOSE_WAIT_S    = 10;
+
+# The places in the result of parse_volname.
+my $VOLUME_TYPE    = 0;
+my $VOLUME_IS_BASE = 5;
+my $VOLUME_FORMAT  = 6;
+
+# Where each feature of a raw disk applies: the disk itself, a template's disk, a snapshot.
+my %RAW_FEATURES = (
+    snapshot   => { current => 1, snap => 1 },
+    clone      => { base    => 1, snap => 1 },
+    template   => { current => 1 },
+    copy       => { current => 1, base => 1, snap => 1 },
+    sparseinit => { current => 1, base => 1 },
+    rename     => { current => 1 },
+);
+
+# --- the host ------------------------------------------------------------------------------------
+
+sub _run_lunfs {
+    my @arguments = @_;
+    my ($output, @errors) = ('');
+    my $is_done = eval {
+        PVE::Tools::run_command(
+            ['lunfs', @arguments],
+            outfunc => sub { $output .= "$_[0]\n" },
+            errfunc => sub { push @errors, $_[0] },
+        );
+        1;
+    };
+    return $output if $is_done;
+    my $cause = @errors ? join('; ', @errors) : $@;
+    chomp $cause;
+    die "$cause\n";
+}
+
+# Reads only the mount table: any access to a suspended volume would block.
+sub _filesystem_type {
+    my ($path) = @_;
+    open(my $table, '<', '/proc/self/mounts') or die "cannot read the mount table: $!\n";
+    my @lines = <$table>;
+    close $table;
+    my ($longest, $found) = (-1, '');
+    for my $line (@lines) {
+        my (undef, $point, $type) = split / /, $line;
+        $point =~ s/\\([0-7]{3})/chr oct $1/ge;
+        $point =~ s{/\z}{};
+        next if index("$path/", "$point/") != 0 || length $point < $longest;
+        ($longest, $found) = (length $point, $type);
+    }
+    return $found;
+}
+
+sub _is_on_lunfs {
+    my ($path) = @_;
+    $path =~ s{/+}{/}g;
+    return 1 if $path !~ m{/\.\.?(?:/|\z)} && _filesystem_type($path) eq 'fuse.lunfs';
+    $path = dirname($path) while !-e $path && $path ne dirname($path);
+    return _filesystem_type(abs_path($path) // '/') eq 'fuse.lunfs';
+}
+
+sub _sync_directory {
+    my ($path) = @_;
+    sysopen(my $directory, $path, O_RDONLY | O_DIRECTORY) or die "cannot open '$path': $!\n";
+    $directory->sync or die "cannot write '$path' to the LUN: $!\n";
+    close $directory;
+    return;
+}
+
+sub _make_directory {
+    my ($path) = @_;
+    return if -d $path;
+    _make_directory(dirname($path));
+    mkdir $path or -d $path or die "cannot create '$path': $!\n";
+    return;
+}
+
+# The names in a directory, untainted; none if it does not exist.
+sub _list_directory {
+    my ($path) = @_;
+    if (opendir(my $directory, $path)) {
+        return map { /\A(?!\.\.?\z)(.+)\z/s } readdir $directory;
+    }
+    die "cannot read '$path': $!\n" if $! != ENOENT;
+    return;
+}
+
+sub _remove_file {
+    my ($path) = @_;
+    unlink $path or $! == ENOENT or die "cannot remove '$path': $!\n";
+    return;
+}
+
+sub _rename {
+    my ($old, $new) = @_;
+    rename $old, $new or die "cannot rename '$old' to '$new': $!\n";
+    _sync_directory(dirname($new));
+    return;
+}
+
+# The clone appears under its name complete or not at all, and never replaces a file.
+sub _clone {
+    my ($source, $target, $is_writable) = @_;
+    _make_directory(dirname($target));
+    if (!eval { _run_lunfs('clone', '--', $source, $target); 1 }) {
+        chomp(my $cause = $@);
+        rmdir dirname($target);
+        die "$cause\n";
+    }
+    my $mode = (stat $target)[2] // die "cannot read the mode of '$target': $!\n";
+    $mode = $is_writable ? $mode | oct 200 : $mode & ~oct 222;
+    chmod $mode & oct(7777), $target or die "cannot set the mode of '$target': $!\n";
+
+    # A snapshot's modification time is the time when it was taken.
+    utime undef, undef, $target or die "cannot set the time of '$target': $!\n";
+    return;
+}
+
+# Returns a handle whose lock conflicts with QEMU's image lock on every node. The lock of a QEMU
+# that has just exited is released a moment later, so this waits.
+sub _lock_unused {
+    my ($path) = @_;
+    sysopen(my $file, $path, O_RDWR) or die "cannot open '$path': $!\n";
+    my $whole_file = pack 's s x4 q q i x4', F_WRLCK, SEEK_SET, 0, 0, 0;
+    my $deadline   = Time::HiRes::time() + $CLOSE_WAIT_S;
+    while (!fcntl($file, $F_OFD_SETLK, $whole_file)) {
+        die "cannot lock '$path': $!\n" if $! != EAGAIN && $! != EACCES;
+        die "cannot roll back '$path': the disk is in use; stop the VM first\n"
+            if Time::HiRes::time() > $deadline;
+        Time::HiRes::sleep(0.1);
+    }
+    return $file;
+}
+
+# --- names ---------------------------------------------------------------------------------------
+
+sub _is_raw_disk {
+    my ($class, $volname) = @_;
+    my @volume = $class->parse_volname($volname);
+    return $volume[$VOLUME_TYPE] eq 'images' && $volume[$VOLUME_FORMAT] eq 'raw';
+}
+
+sub _snapshot_directory {
+    my ($class, $scfg, $volname) = @_;
+    return $class->filesystem_path($scfg, $volname) . '.snapshots';
+}
+
+sub _snapshot_path {
+    my ($class, $scfg, $volname, $snap) = @_;
+    $snap //= '';
+    my ($name) = $snap =~ /\A(\w[\w.-]{0,199})\z/a
+        or die "invalid snapshot name '$snap': use up to 200 letters, digits, '_', '.' and '-'\n";
+    return $class->_snapshot_directory($scfg, $volname) . "/$name.raw";
+}
+
+sub _existing_snapshot {
+    my ($class, $scfg, $volname, $snap) = @_;
+    my $path = $class->_snapshot_path($scfg, $volname, $snap);
+    die "snapshot '$snap' of '$volname' does not exist\n" if !-f $path;
+    return $path;
+}
+
+sub _new_snapshot {
+    my ($class, $scfg, $volname, $snap) = @_;
+    my $path = $class->_snapshot_path($scfg, $volname, $snap);
+    die "snapshot '$snap' of '$volname' already exists\n" if -e $path;
+    return $path;
+}
+
+sub filesystem_path {
+    my ($class, $scfg, $volname, $snap) = @_;
+    return $class->SUPER::filesystem_path($scfg, $volname) if !length($snap // '');
+    return $class->SUPER::filesystem_path($scfg, $volname, $snap)
+        if !$class->_is_raw_disk($volname);
+    my (undef, @owner_and_type) = $class->SUPER::filesystem_path($scfg, $volname);
+    my $path = $class->_snapshot_path($scfg, $volname, $snap);
+    return wantarray ? ($path, @owner_and_type) : $path;
+}
+
+# --- the storage ---------------------------------------------------------------------------------
+
+# Proxmox refuses a version above its own, and warns about one below it.
+sub api {
+    my $host_version = PVE::Storage->can('APIVER');
+    return min($API_VERSION_MAX, $host_version ? $host_version->() : ());
+}
+
+sub type { return 'lunfs' }
+
+sub plugindata {
+    my @contents = qw(images rootdir vztmpl iso backup snippets import none);
+    return {
+        content => [{ map { $_ => 1 } @contents }, { images => 1, rootdir => 1 }],
+        format  => [{ raw => 1, qcow2 => 1, vmdk => 1 }, 'raw'],
+        'sensitive-properties' => {},
+    };
+}
+
+# Each property may be declared by one storage type only, and the directory type has them all.
+sub properties { return {} }
+
+sub options {
+    my ($class) = @_;
+    my %options = %{ $class->SUPER::options() };
+    delete $options{'snapshot-as-volume-chain'};
+    return \%options;
+}
+
+sub check_config {
+    my ($class, $storeid, $config, $is_whole, @rest) = @_;
+    my $checked = $class->SUPER::check_config($storeid, $config, $is_whole, @rest);
+    $checked->{shared} //= 1 if $is_whole;
+    return $checked;
+}
+
+# Without the check, disks would be created on the root file system below the empty mount point.
+sub activate_storage {
+    my ($class, $storeid, $scfg, @rest) = @_;
+    die "unable to activate storage '$storeid': '$scfg->{path}' is not on a mounted lunfs volume; "
+        . "mount the volume on this node, or run `lunfs doctor`\n"
+        if !_is_on_lunfs($scfg->{path});
+    return $class->SUPER::activate_storage($storeid, $scfg, @rest);
+}
+
+sub status {
+    my ($class, $storeid, $scfg, @rest) = @_;
+    return if !_is_on_lunfs($scfg->{path});
+    return $class->SUPER::status($storeid, $scfg, @rest);
+}
+
+sub get_identity {
+    my ($class, $scfg) = @_;
+    my $uuid = decode_json(_run_lunfs('info', '--json', '--', $scfg->{path}))->{uuid} // '';
+    my ($identity) = $uuid =~ /\A([0-9a-f-]{36})\z/
+        or die "`lunfs info` reports no UUID for '$scfg->{path}'\n";
+    return $identity;
+}
+
+# --- disks ---------------------------------------------------------------------------------------
+
+sub volume_has_feature {
+    my ($class, @arguments) = @_;
+    my (undef, $feature, undef, $volname, $snap) = @arguments;
+    return $class->SUPER::volume_has_feature(@arguments) if !$class->_is_raw_disk($volname);
+    my $is_base = ($class->parse_volname($volname))[$VOLUME_IS_BASE];
+    my $places  = $RAW_FEATURES{$feature} // {};
+    return $places->{ $snap ? 'snap' : $is_base ? 'base' : 'current' };
+}
+
+# The new disk does not depend on its source, so its name does not mention it.
+sub clone_image {
+    my ($class, @arguments) = @_;
+    my ($scfg, $storeid, $volname, $vmid, $snap) = @arguments;
+    return $class->SUPER::clone_image(@arguments) if !$class->_is_raw_disk($volname);
+    die "cannot make a linked clone of '$volname': it is not a template; clone a snapshot of it\n"
+        if !$snap && !($class->parse_volname($volname))[$VOLUME_IS_BASE];
+    my $source =
+          $snap
+        ? $class->_existing_snapshot($scfg, $volname, $snap)
+        : $class->filesystem_path($scfg, $volname);
+    my $clone = "$vmid/" . $class->find_free_diskname($storeid, $scfg, $vmid, 'raw', 1);
+    _clone($source, scalar $class->filesystem_path($scfg, $clone), 1);
+    return $clone;
+}
+
+# Snapshots go first: after an interruption the disk is still listed and can be removed again.
+sub free_image {
+    my ($class, @arguments) = @_;
+    my (undef, $scfg, $volname) = @arguments;
+    if ($class->_is_raw_disk($volname)) {
+        my $directory = $class->_snapshot_directory($scfg, $volname);
+        _remove_file("$directory/$_") for _list_directory($directory);
+        rmdir $directory or $! == ENOENT or die "cannot remove '$directory': $!\n";
+    }
+    return $class->SUPER::free_image(@arguments);
+}
+
+sub _move_snapshots {
+    my ($class, $scfg, $old_volname, $new_volname) = @_;
+    my $old = $class->_snapshot_directory($scfg, $old_volname);
+    _rename($old, $class->_snapshot_directory($scfg, $new_volname)) if -d $old;
+    return;
+}
+
+sub rename_volume {
+    my ($class, @arguments) = @_;
+    my ($scfg, undef, $volname) = @arguments;
+    my $volid = $class->SUPER::rename_volume(@arguments);
+    $class->_move_snapshots($scfg, $volname, $volid =~ s/\A[^:]+://r);
+    return $volid;
+}
+
+sub create_base {
+    my ($class, @arguments) = @_;
+    my (undef, $scfg, $volname) = @arguments;
+    my $base = $class->SUPER::create_base(@arguments);
+    $class->_move_snapshots($scfg, $volname, $base);
+    return $base;
+}
+
+sub volume_resize {
+    my ($class, @arguments) = @_;
+    my (undef, undef, $volname, undef, undef, $snap) = @arguments;
+    die "cannot resize snapshot '$snap' of '$volname': snapshots are read-only\n" if $snap;
+    return $class->SUPER::volume_resize(@arguments);
+}
+
+# --- snapshots -----------------------------------------------------------------------------------
+
+sub volume_qemu_snapshot_method {
+    my ($class, undef, undef, $volname) = @_;
+    return ($class->parse_volname($volname))[$VOLUME_FORMAT] eq 'qcow2' ? 'qemu' : 'storage';
+}
+
+# A container's file system is mounted on the host, and has unwritten data in the page cache.
+sub volume_snapshot_needs_fsfreeze { return 1 }
+
+sub volume_snapshot {
+    my ($class, @arguments) = @_;
+    my ($scfg, undef, $volname, $snap) = @arguments;
+    return $class->SUPER::volume_snapshot(@arguments) if !$class->_is_raw_disk($volname);
+    my $path = $class->_new_snapshot($scfg, $volname, $snap);
+    _clone(scalar $class->filesystem_path($scfg, $volname), $path, 0);
+    return;
+}
+
+# Any snapshot will do: none depends on another.
+sub volume_rollback_is_possible {
+    my ($class, @arguments) = @_;
+    my ($scfg, undef, $volname, $snap) = @arguments;
+    return $class->SUPER::volume_rollback_is_possible(@arguments)
+        if !$class->_is_raw_disk($volname);
+    $class->_existing_snapshot($scfg, $volname, $snap);
+    return 1;
+}
+
+# One rename replaces the disk, so an interruption leaves the old content or the new.
+sub volume_snapshot_rollback {
+    my ($class, @arguments) = @_;
+    my ($scfg, undef, $volname, $snap) = @arguments;
+    return $class->SUPER::volume_snapshot_rollback(@arguments) if !$class->_is_raw_disk($volname);
+    my $snapshot = $class->_existing_snapshot($scfg, $volname, $snap);
+    my $disk     = $class->filesystem_path($scfg, $volname);
+    my $staged   = dirname($snapshot) . '/rollback.partial';
+    my $lock     = -e $disk ? _lock_unused($disk) : undef;
+    _remove_file($staged);
+    _clone($snapshot, $staged, 1);
+    _rename($staged, $disk);
+    close $lock if $lock;
+    return;
+}
+
+# A missing snapshot is not an error, so that Proxmox can repeat an interrupted deletion.
+sub volume_snapshot_delete {
+    my ($class, @arguments) = @_;
+    my ($scfg, undef, $volname, $snap) = @arguments;
+    return $class->SUPER::volume_snapshot_delete(@arguments) if !$class->_is_raw_disk($volname);
+    my $path = $class->_snapshot_path($scfg, $volname, $snap);
+    _remove_file($path);
+    _remove_file(dirname($path) . '/rollback.partial');
+    rmdir dirname($path);
+    return;
+}
+
+sub rename_snapshot {
+    my ($class, $scfg, undef, $volname, @names) = @_;
+    die "cannot rename a snapshot of '$volname': it is not a raw disk\n"
+        if !$class->_is_raw_disk($volname);
+    my $old = $class->_existing_snapshot($scfg, $volname, $names[0]);
+    _rename($old, $class->_new_snapshot($scfg, $volname, $names[1]));
+    return;
+}
+
+sub volume_snapshot_info {
+    my ($class, @arguments) = @_;
+    my ($scfg, undef, $volname) = @arguments;
+    return $class->SUPER::volume_snapshot_info(@arguments) if !$class->_is_raw_disk($volname);
+    my $directory = $class->_snapshot_directory($scfg, $volname);
+    my (%info, %taken);
+    for my $name (map { /\A(.+)\.raw\z/s } _list_directory($directory)) {
+        my ($inode, $size, $time) = (Time::HiRes::stat("$directory/$name.raw"))[1, 7, 9] or next;
+        $info{$name}  = { id => "$inode-$time", timestamp => int $time, 'virtual-size' => $size };
+        $taken{$name} = $time;
+    }
+    my $order = 0;
+    $info{$_}{order} = $order++ for sort { $taken{$a} <=> $taken{$b} } keys %info;
+    return \%info;
+}
+
+1;

@@ -127,6 +127,7 @@ static int export_free(struct export *export)
     for (unsigned i = 0; i < export->options.queues; i++) {
         if (export->queues[i] != NULL)
             export_queue_free(export->queues[i]);
+        export->queues[i] = NULL; // exports_visit_waits can run while the close below waits
     }
     int result = export_close(export);
     LIST_REMOVE(export, link);

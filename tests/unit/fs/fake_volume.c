@@ -355,7 +355,9 @@ int operation_open(struct volume *volume, uint64_t inode, int flags, struct open
 
 int operation_release(struct volume *volume, struct open_file *file)
 {
-    (void)volume;
+    const struct fake_volume *fake = (const struct fake_volume *)volume;
+    if (fake->on_release != NULL)
+        fake->on_release();
     file_of(file)->handles--;
     drop_if_unused(file_of(file));
     free(file);

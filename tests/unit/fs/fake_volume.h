@@ -47,8 +47,9 @@ struct fake_volume {
     bool has_unlinked;                   // ... until what was unlinked is reclaimed
     unsigned reclaims;
     const atomic_bool *has_no_space; // writing and allocating answer -ENOSPC; NULL: there is some
-    bool lends;                      // whatever it is asked for
-    uint64_t lent_node;              // the last one
+    void (*on_release)(void); // what else the daemon does while a release waits for its commit
+    bool lends;               // whatever it is asked for
+    uint64_t lent_node;       // the last one
     unsigned loans;
     void (*lost)(void *context, uint64_t inode); // of inode_table_watch_losses
     void *lost_context;

@@ -185,6 +185,7 @@ static void run(void (*client)(void))
     world.exports =
         exports_new(&(struct exports_config){.volume = &world.fake.volume, .luns = &world.luns});
     world.timer.fire = on_timer;
+    world.fake.on_release = note_waits; // an export that is being closed is still listed
     coroutine_start(world.environment->scheduler, "begin", begin, &go[1]);
     environment_event_run(world.environment);
     assert_true(WIFEXITED(world.client_status));

@@ -6,7 +6,7 @@
 
 void check_failed(const char *condition, const char *file, int line, const char *function)
 {
-    fprintf(stderr, "lunfs: broken invariant: %s, %s:%d in %s()\n", condition, file, line,
-            function);
+    fprintf(stderr, "lunfs: internal error: assertion failed: %s, %s:%d in %s()\n", condition, file,
+            line, function);
     abort();
 }

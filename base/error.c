@@ -37,8 +37,8 @@ const char *error_text(int result)
 {
     const struct error_row *row = row_of(result);
     if (result == -EBADE)
-        return "the LUN is reserved by other hosts, which use it or were cut off: unmount it "
-               "there, or see lunfs unreserve";
+        return "the LUN is reserved by other hosts (reservation conflict): unmount the volume "
+               "there, or run lunfs unreserve if no host has it mounted";
     return row ? row->sentence : strerror(-result);
 }
 

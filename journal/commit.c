@@ -187,7 +187,7 @@ static int commit_and_flush(struct journal *journal, uint64_t ticket)
         return result;
     result = journal_barrier_reach(&journal->barrier, flush);
     if (result < 0)
-        journal_fail(journal, result, "the barrier of a sync");
+        journal_fail(journal, result, "a sync barrier");
     return journal->is_failed ? -ERROR_JOURNAL_FAILED : 0;
 }
 

@@ -153,8 +153,8 @@ static int expect_end(struct log_reader *reader, const struct found_record *foun
     if (result <= 0)
         return result;
     log_error(reader->config->log, ERROR_JOURNAL_RECORD,
-              "journal %u: record %" PRIu64 " at block %" PRIu64 " is damaged, but record %" PRIu64
-              " behind it is valid",
+              "journal %u: record %" PRIu64 " at block %" PRIu64
+              " is damaged, but the later record %" PRIu64 " is valid",
               reader->config->slot, found->head.sequence,
               journal_ring_block(&reader->ring, found->head.position), next.head.sequence);
     return -ERROR_JOURNAL_RECORD;
@@ -167,7 +167,7 @@ static int refuse_address(const struct log_reader *reader, const struct found_re
 {
     log_error(reader->config->log, ERROR_JOURNAL_RECORD,
               "journal %u: record %" PRIu64 " at block %" PRIu64 " has an image of block %" PRIu64
-              ", which is outside of the volume",
+              ", which is outside the volume",
               reader->config->slot, found->head.sequence,
               journal_ring_block(&reader->ring, found->head.position), address);
     return -ERROR_JOURNAL_RECORD;

@@ -174,6 +174,6 @@ int journal_write_back_run(struct journal *journal, struct journal_write_back *w
         result = journal_barrier_flush(&journal->barrier);
     settle(journal, write_back, result == 0 && !journal->is_failed);
     if (result < 0)
-        journal_fail(journal, result, "a block in place");
+        journal_fail(journal, result, "a block to its final location");
     return journal->is_failed ? -ERROR_JOURNAL_FAILED : 0;
 }

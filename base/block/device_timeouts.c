@@ -84,7 +84,7 @@ static void say(struct walk *walk, const char *what, long seconds)
 {
     const char *comma = walk->layers->length > 0 ? ", " : "";
     if (seconds < 0)
-        text_add(walk->layers, "%s%s for ever", comma, what);
+        text_add(walk->layers, "%s%s unlimited", comma, what);
     else
         text_add(walk->layers, "%s%s %ld s", comma, what, seconds);
 }
@@ -122,7 +122,7 @@ static long retried(struct walk *walk, long retries, long seconds)
 {
     if (retries < 0)
         return seconds + layer(walk, "retries", FOR_EVER);
-    text_add(walk->layers, ", %ld tries", retries + 1);
+    text_add(walk->layers, ", %ld attempts", retries + 1);
     return (retries + 1) * seconds;
 }
 

@@ -35,9 +35,9 @@ static size_t read_key_file(const char *path, uint8_t *key, struct text *why)
     if (length > 0)
         return (size_t)length;
     text_add(why,
-             "corosync's key %s cannot be read: %s (run corosync-keygen and copy the key to all "
+             "cannot read corosync's key %s: %s (run corosync-keygen and copy the key to all "
              "hosts; it is needed even if corosync does not encrypt)",
-             path, length < 0 ? strerror(errno) : "it is empty");
+             path, length < 0 ? strerror(errno) : "the file is empty");
     return 0;
 }
 

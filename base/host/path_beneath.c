@@ -256,7 +256,7 @@ const char *path_beneath_error_text(int error)
 {
     switch (-error) {
     case EXDEV:
-        return "the path leaves its directory";
+        return "the path leads outside its directory";
     case ELOOP:
         return "the path contains a symbolic link";
     case ENXIO:
@@ -264,7 +264,7 @@ const char *path_beneath_error_text(int error)
     case EMLINK:
         return "it is a hard link to a file that the directory's owner may not access";
     case ENOLINK:
-        return "a user's symbolic link leads to something that this user may not access";
+        return "a user's symbolic link points to a file that this user may not access";
     default:
         return strerror(-error);
     }

@@ -71,8 +71,8 @@ static bool find_ring(struct virtio_ring *ring)
     ring->available = guest_memory_at_user(memory, place->available, available_bytes(place->size));
     ring->used = guest_memory_at_user(memory, place->used, used_bytes(place->size));
     if (ring->descriptors == NULL || ring->available == NULL || ring->used == NULL)
-        return breaks(ring, "a ring lies outside of the guest's memory");
-    return is_aligned(ring) || breaks(ring, "a ring is not aligned");
+        return breaks(ring, "a virtqueue is outside guest memory");
+    return is_aligned(ring) || breaks(ring, "a virtqueue is not aligned");
 }
 
 // --- what a process before us left -------------------------------------------------------------
@@ -116,7 +116,7 @@ static bool resume(struct virtio_ring *ring)
     }
     if (READ_ONCE(inflight->version) != INFLIGHT_VERSION ||
         READ_ONCE(inflight->entry_count) != ring->place.size)
-        return breaks(ring, "the inflight region is not of this ring");
+        return breaks(ring, "the inflight region does not match the virtqueue");
     if (READ_ONCE(inflight->used_index) != ring->next_used)
         finish_last_batch(ring);
     for (uint16_t head = 0; head < ring->place.size; head++) {
@@ -139,7 +139,7 @@ bool virtio_ring_open(struct virtio_ring *ring, const struct guest_memory *memor
     ring->place = *place;
     if (place->size == 0 || place->size > VIRTIO_RING_SIZE_MAX ||
         (place->size & (place->size - 1)) != 0)
-        return breaks(ring, "a ring's size is no power of two up to 1024");
+        return breaks(ring, "the virtqueue size is not a power of two up to 1024");
     if (!find_ring(ring))
         return false;
     ring->next_available = place->next_available;
@@ -166,7 +166,7 @@ static bool add_vectors(struct walk *walk, uint64_t address, uint64_t length, bo
         unsigned at = chain->readable_count + chain->writable_count;
         void *bytes = guest_memory_at(walk->ring->memory, address, &run);
         if (bytes == NULL)
-            return breaks(walk->ring, "a buffer lies outside of the guest's memory");
+            return breaks(walk->ring, "a buffer is outside guest memory");
         if (at == VIRTIO_VECTORS_MAX)
             return breaks(walk->ring, "a request has too many segments");
         run = run < length ? run : length;
@@ -188,9 +188,9 @@ static bool add_segment(struct walk *walk, const struct vring_desc *descriptor)
     if (walk->segment_count++ == VIRTIO_SEGMENTS_MAX)
         return breaks(walk->ring, "a request has too many segments");
     if (descriptor->len == 0)
-        return breaks(walk->ring, "a segment is empty");
+        return breaks(walk->ring, "a descriptor has length zero");
     if (!is_writable && walk->chain->writable_count > 0)
-        return breaks(walk->ring, "a segment to read stands behind one to write to");
+        return breaks(walk->ring, "a readable descriptor follows a writable one");
     return add_vectors(walk, descriptor->addr, descriptor->len, is_writable);
 }
 
@@ -205,15 +205,15 @@ static bool enter_table(struct walk *walk, const struct vring_desc *descriptor)
 {
     uint64_t run;
     if (!walk->ring->place.has_indirect || walk->is_indirect)
-        return breaks(walk->ring, "an indirect table where none may be");
+        return breaks(walk->ring, "an indirect table is nested or was not negotiated");
     if ((descriptor->flags & VRING_DESC_F_NEXT) != 0 || descriptor->len == 0 ||
         descriptor->len % sizeof(struct vring_desc) != 0)
-        return breaks(walk->ring, "an indirect table has no sensible length");
+        return breaks(walk->ring, "an indirect table has an invalid length or flags");
     walk->is_indirect = true;
     walk->table = guest_memory_at(walk->ring->memory, descriptor->addr, &run);
     walk->table_size = descriptor->len / sizeof(struct vring_desc);
     if (walk->table == NULL || run < descriptor->len)
-        return breaks(walk->ring, "an indirect table lies outside of the guest's memory");
+        return breaks(walk->ring, "an indirect table is outside guest memory");
     return is_multiple(walk->table, sizeof(uint64_t)) ||
            breaks(walk->ring, "an indirect table is not aligned");
 }
@@ -222,7 +222,7 @@ static bool walk_chain(struct walk *walk, uint32_t index)
 {
     for (;;) {
         if (index >= walk->table_size)
-            return breaks(walk->ring, "a descriptor's number is too large");
+            return breaks(walk->ring, "a descriptor index is out of range");
         struct vring_desc descriptor = read_descriptor(&walk->table[index]);
         if ((descriptor.flags & VRING_DESC_F_INDIRECT) != 0) {
             if (!enter_table(walk, &descriptor))
@@ -262,10 +262,10 @@ static bool next_head(struct virtio_ring *ring, uint16_t *head)
     if (count == 0)
         return false;
     if (count > ring->place.size)
-        return breaks(ring, "more requests are offered than the ring holds");
+        return breaks(ring, "more requests are available than the virtqueue holds");
     *head = READ_ONCE(ring->available->ring[ring->next_available & mask(ring)]);
     if (*head >= ring->place.size)
-        return breaks(ring, "a head's number is too large");
+        return breaks(ring, "a head index is out of range");
     return true;
 }
 
@@ -291,7 +291,7 @@ bool virtio_ring_take(struct virtio_ring *ring, struct virtio_chain *chain)
     if (ring->problem != NULL || !next_head(ring, &head))
         return false;
     if (ring->is_taken[head])
-        return breaks(ring, "a request is offered that is under way already");
+        return breaks(ring, "a request was submitted again while in flight");
     chain->head = head;
     chain->readable_count = chain->writable_count = 0;
     if (!walk_chain(&walk, head))

@@ -59,8 +59,9 @@ void transport_complain(struct transport *transport, int error, const char *addr
         return;
     }
     int code = error_is_check(error) ? -error : ERROR_PEER_HANDSHAKE;
-    log_error(transport->config.log, code, "%s is cut off: %s (%u others since the last line)",
-              address, reason, transport->complaints_dropped);
+    log_error(transport->config.log, code,
+              "closed the lock connection with %s: %s (similar messages suppressed: %u)", address,
+              reason, transport->complaints_dropped);
     transport->complained_ns = now_ns;
     transport->complaints_dropped = 0;
 }
@@ -198,7 +199,7 @@ static void peer_down(struct transport_peer *peer, const char *reason)
     session_disconnect(peer->session);
     peer->stats.is_up = false;
     peer->stats.since_ns = environment_boot_ns(transport->config.environment);
-    log_notice(transport->config.log, "the lock link to %s (%s) is down: %s", peer->host.name,
+    log_notice(transport->config.log, "the lock connection to %s (%s) is down: %s", peer->host.name,
                peer->stats.address, reason);
     transport->config.link_changed(transport->config.context, peer->node, false,
                                    peer->stats.since_ns);
@@ -220,7 +221,7 @@ static void peer_closed(void *context, int error, const char *reason)
 static void peer_cut(struct transport_peer *peer)
 {
     tls_stream_close(peer->stream);
-    peer_down(peer, "cut off by this node");
+    peer_down(peer, "closed by this node");
 }
 
 static void peer_lost(struct transport_peer *peer, int error)

@@ -41,7 +41,9 @@ static int connect_socket(const struct transport_peer *peer, uint32_t link,
     transport_socket_tune(fd);
     // The peer accepts only addresses from the node list.
     if (from->ss_family == to->ss_family && bind(fd, (const struct sockaddr *)from, bytes) != 0)
-        log_debug(peer->transport->config.log, "the lock link takes any source address");
+        log_debug(
+            peer->transport->config.log,
+            "cannot bind the lock connection to this node's address: using any source address");
     if (connect(fd, (const struct sockaddr *)to, bytes) != 0 && errno != EINPROGRESS) {
         int result = -errno;
         close(fd);

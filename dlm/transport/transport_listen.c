@@ -45,7 +45,7 @@ static void caller_is_late(struct environment_timer *timer)
         (struct transport_caller *)(void *)((char *)timer -
                                             offsetof(struct transport_caller, timer));
     caller->transport->counters.refused_handshake++;
-    caller_refuse(caller, -ERROR_PEER_HANDSHAKE, "it did not finish the handshake in time");
+    caller_refuse(caller, -ERROR_PEER_HANDSHAKE, "the handshake timed out");
 }
 
 static void caller_nothing(void *context)
@@ -70,7 +70,8 @@ static size_t caller_received(void *context, const uint8_t *bytes, size_t length
         return 0;
     }
     if (hello.sender.node_id >= transport->config.hello.sender.node_id) {
-        caller_refuse(caller, -ERROR_MESSAGE_SENDER, "the node with the lower id is to connect");
+        caller_refuse(caller, -ERROR_MESSAGE_SENDER,
+                      "only the node with the lower ID may open the connection");
         return 0;
     }
     struct transport_peer *peer = transport_peer_find(transport, hello.sender);
@@ -148,7 +149,8 @@ static void somebody_knocks(void *argument, unsigned what)
     transport_address_text(&from, address, sizeof(address));
     transport->counters.refused_unknown++;
     transport_complain(transport, -ERROR_PEER_UNKNOWN, address,
-                       is_known ? "too many at once" : error_text(-ERROR_PEER_UNKNOWN));
+                       is_known ? "too many simultaneous connections"
+                                : error_text(-ERROR_PEER_UNKNOWN));
     close(fd);
 }
 

@@ -290,7 +290,7 @@ static void read_some(struct tls_stream *stream)
     for (;;) {
         size_t room = stream->input_capacity - stream->input_length;
         if (room == 0) {
-            fail(stream, -ERROR_MESSAGE_LENGTH, "the peer sent more than one frame may hold");
+            fail(stream, -ERROR_MESSAGE_LENGTH, "the peer sent an oversized frame");
             return;
         }
         ERR_clear_error();
@@ -326,7 +326,7 @@ static void shake_hands(struct tls_stream *stream)
         return;
     }
     if (!SSL_session_reused(stream->ssl)) { // the key was not used
-        fail(stream, -ERROR_PEER_HANDSHAKE, "TLS: the peer does not use the key");
+        fail(stream, -ERROR_PEER_HANDSHAKE, "TLS: the peer does not use the cluster key");
         return;
     }
     stream->is_open = true;

@@ -115,15 +115,17 @@ static void tell(const struct damage *damage, bool was_marked, int result)
         return;
     if (result != 0)
         log_line(volume->log, LOG_LEVEL_WARNING, error_is_check(result) ? -result : 0,
-                 "%s: the superblock: %s", volume->device->name, error_text(result));
+                 "%s: cannot read or update the superblock: %s", volume->device->name,
+                 error_text(result));
     else if (damage->is_marked && !was_marked)
         log_line(volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_NEEDS_FSCK,
-                 "%s: damage was found on this volume, %s: unmount it everywhere when you can and "
+                 "%s: damage was found on this volume %s: unmount it on all hosts when you can and "
                  "run fsck.lunfs",
                  volume->device->name, damage->is_met ? "by this node" : "by another node");
     else if (damage->is_met && !may_write(volume))
         log_line(volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_NEEDS_FSCK,
-                 "%s: this mount is read-only and does not mark the volume: run fsck.lunfs",
+                 "%s: this mount is read-only and cannot mark the volume as damaged: unmount it on "
+                 "all hosts and run fsck.lunfs",
                  volume->device->name);
 }
 
@@ -146,7 +148,7 @@ static void start(struct damage *damage)
     if (damage->is_working || damage->is_stopped || volume_check(damage->volume) != 0)
         return;
     damage->is_working = true;
-    coroutine_start(damage->volume->scheduler, "look at the superblock", work, damage);
+    coroutine_start(damage->volume->scheduler, "superblock check", work, damage);
 }
 
 // --- life --------------------------------------------------------------------------------------

@@ -127,8 +127,8 @@ static void fail(struct lun_copier *copier, int error)
     copier->failed_ns = environment_boot_ns(volume->environment);
     volume->lost_lun_id = volume->lun_count > 0 ? volume->lun_ids[volume->lun_count - 1] : 0;
     log_line(volume->log, LOG_LEVEL_WARNING, error_is_check(error) ? -error : 0,
-             "%s: what is written to a LUN that leaves the volume cannot be copied: %s: the LUN "
-             "stays",
+             "%s: cannot copy new writes from the LUN that is being removed: %s: the LUN stays in "
+             "the volume",
              volume->device->name, error_text(error));
 }
 
@@ -216,9 +216,9 @@ void lun_copier_start(struct lun_copier *copier)
         return;
     copier->is_running = copier->is_watching = true;
     if (!runs)
-        coroutine_start(scheduler, "copy to another LUN", run, copier);
+        coroutine_start(scheduler, "LUN copy", run, copier);
     if (!watches)
-        coroutine_start(scheduler, "watch a LUN that leaves", watch, copier);
+        coroutine_start(scheduler, "LUN removal monitor", watch, copier);
 }
 
 bool lun_copier_has_failed(const struct lun_copier *copier)

@@ -218,7 +218,7 @@ static int write_exchange(struct move *move)
     struct exchange_change change = {.change.run = set_exchanged, .move = move};
     int result = volume_change_frozen(move->volume, &change.change);
     if (result != 0 && result != -ESTALE && result != -ERROR_VOLUME_NEEDS_FSCK)
-        volume_fail(move->volume, result, "exchanging a LUN");
+        volume_fail(move->volume, result, "replacing a LUN");
     return result;
 }
 
@@ -272,9 +272,10 @@ static int run(struct move *move)
             result = exchange(move);
     }
     if (result == -EINTR)
-        text_add(move->why, "nodes came and went all the time");
+        text_add(move->why,
+                 "cluster membership changed during every attempt: try again when it is stable");
     if (result == -ESTALE)
-        text_add(move->why, "somebody has taken it back");
+        text_add(move->why, "the removal was cancelled");
     return result;
 }
 
@@ -331,7 +332,8 @@ static int read_epoch(struct volume *volume, uint32_t *epoch)
     if (volume->luns != NULL ||
         (*epoch == volume->lun_epoch && geometry_used_lun_count(now) <= volume->lun_count))
         return 0;
-    volume_fail(volume, -ERROR_LUN_MISSING, "the volume's LUNs changed just now: mount it again");
+    volume_fail(volume, -ERROR_LUN_MISSING,
+                "the volume's LUNs changed during the mount; mount it again");
     return -ERROR_LUN_MISSING;
 }
 

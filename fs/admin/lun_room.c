@@ -177,9 +177,9 @@ static int check_space(const struct making *making, struct text *why)
     }
     if (summary.available_block_count >= needed)
         return 0;
-    text_add(why, "the other LUNs have no room for what it holds: free ");
+    text_add(why, "the other LUNs do not have enough free space for its data: free ");
     text_add_size(why, (needed - summary.available_block_count) * BLOCK_BYTES);
-    text_add(why, ", add a LUN, or name one that takes its place");
+    text_add(why, ", add a LUN, or specify a replacement LUN");
     return -ENOSPC;
 }
 
@@ -189,7 +189,7 @@ static int check_thawed(const struct volume *volume, struct text *why)
     struct freeze_status frozen;
     freeze_status_get(volume->freeze, &frozen);
     if (frozen.state != FREEZE_NONE)
-        text_add(why, "the volume is frozen: lunfs thaw first");
+        text_add(why, "the volume is frozen: run lunfs thaw first");
     return frozen.state != FREEZE_NONE ? -EBUSY : 0;
 }
 
@@ -199,8 +199,8 @@ static int fill(struct making *making, uint64_t *lun_id, struct text *why)
     making->taken = memory_new(making->taken_max * sizeof(*making->taken));
     int result = take_all(making);
     if (result == -ENOSPC)
-        text_add(why, "the free space is in too many pieces, or was used meanwhile: free more, add "
-                      "a LUN, or name one that takes its place");
+        text_add(why, "the free space is too fragmented or is no longer available: free more "
+                      "space, add a LUN, or specify a replacement LUN");
     if (result == 0)
         result = write_table(making, lun_id);
     if (result == 0 && !SABOTAGE(lun_room_uncommitted))

@@ -185,7 +185,8 @@ static void run(void *argument)
     scrubber->ended_ns = now_ns(scrubber);
     scrubber->is_running = false;
     scrub_status_get(scrubber->scrub, &status);
-    log_notice(scrubber->volume->log, "%s: scrub %s: %llu blocks read, %llu problems, %llu s",
+    log_notice(scrubber->volume->log,
+               "%s: scrub %s: blocks read: %llu, problems: %llu, time: %llu s",
                scrubber->volume->device->name,
                scrubber->result == 0 ? "done" : error_text(scrubber->result),
                (unsigned long long)status.blocks_read, (unsigned long long)status.problem_count,

@@ -40,11 +40,10 @@ static void tell(const struct space_watch *watch, uint64_t available)
     TEXT(left, 32);
     text_add_size(&left, available * BLOCK_BYTES);
     if (watch->level > 0)
-        log_line(
-            volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_FILLS,
-            "%s: less than %u %% of the volume are free: %s: delete something, or make the LUN "
-            "larger and run lunfs grow",
-            volume->device->name, thresholds[watch->level - 1], left.bytes);
+        log_line(volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_FILLS,
+                 "%s: less than %u %% of the volume is free (%s): delete files, or extend the LUN "
+                 "and run lunfs grow",
+                 volume->device->name, thresholds[watch->level - 1], left.bytes);
     else
         log_notice(volume->log, "%s: there is enough free space again: %s", volume->device->name,
                    left.bytes);
@@ -73,7 +72,7 @@ static void fire(struct environment_timer *timer)
 {
     struct space_watch *watch = (struct space_watch *)timer;
     watch->is_looking = true;
-    coroutine_start(watch->volume->scheduler, "look at free space", look, watch);
+    coroutine_start(watch->volume->scheduler, "free space check", look, watch);
 }
 
 struct space_watch *space_watch_new(struct volume *volume)

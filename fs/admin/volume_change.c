@@ -153,8 +153,8 @@ static int check_named(const struct size_change *size, const struct geometry *ge
         return is_named && geometry->further_luns[used].id == size->lun_id ? 0 : -ESTALE;
     if (!is_named)
         return 0;
-    text_add(size->why, "a LUN is being added to the volume; if nobody does that any more, "
-                        "lunfs device add ends it");
+    text_add(size->why, "a LUN is being added to the volume; if that was interrupted, run lunfs "
+                        "device add again to finish it");
     return -EBUSY;
 }
 

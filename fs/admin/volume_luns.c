@@ -93,7 +93,7 @@ static int add_indirect(struct volume *volume, const struct geometry *geometry, 
     const struct lun_table_store store = table_store(volume, geometry);
     bool is_target = number > geometry_used_lun_count(geometry);
     if (is_target && volume->geometry.block_count != geometry->block_count) { // rule 42
-        text_add(why, "this node does not use the LUN yet that was added before it");
+        text_add(why, "this node does not use the previously added LUN yet");
         return -EAGAIN;
     }
     int result = is_target ? lun_table_read(&store, number, &volume->move_table, why) : 0;
@@ -195,7 +195,7 @@ static int forget_left(struct volume *volume, const struct geometry *geometry)
     if (volume->lun_epoch == geometry->lun_epoch || has_used(volume, geometry))
         return 0;
     if (volume->locks != NULL) {
-        volume_fail(volume, -ERROR_LUN_MISSING, "a LUN has left the volume");
+        volume_fail(volume, -ERROR_LUN_MISSING, "a LUN was removed from the volume");
         return -ERROR_LUN_MISSING;
     }
     while (volume->lun_count > 0)
@@ -241,7 +241,7 @@ static void tell(struct volume_luns *luns, const struct geometry *geometry, cons
     uint64_t id = geometry->further_luns[luns->volume->lun_count].id;
     if (luns->told_id != id)
         log_line(luns->volume->log, LOG_LEVEL_WARNING, ERROR_LUN_MISSING,
-                 "%s: a LUN that is added to the volume cannot be had here: %s",
+                 "%s: this host cannot use a LUN that is being added to the volume: %s",
                  luns->volume->device->name, why->bytes);
     luns->told_id = id;
 }
@@ -303,7 +303,7 @@ static void start(struct volume_luns *luns)
         return;
     luns->is_working = true;
     environment_timer_disarm(luns->volume->environment, &luns->timer);
-    coroutine_start(luns->volume->scheduler, "look for LUNs", look, luns);
+    coroutine_start(luns->volume->scheduler, "LUN scan", look, luns);
 }
 
 void volume_luns_look(struct volume_luns *luns)

@@ -38,8 +38,8 @@ static int check_no_removal(const struct geometry *geometry, struct text *why)
     if (geometry_indirect_target(geometry) == 0)
         return 0;
     text_add(why,
-             "LUN %016llx is being removed: let lunfs device remove go on with it, or end that "
-             "with lunfs device cancel",
+             "LUN %016llx is being removed: run lunfs device remove again to finish, or lunfs "
+             "device cancel to stop",
              (unsigned long long)geometry->further_luns[geometry->moving_lun - 1].id);
     return -EINPROGRESS;
 }
@@ -106,11 +106,11 @@ static int check_room(const struct volume *volume, struct text *why)
     uint64_t size = volume->device->size_bytes / BLOCK_BYTES;
     if (needed == 0 || size >= move->target_block + needed)
         return 0;
-    text_add(why, "the new LUN has room for ");
+    text_add(why, "the new LUN is too small: it can hold ");
     text_add_size(why, (size - move->target_block) * BLOCK_BYTES);
-    text_add(why, ", and ");
+    text_add(why, ", but ");
     text_add_size(why, needed * BLOCK_BYTES);
-    text_add(why, " are to move there");
+    text_add(why, " must be copied to it");
     return -ENOSPC;
 }
 

@@ -59,10 +59,10 @@ static int allocate(struct adding *adding, uint32_t wanted, struct text *why)
             result = operation_list_extents(adding->volume, adding->inode, find_places, adding);
     }
     if (result == -ENOSPC) {
-        text_add(why, "there is no free space for a slot and its journal, ");
+        text_add(why, "not enough free space for a slot and its journal: they need ");
         text_add_size(why, bytes);
-        text_add(why, " in one piece%s",
-                 adding->volume->geometry.further_lun_count > 0 ? " of the first LUN" : "");
+        text_add(why, " of contiguous space%s",
+                 adding->volume->geometry.further_lun_count > 0 ? " on the first LUN" : "");
     }
     return result;
 }

@@ -144,8 +144,8 @@ bool allocator_note_bad(struct allocator *allocator, uint32_t number, int result
         return false;
     if (!allocator_is_bad(allocator, number))
         log_line(volume->log, LOG_LEVEL_WARNING, -result,
-                 "group %u is damaged and left alone from now on: what is freed there comes back "
-                 "with fsck.lunfs",
+                 "allocation group %u is damaged and is no longer used: run fsck.lunfs to repair "
+                 "it and recover its free space",
                  number);
     allocator->states[number] |= GROUP_BAD;
     return true;
@@ -195,10 +195,9 @@ static int check_wanted_known(struct allocator_reservation *space)
             return result;
         if (allocator_is_known(volume->allocator, number))
             continue;
-        return cache_report_damage(volume->cache, -ERROR_CORRUPT_FREE_SPACE,
-                                   "group %u: blocks of a group that was never used are to be "
-                                   "freed",
-                                   number);
+        return cache_report_damage(
+            volume->cache, -ERROR_CORRUPT_FREE_SPACE,
+            "allocation group %u: attempt to free blocks in a group that was never used", number);
     }
     return 0;
 }

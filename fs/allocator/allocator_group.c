@@ -183,7 +183,8 @@ static int verify_header(struct allocator *allocator, uint32_t number,
         result = format_ag_decode(disk, g, number, &decoded, &reason);
     }
     if (result != 0)
-        cache_report_damage(allocator->volume->cache, result, "block %llu, header of group %u: %s",
+        cache_report_damage(allocator->volume->cache, result,
+                            "block %llu, header of allocation group %u: %s",
                             (unsigned long long)header->address, number, reason);
     return result;
 }

@@ -107,7 +107,7 @@ static void fire(struct environment_timer *timer)
     struct allocator_settler *settler = (struct allocator_settler *)timer;
     settler->is_armed = false;
     settler->is_running = true;
-    coroutine_start(settler->allocator->volume->scheduler, "settle free space", settle,
+    coroutine_start(settler->allocator->volume->scheduler, "free space update", settle,
                     settler->allocator);
 }
 

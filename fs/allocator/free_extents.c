@@ -24,9 +24,10 @@ static struct ag_header_disk *header_of(const struct free_extents *extents)
 
 static int corrupt(const struct free_extents *extents, uint64_t block, const char *reason)
 {
-    return cache_report_damage(
-        extents->tree.cache, -ERROR_CORRUPT_FREE_SPACE, "group at block %llu, block %llu: %s",
-        (unsigned long long)extents->first_block, (unsigned long long)block, reason);
+    return cache_report_damage(extents->tree.cache, -ERROR_CORRUPT_FREE_SPACE,
+                               "allocation group at block %llu, block %llu: %s",
+                               (unsigned long long)extents->first_block, (unsigned long long)block,
+                               reason);
 }
 
 // --- the reserve -----------------------------------------------------------------------------
@@ -132,7 +133,7 @@ static int count_blocks(struct free_extents *extents, struct journal_handle *han
 {
     uint64_t before = free_extents_count(extents);
     if (adds ? count > extents->block_count - 1 - before : count > before)
-        return corrupt(extents, extents->first_block, "the count of free blocks is wrong");
+        return corrupt(extents, extents->first_block, "the free block count is wrong");
     cache_change(extents->header, handle);
     if (adds && SABOTAGE(allocator_skip_count))
         return 0;
@@ -162,13 +163,13 @@ static int decode(const struct free_extents *extents, const struct tree_cursor *
         .length = (uint16_t)cursor->length,
     };
     if (item.key.kind != ITEM_FREE)
-        return corrupt(extents, cursor->key.major, "an item of another kind among free extents");
+        return corrupt(extents, cursor->key.major, "unexpected item type in the free extent tree");
     const char *reason = NULL;
     found->start_block = item.key.major;
     if (format_free_decode(&item, &found->block_count, &reason) != 0)
         return corrupt(extents, found->start_block, reason);
     if (!is_inside(extents, found->start_block, found->block_count))
-        return corrupt(extents, found->start_block, "a free extent lies outside of its group");
+        return corrupt(extents, found->start_block, "a free extent is outside its group");
     return 0;
 }
 
@@ -308,14 +309,14 @@ int free_extents_add(struct free_extents *extents, struct journal_handle *handle
                      uint64_t count)
 {
     if (!is_inside(extents, block, count))
-        return corrupt(extents, block, "freed blocks lie outside of their group");
+        return corrupt(extents, block, "the freed blocks are outside their group");
     struct free_extent left, right;
     int result = find_neighbours(extents, block, &left, &right);
     if (result != 0)
         return result;
     if ((left.block_count > 0 && end_of(&left) > block) ||
         (right.block_count > 0 && right.start_block < block + count))
-        return corrupt(extents, block, "freed blocks are free already");
+        return corrupt(extents, block, "the freed blocks are already free");
     result = count_blocks(extents, handle, true, count);
     return result != 0 ? result : join(extents, handle, block, count, &left, &right);
 }

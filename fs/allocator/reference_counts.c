@@ -58,9 +58,10 @@ static uint64_t greater(uint64_t a, uint64_t b)
 
 static int corrupt(const struct reference_counts *references, uint64_t block, const char *reason)
 {
-    return cache_report_damage(
-        references->tree.cache, -ERROR_CORRUPT_FREE_SPACE, "group at block %llu, block %llu: %s",
-        (unsigned long long)references->first_block, (unsigned long long)block, reason);
+    return cache_report_damage(references->tree.cache, -ERROR_CORRUPT_FREE_SPACE,
+                               "allocation group at block %llu, block %llu: %s",
+                               (unsigned long long)references->first_block,
+                               (unsigned long long)block, reason);
 }
 
 static int decode(const struct reference_counts *references, const struct tree_cursor *cursor,
@@ -73,14 +74,15 @@ static int decode(const struct reference_counts *references, const struct tree_c
     };
     const char *reason = NULL;
     if (item.key.kind != ITEM_REFERENCE)
-        return corrupt(references, cursor->key.major, "an item of another kind among shared ones");
+        return corrupt(references, cursor->key.major,
+                       "unexpected item type in the reference count tree");
     found->start_block = item.key.major;
     if (format_reference_decode(&item, &found->block_count, &found->count, &reason) != 0)
         return corrupt(references, found->start_block, reason);
     uint64_t end = references->first_block + references->block_count;
     if (found->start_block <= references->first_block || found->start_block >= end ||
         found->block_count > end - found->start_block)
-        return corrupt(references, found->start_block, "a shared extent lies outside of its group");
+        return corrupt(references, found->start_block, "a shared extent is outside its group");
     return 0;
 }
 

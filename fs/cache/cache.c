@@ -539,7 +539,7 @@ int cache_create(struct cache *cache, struct journal_handle *handle,
     struct cache_block *block = find(cache, identity->address);
     if (block != NULL) {
         if (block->references > 0 || journal_block_is_busy(&block->journal))
-            return refuse_block_in_use(cache, identity->address, "given out while in use");
+            return refuse_block_in_use(cache, identity->address, "allocated while in use");
         block_detach(block);
     }
     block = block_new(cache, identity);
@@ -565,7 +565,7 @@ int cache_revoke(struct cache *cache, struct journal_handle *handle, uint64_t ad
         return 0;
     }
     if (block_is_revoked(block) || block->is_loading)
-        return refuse_block_in_use(cache, address, "freed twice or while it is read");
+        return refuse_block_in_use(cache, address, "freed twice or while being read");
     journal_transaction_revoke(handle, address, &block->journal);
     return 0;
 }

@@ -244,14 +244,15 @@ static int open_transport(struct cluster *cluster)
     explicit_bzero(config.key, sizeof(config.key));
     if (result == -EADDRINUSE && config.spare_ports > 0)
         log_error(cluster->config.log, 0,
-                  "TCP ports %u to %u are all in use: choose another one with -o port=NUMBER",
+                  "TCP ports %u to %u are all in use: choose another port with -o port=NUMBER",
                   config.port, config.port + config.spare_ports);
     else if (result == -EADDRINUSE)
-        log_error(cluster->config.log, 0,
-                  "TCP port %u is in use: give port= another number, or omit the option",
-                  config.port);
+        log_error(
+            cluster->config.log, 0,
+            "TCP port %u is in use: choose another port with -o port=NUMBER, or omit the option",
+            config.port);
     else if (result != 0)
-        log_error(cluster->config.log, 0, "listening for the other nodes on port %u: %s",
+        log_error(cluster->config.log, 0, "cannot listen for the other nodes on TCP port %u: %s",
                   cluster->config.port, error_text(result));
     else
         log_notice(cluster->config.log, "listening for the other nodes on TCP port %u",

@@ -70,7 +70,7 @@ static void beat(void *argument)
     if (gate_filter_conflict(cluster->config.volume->gate, result) == -EBADE)
         result = -ERROR_SHUT_OUT;
     if (result != 0 && error_is_check(result) && !cluster->is_closing)
-        cluster_fail(cluster, result, "keeping the claim on the volume");
+        cluster_fail(cluster, result, "renewing multi-mount protection");
     cluster_helper_ended(cluster);
 }
 
@@ -87,7 +87,7 @@ void cluster_claim_keep(struct cluster *cluster)
         return;
     cluster->keeps_claim = true;
     cluster->last_claim_beat_ns = now;
-    cluster_helper_start(cluster, "claim beat", beat, cluster);
+    cluster_helper_start(cluster, "multi-mount protection", beat, cluster);
 }
 
 // The one who kept it may have left so recently that the last one has not beaten for it yet.

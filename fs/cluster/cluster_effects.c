@@ -38,7 +38,8 @@ static void log_view(struct cluster *cluster, const struct membership_view *view
         text_add(&text, "%s%s (slot %u)",
                  i > 0 ? ", " : "; to recover: ", cluster_node_name(cluster, view->dead[i].node_id),
                  view->dead[i].slot);
-    log_notice(cluster->config.log, "view %llu: %s", (unsigned long long)view->epoch, text.bytes);
+    log_notice(cluster->config.log, "membership view %llu: %s", (unsigned long long)view->epoch,
+               text.bytes);
 }
 
 static void install_view(struct cluster *cluster, const struct membership_effect *effect)
@@ -134,7 +135,7 @@ static void found(void *argument)
                 (struct membership_node){heartbeat->node_id, i, heartbeat->incarnation};
     }
     if (result != 0) {
-        cluster_fail(cluster, result, "taking the volume");
+        cluster_fail(cluster, result, "acquiring the volume");
     } else if (!cluster->is_closing) {
         cluster->is_founder = true;
         struct membership_event event = {
@@ -150,7 +151,7 @@ static void beat_in_slot(struct cluster *cluster, uint32_t own)
 {
     int result = cluster_presence_start(cluster, own, 0);
     if (result != 0) {
-        cluster_fail(cluster, result, "the first heartbeat");
+        cluster_fail(cluster, result, "writing the first heartbeat");
         return;
     }
     for (uint32_t slot = 0; slot < cluster->survey.slot_count; slot++)
@@ -174,7 +175,7 @@ static void renew_and_beat(void *argument)
     else if (cluster->reservation_key != 0)
         result = cluster_reservation_renew(cluster);
     if (result != 0)
-        cluster_fail(cluster, result, "this node's key on the LUN");
+        cluster_fail(cluster, result, "registering this node's reservation key");
     else if (!cluster->is_closing && cluster->failure == 0)
         beat_in_slot(cluster, job->slot);
     free(job);

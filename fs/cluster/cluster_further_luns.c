@@ -79,5 +79,5 @@ void cluster_further_luns_tick(struct cluster *cluster)
         further->unanswered_since_ns = now_ns;
     further->next_ns = now_ns + cluster->config.lease.beat_ns;
     further->is_probing = true;
-    cluster_helper_start(cluster, "further LUNs", probe, cluster);
+    cluster_helper_start(cluster, "additional LUN check", probe, cluster);
 }

@@ -125,8 +125,8 @@ static void log_success(struct cluster *cluster)
 {
     if (cluster->keys.was_refused)
         log_notice(cluster->config.log,
-                   "%s: a write was refused, but this node is not fenced: all paths that answer "
-                   "have its key now",
+                   "%s: a write was refused, but this node is not fenced: its key is now "
+                   "registered on all working paths",
                    cluster->config.device->name);
     cluster->keys.was_refused = false;
     cluster->keys.logged_error = 0;

@@ -44,15 +44,16 @@ void cluster_nodes_update_links(struct cluster *cluster)
         return;
     const struct membership_member *older = member_with_fixed_key(cluster);
     if (older != NULL) {
-        log_warning(cluster->config.log,
-                    "corosync's key has changed, but %s runs an older lunfs that cannot follow: "
-                    "lock links keep the old key, and no host can mount, until it has unmounted",
-                    cluster_node_name(cluster, older->node_id));
+        log_warning(
+            cluster->config.log,
+            "corosync's key has changed, but %s runs an older lunfs that cannot change keys: lock "
+            "connections keep the old key, and no host can mount until that host has unmounted",
+            cluster_node_name(cluster, older->node_id));
         return;
     }
     cluster->link_key_is_pending = false;
     transport_set_key(cluster->transport, cluster->link_key);
-    log_notice(cluster->config.log, "corosync's key has changed: lock links use the new key");
+    log_notice(cluster->config.log, "corosync's key has changed: lock connections use the new key");
 }
 
 static void take_key(struct cluster *cluster, const struct corosync_config *fresh)
@@ -93,15 +94,15 @@ static void take_nodes(struct cluster *cluster, const struct corosync_config *fr
         bool is_unresolved = known != NULL && fresh->nodes[i].address_count == 0;
         config->nodes[i] = is_unresolved ? *known : fresh->nodes[i];
         if (known == NULL)
-            log_notice(cluster->config.log, "%s (node %u) was added to corosync's node list",
-                       fresh->nodes[i].name, fresh->nodes[i].node_id);
+            log_notice(cluster->config.log, "node %u (%s) was added to corosync's node list",
+                       fresh->nodes[i].node_id, fresh->nodes[i].name);
     }
     for (uint32_t i = 0; i < before->node_count; i++) {
         const struct transport_node *node = &before->nodes[i];
         if (corosync_config_node(fresh, node->node_id) != NULL)
             continue;
-        log_notice(cluster->config.log, "%s (node %u) was removed from corosync's node list",
-                   node->name, node->node_id);
+        log_notice(cluster->config.log, "node %u (%s) was removed from corosync's node list",
+                   node->node_id, node->name);
         if (is_in_view(cluster, node->node_id) && config->node_count < MEMBERSHIP_NODES_MAX)
             config->nodes[config->node_count++] = *node;
     }
@@ -113,7 +114,7 @@ void cluster_nodes_reload(struct cluster *cluster, const struct corosync_config 
     struct corosync_config *config = cluster->corosync_config;
     if (fresh->node_id != config->node_id) {
         log_warning(cluster->config.log,
-                    "this host's node id has changed from %u to %u: unmount and mount again",
+                    "this host's node ID has changed from %u to %u: unmount and mount again",
                     config->node_id, fresh->node_id);
         return;
     }

@@ -63,8 +63,6 @@ void cluster_recovery_fenced(void *context, uint32_t slot, uint64_t incarnation,
                              enum fence_method method)
 {
     struct cluster *cluster = context;
-    log_notice(cluster->config.log, "slot %u (incarnation %llu) is fenced: %s", slot,
-               (unsigned long long)incarnation, fence_method_text(method));
     struct membership_node node = {.slot = slot, .incarnation = incarnation};
     const struct membership_view *view = membership_view_get(cluster->membership);
     // Two nodes that joined from one survey may have the same incarnation, but not in one slot.
@@ -73,6 +71,9 @@ void cluster_recovery_fenced(void *context, uint32_t slot, uint64_t incarnation,
             view->dead[i].incarnation == incarnation)
             node.node_id = view->dead[i].node_id;
     }
+    log_notice(cluster->config.log, "%s in slot %u (incarnation %llu) is fenced: %s",
+               cluster_node_name(cluster, node.node_id), slot, (unsigned long long)incarnation,
+               fence_method_text(method));
     cluster_node_event(cluster, MEMBERSHIP_EVENT_FENCED, &node);
 }
 

@@ -144,8 +144,7 @@ static int wait_for_earlier(struct cluster *cluster)
     uint64_t until_ns = environment_boot_ns(environment) + EARLIER_PATIENCE_NS;
     int result = guard_slots_idle_all(cluster->config.luns);
     if (result == -EAGAIN)
-        log_notice(cluster->config.log,
-                   "%s: waiting until nothing of an earlier mount is under way",
+        log_notice(cluster->config.log, "%s: waiting for the I/O of an earlier mount to finish",
                    cluster->config.device->name);
     while (result == -EAGAIN && environment_boot_ns(environment) < until_ns &&
            cluster->failure == 0) {
@@ -153,11 +152,10 @@ static int wait_for_earlier(struct cluster *cluster)
         result = guard_slots_idle_all(cluster->config.luns);
     }
     if (result == -EAGAIN)
-        log_error(
-            cluster->config.log, 0,
-            "%s: another mount on this host uses the LUN, or has I/O under way to it: it cannot "
-            "have a reservation of its own",
-            cluster->config.device->name);
+        log_error(cluster->config.log, 0,
+                  "%s: cannot register a reservation key: another mount on this host uses the LUN "
+                  "or has I/O in flight to it",
+                  cluster->config.device->name);
     return result != 0 ? result : cluster->failure;
 }
 
@@ -166,13 +164,14 @@ static int refused(struct cluster *cluster, int result)
 {
     const char *name = cluster->config.device->name;
     if (result == -ENOLINK || result == -ETIMEDOUT) {
-        log_error(cluster->config.log, 0, "%s: cannot register a key: no path to the LUN answers",
+        log_error(cluster->config.log, 0, "%s: cannot register a key: no path to the LUN responds",
                   name);
         return result;
     }
     if (cluster->config.reservations == RESERVATIONS_ON) {
-        log_error(cluster->config.log, 0, "%s: no persistent reservation (reservations=on): %s",
-                  name, error_text(result));
+        log_error(cluster->config.log, 0,
+                  "%s: no persistent reservation, which reservations=on requires: %s", name,
+                  error_text(result));
         return result;
     }
     log_warning(cluster->config.log, "%s: no persistent reservation: %s", name, error_text(result));
@@ -195,7 +194,7 @@ int cluster_reservation_register(struct cluster *cluster)
         return refused(cluster, result);
     cluster->reservation_key = key;
     atomic_store(&cluster->config.volume->gate->retries_conflicts, cluster->config.is_multipath);
-    log_notice(cluster->config.log, "%s: registered with the key 0x%llx",
+    log_notice(cluster->config.log, "%s: registered with reservation key 0x%llx",
                cluster->config.device->name, (unsigned long long)key);
     return 0;
 }
@@ -230,7 +229,7 @@ static int wait_for_writes(struct cluster *cluster, uint64_t until_ns)
     struct environment *environment = cluster->config.environment;
     int result;
     cluster->claim.wait =
-        (struct claim_wait){"the LUN cannot confirm that earlier writes have ended", until_ns};
+        (struct claim_wait){"the LUN cannot confirm that earlier writes have completed", until_ns};
     do {
         environment_sleep(environment, cluster->config.lease.beat_ns);
         result = cluster->is_closing ? -ECANCELED : claim_beat(&cluster->claim);
@@ -252,7 +251,8 @@ int cluster_reservation_clear(struct cluster *cluster)
     }
     if (result != 0 && result != RESERVATION_UNDRAINED) {
         log_error(cluster->config.log, 0,
-                  "%s: clearing what others had reserved: %s (reservations=off does without)",
+                  "%s: cannot clear the reservations of other hosts: %s (reservations=off mounts "
+                  "without reservations)",
                   cluster->config.device->name, error_text(result));
         return result;
     }
@@ -262,7 +262,7 @@ int cluster_reservation_clear(struct cluster *cluster)
     uint64_t command_ns = cluster->config.command_ns;
     log_warning(cluster->config.log,
                 "%s: the LUN rejects a reset, so it cannot confirm that other hosts' writes have "
-                "ended: waiting %llu s for the command timeout",
+                "completed: waiting %llu s for the command timeout",
                 cluster->config.device->name, (unsigned long long)(command_ns / 1000000000));
     return wait_for_writes(cluster, environment_boot_ns(cluster->config.environment) + command_ns);
 }
@@ -339,6 +339,7 @@ int cluster_reservation_check(struct cluster *cluster)
     if (cluster_reservations_are_on(cluster) || cluster->config.reservations != RESERVATIONS_ON)
         return 0;
     log_error(cluster->config.log, 0,
-              "the cluster does not fence by reservations (reservations=on): some node has none");
+              "the cluster does not fence by reservations, which reservations=on requires: a "
+              "mounted node has no reservation key (see lunfs nodes there)");
     return -ERROR_PEER_FEATURE;
 }

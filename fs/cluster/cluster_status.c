@@ -146,7 +146,7 @@ int cluster_fence(struct cluster *cluster, const char *node)
         if (member->node_id != node_id)
             continue;
         struct membership_node victim = {member->node_id, member->slot, member->incarnation};
-        cluster_expel(cluster, &victim, "an administrator asked for it");
+        cluster_expel(cluster, &victim, "requested by an administrator");
         return 0;
     }
     return -ENOENT;

@@ -29,9 +29,9 @@ static bool tell_stranger(struct cluster *cluster, const struct slot_survey *sur
             membership_knows(cluster->membership, seen->node_id, seen->incarnation))
             continue;
         log_warning(cluster->config.log,
-                    "slot %u holds a life that no member knows (node %u, incarnation %llu): it is "
-                    "fenced and recovered first",
-                    slot, seen->node_id, (unsigned long long)seen->incarnation);
+                    "slot %u is in use by node %u (%s), incarnation %llu, which no member knows: "
+                    "fencing and recovering it first",
+                    slot, seen->node_id, seen->node_name, (unsigned long long)seen->incarnation);
         struct membership_node node = {seen->node_id, slot, seen->incarnation};
         cluster_node_event(cluster, MEMBERSHIP_EVENT_STRANGER, &node);
         return true;
@@ -64,7 +64,7 @@ static void look(void *argument)
     if (result == 0)
         conclude(cluster, survey, began_ns);
     else if (cluster->failure == 0)
-        log_warning(cluster->config.log, "looking at the slots failed at block %llu: %s",
+        log_warning(cluster->config.log, "cannot read the slot table at block %llu: %s",
                     (unsigned long long)block, error_text(result));
     free(survey);
     cluster->looks_for_strangers = false;

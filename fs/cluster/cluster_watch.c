@@ -189,9 +189,8 @@ void cluster_refuse_lun(struct cluster *cluster, int error, const char *reason)
     cluster->proves_lun = false;
     cluster_fail(cluster, error, reason);
     log_error(cluster->config.log, ERROR_SAME_LUN,
-              "%s has the UUID of a volume that is mounted in this cluster, and is another LUN, or "
-              "no host that has it mounted can reach it: if it is a copy, lunfs uuid --new %s "
-              "gives it an identity of its own",
+              "%s has the UUID of a volume mounted in this cluster, but is another LUN, or the "
+              "mounted hosts cannot reach it: if it is a copy, run lunfs uuid --new %s",
               cluster->config.device->name, cluster->config.device->name);
 }
 
@@ -205,7 +204,8 @@ static void give_up_proof(struct cluster *cluster)
     if (silence_ns > lease->lease_ns + PROOF_IO_NS_MAX)
         silence_ns = lease->lease_ns + PROOF_IO_NS_MAX;
     if (now >= cluster->proves_since_ns + silence_ns + 2 * lease->beat_ns)
-        cluster_refuse_lun(cluster, -ERROR_SAME_LUN, "proving that it is the members' LUN");
+        cluster_refuse_lun(cluster, -ERROR_SAME_LUN,
+                           "verifying that the other members use this LUN");
 }
 
 // A joiner is on the members' LUN if a beat of theirs moves on it.

@@ -23,7 +23,8 @@ static void log_replay(struct volume *volume, const struct recovery_victim *vict
     for (size_t i = 0; i < count; i++)
         log_notice(volume->log, "%s: recovered slot %u (incarnation %llu)", volume->device->name,
                    victims[i].slot, (unsigned long long)victims[i].incarnation);
-    log_notice(volume->log, "%s: replayed %llu records, wrote %llu blocks, %llu ms",
+    log_notice(volume->log,
+               "%s: journal replayed (records: %llu, blocks written: %llu, time: %llu ms)",
                volume->device->name, (unsigned long long)report->record_count,
                (unsigned long long)report->written_count, (unsigned long long)took_ms);
 }
@@ -45,12 +46,12 @@ static int replay(struct volume *volume, const struct recovery_victim *victims, 
         return 0;
     }
     log_error(volume->log, error_is_check(result) ? -result : 0,
-              "%s: replaying the journal of slot %u%s failed at block %llu: %s; what the node held "
-              "stays locked%s",
+              "%s: replaying the journal of slot %u%s failed at block %llu: %s; the failed node's "
+              "locks stay held%s",
               volume->device->name, victims[0].slot, count > 1 ? " and others" : "",
               (unsigned long long)report.error_address, error_text(result),
               !error_is_check(result) ? " until a replay succeeds"
-                                      : ": unmount everywhere and run fsck.lunfs");
+                                      : ": unmount the volume on all hosts and run fsck.lunfs");
     return result;
 }
 
@@ -103,11 +104,11 @@ void recovery_orphans(struct volume *volume, uint32_t slot)
     int result = operation_process_orphans(volume, slot);
     if (result != 0 && volume_check(volume) == 0)
         log_line(volume->log, LOG_LEVEL_WARNING, error_is_check(result) ? -result : 0,
-                 "%s: the orphans of slot %u wait for another try: %s", volume->device->name, slot,
+                 "%s: cannot free the orphan inodes of slot %u yet: %s", volume->device->name, slot,
                  error_text(result));
     result = quota_settle_slot(volume->quota, slot);
     if (result != 0 && volume_check(volume) == 0)
         log_line(volume->log, LOG_LEVEL_WARNING, error_is_check(result) ? -result : 0,
-                 "%s: the quota ledger of slot %u is not settled yet: %s", volume->device->name,
-                 slot, error_text(result));
+                 "%s: cannot apply the quota ledger of slot %u yet: %s", volume->device->name, slot,
+                 error_text(result));
 }

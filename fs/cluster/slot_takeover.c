@@ -78,7 +78,7 @@ static int write_note(const struct slot_takeover *takeover, const struct slot_su
         .victim_incarnation = survey->slots[slot].heartbeat.incarnation,
         .writer_slot = slot,
         .writer_node_id = takeover->node_id,
-        .reason = "its slot is taken over",
+        .reason = "its slot was taken over",
     };
     uint64_t offset = geometry_mailbox_block(takeover->geometry, slot) * BLOCK_BYTES;
     mailbox_encode(buffer, takeover->geometry, slot, &note);

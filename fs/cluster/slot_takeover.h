@@ -22,7 +22,8 @@
 
 // For the log of who begins one; takes the number of slots.
 #define SLOT_TAKEOVER_NOTICE                                                                       \
-    "all %u slots were left behind: one is taken over when their leases are certainly over"
+    "all slots (%u) belong to nodes that did not unmount: taking one over when their leases have " \
+    "expired"
 
 struct slot_takeover {
     struct block_device *device; // the LUN itself

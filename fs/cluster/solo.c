@@ -107,7 +107,7 @@ static void beat(void *argument)
     solo->is_beating = false;
     wait_queue_wake_all(scheduler_of(solo), &solo->moved);
     if (result != 0 && error_is_check(result))
-        fail(solo, result, "keeping the claim on the volume");
+        fail(solo, result, "renewing multi-mount protection");
 }
 
 static void tick(struct environment_timer *timer)
@@ -131,7 +131,7 @@ static void tick(struct environment_timer *timer)
         (solo->presence != NULL && presence_is_stalled(solo->presence)))
         return;
     solo->is_beating = true;
-    coroutine_start(environment->scheduler, "claim beat", beat, solo);
+    coroutine_start(environment->scheduler, "multi-mount protection", beat, solo);
 }
 
 // --- presence --------------------------------------------------------------------------------
@@ -249,11 +249,12 @@ static int recover_all(struct solo *solo)
         if (!solo->survey.slots[slot].is_in_use)
             continue;
         victims[count++] = (struct recovery_victim){slot, incarnation};
-        heartbeat_fence(heartbeat, slot, incarnation, 0, "a local mount takes the volume over");
+        heartbeat_fence(heartbeat, slot, incarnation, 0, "a local mount took over the volume");
     }
     if (count == 0)
         return 0;
-    log_notice(solo->config.log, "%zu nodes did not leave cleanly: waiting for their leases",
+    log_notice(solo->config.log,
+               "waiting for the leases of the nodes that did not unmount cleanly (%zu) to expire",
                count);
     solo->step = SOLO_FENCING;
     result = wait_until_fenced(solo, victims, count);
@@ -352,13 +353,13 @@ void solo_status_to_text(const struct solo *solo, struct text *text)
     if (solo->claim.wait.reason != NULL)
         claim_wait_to_text(&solo->claim, text);
     else if (solo->step == SOLO_CLAIMING)
-        text_add(text, "taking the volume\n");
+        text_add(text, "acquiring the volume\n");
     else if (solo->step == SOLO_TAKING_OVER)
-        text_add(text, "waiting until the leases of all slots are certainly over\n");
+        text_add(text, "waiting for the leases of all slots to expire\n");
     else if (solo->step == SOLO_FENCING)
         waits_to_text(solo, text);
     else if (solo->step == SOLO_REPLAYING)
-        text_add(text, "replaying the journals of who did not leave cleanly\n");
+        text_add(text, "replaying the journals of the nodes that did not unmount cleanly\n");
     if (solo->presence != NULL)
         presence_stall_to_text(solo->presence, text);
 }

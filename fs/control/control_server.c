@@ -246,9 +246,9 @@ static void look_at_query(struct client *client, uint64_t now_ns)
         return;
     if (!is_done && atomic_exchange(&query->state, QUERY_ABANDONED) != QUERY_DONE) {
         client->query = NULL;
-        set_error(client, -EBUSY,
-                  "the daemon did not answer in time: it waits for other nodes, or "
-                  "for the device");
+        set_error(
+            client, -EBUSY,
+            "the daemon did not answer in time: it is waiting for other nodes or for the device");
         return;
     }
     set_result(client, query);
@@ -348,7 +348,8 @@ int control_server_start(const struct control_server_config *config, struct cont
         result = -pthread_create(&server->thread, NULL, serve, server);
     }
     if (result != 0) {
-        log_error(config->log, 0, "control socket %s: %s", config->path, strerror(-result));
+        log_error(config->log, 0, "cannot create the control socket %s: %s", config->path,
+                  strerror(-result));
         server_close(server);
         return result;
     }

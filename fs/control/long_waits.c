@@ -123,9 +123,9 @@ static void describe_lock(const struct status_source *source, const struct lock_
         text_add(text, "held on this node by %u operations, last taken for %s", lock->holder_count,
                  lock->last_holder);
     else if (lock->is_recalling)
-        text_add(text, "whose pages this node's kernel has to drop first");
+        text_add(text, "waiting for this node's kernel to invalidate its cached pages");
     else if (lock->is_demoting || !lock->is_requested)
-        text_add(text, "which this node gives up when its I/O and write-back have ended");
+        text_add(text, "which this node releases when its I/O and write-back have completed");
     else
         wait_holders_of_lock(source->locks, lock->name, text);
 }
@@ -137,7 +137,8 @@ static void describe_range(const struct status_source *source, const struct rang
     if (range->space == RANGE_LOCK_FLOCK)
         text_add(text, "flock lock, ");
     else if (range->end == UINT64_MAX)
-        text_add(text, "fcntl lock from byte %llu on, ", (unsigned long long)range->start);
+        text_add(text, "fcntl lock from byte %llu to the end of the file, ",
+                 (unsigned long long)range->start);
     else
         text_add(text, "fcntl lock on bytes %llu-%llu, ", (unsigned long long)range->start,
                  (unsigned long long)range->end);
@@ -246,7 +247,7 @@ static void on_timer(struct environment_timer *timer)
     }
     if (new_count > LINES_MAX)
         log_line(source->volume->log, LOG_LEVEL_WARNING, ERROR_LONG_WAIT,
-                 "%zu more have waited as long: see `lunfs locks --waiters`",
+                 "other requests that have waited as long: %zu (see `lunfs locks --waiters`)",
                  new_count - LINES_MAX);
     free(waits.each);
     arm(watch);

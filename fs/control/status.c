@@ -401,7 +401,7 @@ static int handle_stat(struct status_source *source, struct json_object *argumen
         .from = json_object_get_uint64(json_object_object_get(arguments, "from"))};
     if (!json_object_object_get_ex(arguments, "inode", &inode) ||
         !json_object_is_type(inode, json_type_int)) {
-        *why = "stat needs the argument inode";
+        *why = "missing argument: inode";
         return -EINVAL;
     }
     uint64_t number = json_object_get_uint64(inode);
@@ -436,18 +436,19 @@ static int handle_fence_by(struct status_source *source, struct json_object *arg
     struct json_object *node;
     if (!json_object_object_get_ex(arguments, "node", &node) ||
         !json_object_is_type(node, json_type_string)) {
-        *why = "fencing needs the argument node";
+        *why = "missing argument: node";
         return -EINVAL;
     }
     if (source->cluster == NULL) {
-        *why = "this is a local mount: there is nobody to fence";
+        *why = "this is a local mount: there is no other node to fence";
         return -ENOENT;
     }
     int error = fence(source->cluster, json_object_get_string(node));
     if (error == -ENOENT)
         *why = absent;
     else if (error == -EBUSY)
-        *why = "this node does not run: ask one that does";
+        *why =
+            "this node has no quorum or is not an active member: run the command on another node";
     return error;
 }
 
@@ -455,8 +456,8 @@ static int handle_fence(struct status_source *source, struct json_object *argume
                         struct json_object *result, const char **why)
 {
     (void)result;
-    return handle_fence_by(source, arguments, cluster_fence, "no node of that name is mounted",
-                           why);
+    return handle_fence_by(source, arguments, cluster_fence,
+                           "no node of that name has the volume mounted (see `lunfs nodes`)", why);
 }
 
 static int handle_fence_confirm(struct status_source *source, struct json_object *arguments,
@@ -464,7 +465,7 @@ static int handle_fence_confirm(struct status_source *source, struct json_object
 {
     (void)result;
     return handle_fence_by(source, arguments, cluster_fence_confirm,
-                           "the cluster does not wait for that node to be fenced", why);
+                           "the cluster is not waiting for that node to be fenced", why);
 }
 
 // --- freezing --------------------------------------------------------------------------------
@@ -495,7 +496,7 @@ static int handle_scrub(struct status_source *source, struct json_object *argume
                         struct json_object *result, const char **why)
 {
     if (source->scrubber == NULL) {
-        *why = "the mount is ending";
+        *why = "the mount is shutting down";
         return -EAGAIN;
     }
     int error = status_scrub(source->scrubber, arguments, result, why);
@@ -512,7 +513,7 @@ static int handle_scrub(struct status_source *source, struct json_object *argume
     {                                                                                              \
         if (source->exports != NULL)                                                               \
             return status_export_##name(source->exports, arguments, result, why);                  \
-        *why = "the mount is ending";                                                              \
+        *why = "the mount is shutting down";                                                       \
         return -EAGAIN;                                                                            \
     }
 EXPORT_HANDLER(create)
@@ -574,7 +575,7 @@ static int run_file_job(struct status_source *source, enum file_job_kind kind,
 {
     if (source->file_jobs != NULL)
         return status_file_job(source->file_jobs, kind, arguments, result, why);
-    *why = "the mount is ending";
+    *why = "the mount is shutting down";
     return -EAGAIN;
 }
 
@@ -683,16 +684,17 @@ int status_handle(void *context, const char *verb, struct json_object *arguments
         if (strcmp(verb, verbs[i].verb) != 0)
             continue;
         if (verbs[i].need != NEEDS_NOTHING && source->locks == NULL) {
-            *why = "the mount is not live yet: `lunfs nodes` says what it waits for";
+            *why = "the mount is not ready yet: `lunfs nodes` shows what it is waiting for";
             return -EAGAIN;
         }
         if (verbs[i].need == NEEDS_WRITABLE && source->volume->options.read_only &&
             !follows_job(arguments)) {
-            *why = "the mount is read-only: do it through one that is not";
+            *why = "the mount is read-only: run the command on a node that has the volume mounted "
+                   "read-write";
             return -EROFS;
         }
         return verbs[i].handle(source, arguments, result, why);
     }
-    *why = "unknown verb";
+    *why = "unknown control command";
     return -ENOSYS;
 }

@@ -19,7 +19,7 @@ static int explain(struct json_object *result, int error, const struct text *sen
                    const char **why)
 {
     if (error == -EBUSY)
-        *why = "the volume is frozen: lunfs thaw ends it";
+        *why = "the volume is frozen: run lunfs thaw first";
     if (error != 0 && sentence->length > 0)
         *why = status_keep_sentence(result, sentence->bytes);
     return error;
@@ -32,7 +32,7 @@ int status_change_label(struct volume *volume, struct json_object *arguments,
     TEXT(sentence, 256);
     if (!json_object_object_get_ex(arguments, "label", &label) ||
         !json_object_is_type(label, json_type_string)) {
-        *why = "label needs the argument label";
+        *why = "missing argument: label";
         return -EINVAL;
     }
     int error = volume_change_label(volume, json_object_get_string(label), &sentence);
@@ -48,7 +48,7 @@ int status_replace(struct volume *volume, struct json_object *arguments, struct 
         !json_object_is_type(from, json_type_int) ||
         !json_object_object_get_ex(arguments, "to", &to) ||
         !json_object_is_type(to, json_type_int)) {
-        *why = "replace needs the arguments from and to";
+        *why = "missing arguments: from and to are required";
         return -EINVAL;
     }
     return operation_replace_files(volume, json_object_get_uint64(from),
@@ -72,7 +72,7 @@ int status_change_slots(struct volume *volume, struct json_object *arguments,
     TEXT(sentence, 256);
     if (!json_object_object_get_ex(arguments, "slot_count", &count) ||
         !json_object_is_type(count, json_type_int)) {
-        *why = "slots needs the argument slot_count";
+        *why = "missing argument: slot_count";
         return -EINVAL;
     }
     uint64_t wanted = json_object_get_uint64(count);

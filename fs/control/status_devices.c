@@ -69,15 +69,15 @@ int status_device_add(struct volume *volume, struct json_object *arguments, cons
 {
     uint64_t lun_id = get_id(arguments, "id"), leaving_id = get_id(arguments, "leaves");
     if (lun_id == 0 && leaving_id == 0) {
-        *why = "device-add needs the argument id or leaves, 16 hex digits";
+        *why = "missing or invalid argument: id or leaves (16 hexadecimal digits)";
         return -EINVAL;
     }
     if (leaving_id == 0 && must_grow(volume)) {
-        *why = "the volume does not have all of its last LUN: lunfs grow first";
+        *why = "the volume does not use all of its last LUN: run lunfs grow first";
         return -EBUSY;
     }
     int result = volume_luns_start(volume, lun_id, leaving_id);
     if (result == -EBUSY)
-        *why = "this node adds a LUN already, or exchanges one";
+        *why = "this node is already adding or replacing a LUN";
     return result;
 }

@@ -54,7 +54,8 @@ int status_export_offer(struct exports *exports, struct json_object *arguments,
         return -EINVAL;
     int error = exports_offer(exports, inode, status_export_take_number(arguments, "generation"));
     if (error == -ENOENT)
-        *why = "this node serves no such disk: `lunfs export list --json` has the generations";
+        *why = "this node does not export such a disk: `lunfs export list --json` shows the "
+               "generations";
     return error;
 }
 
@@ -78,9 +79,9 @@ int status_export_delete(struct exports *exports, struct json_object *arguments,
         return -EINVAL;
     int error = exports_delete(exports, inode);
     if (error == -ENOENT)
-        *why = "the file is no disk of this node";
+        *why = "the file is not exported by this node";
     else if (error == -EALREADY)
-        *why = "the export is ending already";
+        *why = "the export is already being removed";
     return error;
 }
 
@@ -95,11 +96,12 @@ int status_export_resize(struct exports *exports, struct json_object *arguments,
     if (error == -ENOENT)
         *why = "the file is not exported by this node";
     else if (error == -EINVAL)
-        *why = "a machine's disk does not get smaller";
+        *why = "an exported disk cannot be shrunk";
     else if (error == -EOPNOTSUPP)
-        *why = "the disk is an image, or on other storage: lunvhd resize, while no machine has it";
+        *why = "an exported VHD or VHDX image, or a file on other storage, cannot be resized: stop "
+               "the VM, then resize it (lunvhd resize for an image)";
     else if (error == -ENOSPC && (inode & EXPORT_DEVICE) != 0)
-        *why = "the device is not so large";
+        *why = "the device is smaller than the requested size";
     return error;
 }
 

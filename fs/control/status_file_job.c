@@ -11,11 +11,11 @@
 static const char *reason_of(int error)
 {
     if (error == -EBUSY)
-        return "it is the disk of a machine on another node, which can do it";
+        return "the file is the disk of a VM on another node: run the command on that node";
     if (error == -ENOSPC)
         return "the volume is nearly full";
     if (error == -EBADF)
-        return "nobody has the file open any more";
+        return "the file is no longer open";
     return error_text(error);
 }
 
@@ -37,7 +37,7 @@ int status_file_job(struct file_jobs *jobs, enum file_job_kind kind, struct json
     if (!json_object_object_get_ex(arguments, "inode", &number) ||
         !json_object_is_type(number, json_type_int) ||
         !json_object_object_get_ex(arguments, "action", &word)) {
-        *why = "it needs the arguments inode and action";
+        *why = "missing arguments: inode and action are required";
         return -EINVAL;
     }
     uint64_t inode = json_object_get_uint64(number);

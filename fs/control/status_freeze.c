@@ -22,12 +22,12 @@ int status_freeze_begin(struct volume *volume, struct json_object *arguments,
     if (json_object_object_get_ex(arguments, "timeout_ms", &limit))
         limit_ms = json_object_get_int64(limit);
     if (limit_ms <= 0 || limit_ms > LIMIT_MS_MAX) {
-        *why = "freeze needs the argument timeout_ms, of at most an hour";
+        *why = "missing or invalid argument: timeout_ms (at most one hour)";
         return -EINVAL;
     }
     int error = freeze_begin(volume->freeze, (uint64_t)limit_ms * ms);
     if (error == -EBUSY)
-        *why = "the volume is frozen already: lunfs nodes says by whom";
+        *why = "the volume is already frozen: lunfs nodes shows by which node";
     return error;
 }
 
@@ -35,11 +35,11 @@ static const char *ended_text(int ended)
 {
     switch (ended) {
     case -ENODATA:
-        return "this node froze nothing";
+        return "this node has not frozen the volume";
     case -ETIMEDOUT:
-        return "it reached its time limit";
+        return "the freeze reached its time limit";
     case -ECANCELED:
-        return "a thaw was asked for before";
+        return "the freeze was ended by an earlier thaw request";
     case -EBUSY:
         return "another node has frozen the volume";
     default:

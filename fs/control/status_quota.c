@@ -23,9 +23,9 @@ static const char *const kind_words[QUOTA_KIND_COUNT] = {"user", "group", "proje
 static int explain(int error, const char **why)
 {
     if (error == -ENODATA)
-        *why = "quotas are off: lunfs quota on turns them on";
+        *why = "quotas are off: enable them with lunfs quota on";
     else if (error == -EALREADY)
-        *why = "they are already";
+        *why = "quotas are already in that state";
     else if (error == -EBUSY)
         *why =
             "the volume is frozen or about to be, or quotas are being turned on or off: try again";
@@ -69,7 +69,7 @@ static int take_owner(struct json_object *arguments, struct quota_owner *owner, 
 {
     uint64_t id = 0;
     if (!take_kind(arguments, &owner->kind) || take_number(arguments, "id", UINT32_MAX, &id) != 1) {
-        *why = "the arguments kind (user, group, project) and id are needed";
+        *why = "missing or invalid arguments: kind (user, group or project) and id are required";
         return -EINVAL;
     }
     owner->id = (uint32_t)id;
@@ -121,7 +121,7 @@ static int take_limits(struct json_object *arguments, struct quota_limits *limit
     }
     if (result >= 0 && *fields != 0)
         return 0;
-    *why = result < 0 ? "a limit is no number, or too large" : "there is no limit to set";
+    *why = result < 0 ? "a limit is not a valid number or is too large" : "no limit was specified";
     return -EINVAL;
 }
 
@@ -163,7 +163,7 @@ int status_quota_report(struct volume *volume, struct json_object *arguments,
     uint64_t first = 0;
     size_t count;
     if (!take_kind(arguments, &kind) || take_number(arguments, "first", UINT32_MAX, &first) < 0) {
-        *why = "the arguments kind (user, group, project) and first are needed";
+        *why = "missing or invalid arguments: kind (user, group or project) and first are required";
         return -EINVAL;
     }
     int error = quota_report(volume->quota, kind, (uint32_t)first, rows, ROWS_MAX, &count);
@@ -208,8 +208,8 @@ int status_quota_set(struct volume *volume, struct json_object *arguments,
         return error;
     error = quota_set(volume->quota, owner, fields, &limits);
     if (error == -EINVAL)
-        *why = owner.id == 0 ? "number 0 is never refused anything: it can have no limits"
-                             : "a soft limit would lie above its hard limit";
+        *why = owner.id == 0 ? "ID 0 is exempt from quotas and cannot have limits"
+                             : "a soft limit cannot be above its hard limit";
     return explain(error, why);
 }
 
@@ -243,7 +243,7 @@ int status_quota_switch(struct volume *volume, struct json_object *arguments,
     (void)result;
     if (!json_object_object_get_ex(arguments, "on", &on) ||
         !json_object_is_type(on, json_type_boolean)) {
-        *why = "the argument on is needed, true or false";
+        *why = "missing or invalid argument: on (true or false)";
         return -EINVAL;
     }
     return explain(quota_switch(volume->quota, json_object_get_boolean(on)), why);

@@ -18,11 +18,12 @@ static int refuse_change(const struct status_source *source, const struct mount_
                          const char **why)
 {
     if (!wanted->is_read_only && source->volume->journal == NULL) {
-        *why = "it was mounted read-only and has no journal open: unmount it, and mount it again";
+        *why = "the volume was mounted read-only and cannot be remounted read-write: unmount it "
+               "and mount it again";
         return -EROFS;
     }
     if (wanted->is_read_only && source->exports != NULL && exports_may_write(source->exports)) {
-        *why = "a disk is exported for writing: `lunfs export list` says which";
+        *why = "a disk is exported for writing: see `lunfs export list`";
         return -ETXTBSY;
     }
     return 0;

@@ -62,9 +62,9 @@ int status_scrub(struct scrubber *scrubber, struct json_object *arguments,
     else if (strcmp(action, "look") != 0)
         error = -EINVAL;
     if (error == -EALREADY)
-        *why = "a scrub is under way already";
+        *why = "a scrub is already running";
     else if (error == -EINVAL)
-        *why = "scrub knows the actions start, look and stop";
+        *why = "invalid scrub action: expected start, look or stop";
     if (error == 0)
         look(scrubber, number_of(arguments, "from"), result);
     return error;

@@ -23,7 +23,7 @@ static void begin_holder(struct holders *holders)
 
 static void add_node(struct holders *holders, const struct dlm_lock_info *info)
 {
-    text_add(holders->text, "%snode %u", info->is_dead ? "the dead " : "", info->node.node_id);
+    text_add(holders->text, "%snode %u", info->is_dead ? "failed " : "", info->node.node_id);
 }
 
 static void add_lock_holder(void *context, const struct dlm_lock_info *info)
@@ -67,7 +67,8 @@ static void describe(struct dlm_service *locks, struct lock_name name, dlm_lock_
     holders.self_node_id = dlm_core_self(core).node_id;
     dlm_core_visit_name(core, name, add, &holders);
     if (holders.count == 0)
-        text_add(holders.text, "requested from node %u, whose `lunfs locks --all` shows the holder",
+        text_add(holders.text,
+                 "requested from node %u: run `lunfs locks --all` there to see the holder",
                  dlm_core_master_of(core, name).node_id);
 }
 

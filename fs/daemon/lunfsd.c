@@ -98,7 +98,8 @@ static const struct cli_program command_line = {
             .summary = "Serve a lunfs volume on this node",
             .notes =
                 "Usually started by mount -t lunfs. DEVICE may also be UUID=UUID or LABEL=LABEL.\n"
-                "Exit status: 0 success, 1 usage error, 2 system error, 32 the mount failed.",
+                "Exit status: 0 success, 1 usage error, 2 system error, 32 the mount failed.\n"
+                "Error codes (LUNFS-nnnn) are explained in reference/error-codes.md in the manual.",
             .examples = "lunfsd /dev/mapper/san1 /vm\n"
                         "lunfsd -f -o local,debug LABEL=images /vm\n",
             .options = {own_options},
@@ -151,8 +152,11 @@ static int resolve(struct invocation *invocation)
         return fail(MOUNT_EXIT_FAILURE, "%s: %s", device, strerror(errno));
     invocation->directory = realpath(invocation->where, NULL);
     if (invocation->directory == NULL)
-        return fail(MOUNT_EXIT_FAILURE, "%s: %s%s", invocation->where, strerror(errno),
-                    errno == ENOTCONN ? " (a dead mount: unmount it first)" : "");
+        return fail(
+            MOUNT_EXIT_FAILURE, "%s: %s%s", invocation->where, strerror(errno),
+            errno == ENOTCONN
+                ? " (the daemon of an earlier mount has stopped: unmount the directory first)"
+                : "");
     return MOUNT_EXIT_OK;
 }
 
@@ -173,7 +177,8 @@ static int check(struct invocation *invocation)
                     error_text(-ERROR_VOLUME_NEEDS_FSCK));
     if ((invocation->geometry.state & SUPERBLOCK_STATE_DAMAGED) != 0)
         fail(0,
-             "%s: warning: damage was found on this volume: run fsck.lunfs when it is not in use",
+             "%s: warning: damage was found on this volume: unmount it on all hosts and run "
+             "fsck.lunfs",
              invocation->device);
     return MOUNT_EXIT_OK;
 }
@@ -209,7 +214,8 @@ static bool measure_device(struct invocation *invocation, struct text *why)
     device_timeouts_read(descriptor, &invocation->timeouts, &layers);
     invocation->is_lun = reservation_device_is_lun(descriptor);
     if (!invocation->is_lun && invocation->options.reservations == RESERVATIONS_ON)
-        text_add(why, "a file or a part of a LUN has no reservation of its own (reservations=on)");
+        text_add(why, "reservations=on needs a whole LUN: a file, partition or logical volume "
+                      "cannot be reserved");
     else if (!has_safe_fence(invocation, descriptor))
         fail(0, "%s (%s): warning: " FENCE_NONE_IS_SAFE, invocation->device, invocation->layers);
     return why->length == 0;
@@ -229,8 +235,8 @@ static void refuse_second(const struct invocation *invocation, const struct run_
     bool is_mount = fuse_mount_is_lunfs(holder->directory, source, sizeof(source));
     if (is_mount && strcmp(source, invocation->device) != 0)
         fail(0,
-             "%s has the UUID of %s, which is mounted on this node at %s: if it is a copy, "
-             "lunfs uuid --new %s gives it an identity of its own",
+             "%s has the UUID of %s, which is mounted on this node at %s: if it is a copy, give it "
+             "a new UUID with lunfs uuid --new %s",
              invocation->device, source, holder->directory, invocation->device);
     else
         fail(0, "%s is already mounted on this node, at %s (lunfsd %d)", invocation->device,
@@ -261,9 +267,11 @@ static void prepare_for_reclaim(struct log *log)
     bool is_spared = score >= 0 && write(score, "-1000", 5) == 5;
     bool is_flusher = prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0) == 0;
     if (!is_spared || !is_flusher)
-        log_notice(log, "not allowed here: %s%s%s: short memory may stop this mount",
-                   is_spared ? "" : "oom_score_adj", is_spared || is_flusher ? "" : ", ",
-                   is_flusher ? "" : "PR_SET_IO_FLUSHER");
+        log_notice(
+            log,
+            "not permitted to set %s%s%s: this mount may stall or be killed when memory is low",
+            is_spared ? "" : "oom_score_adj", is_spared || is_flusher ? "" : ", ",
+            is_flusher ? "" : "PR_SET_IO_FLUSHER");
 }
 
 // Waits for the report and passes it on to the user.
@@ -272,7 +280,8 @@ static int wait_for_report(int descriptor)
     struct startup_report report;
     do {
         if (!startup_receive(descriptor, &report))
-            return fail(MOUNT_EXIT_FAILURE, "ended before the mount was live (see the log)");
+            return fail(MOUNT_EXIT_FAILURE,
+                        "the daemon exited before the volume was mounted (see the log)");
         if (report.exit_code == STARTUP_WAITING)
             fail(0, "%s", report.sentence);
     } while (report.exit_code == STARTUP_WAITING);
@@ -366,7 +375,7 @@ static bool check_again(struct invocation *invocation, struct text *why)
     else if (memcmp(found->format_id, invocation->inherited.format_id, sizeof(found->format_id)) !=
                  0 ||
              memcmp(found->uuid, invocation->inherited.volume_id, sizeof(found->uuid)) != 0)
-        text_add(why, "it holds another volume now");
+        text_add(why, "the device now holds a different volume");
     return why->length == 0 && measure_device(invocation, why);
 }
 
@@ -470,8 +479,8 @@ static int take_over(struct invocation *invocation)
     int result = supervisor_read_handover(invocation->handover, &invocation->inherited);
     if (result != 0)
         return fail(MOUNT_EXIT_FAILURE, "%s",
-                    result == -EPROTO ? "it keeps a mount's state in another format; unmount the "
-                                        "volume and mount it again"
+                    result == -EPROTO ? "it uses an incompatible format for the mount state; "
+                                        "unmount the volume and mount it again"
                                       : strerror(-result));
     if (invocation->inherited.run_lock < 0) // only asked whether it could
         return MOUNT_EXIT_OK;

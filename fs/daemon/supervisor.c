@@ -106,7 +106,7 @@ void supervisor_forget_wait(const uint8_t volume_id[16])
 static void describe_wait(const struct supervisor *supervisor, struct text *lines)
 {
     const char *what = supervisor->has_taken && supervisor->guard != 0
-                           ? "the previous worker has to end and its I/O to drain"
+                           ? "waiting for the previous worker to exit and its I/O to drain"
                            : "a new worker is starting";
     text_add(lines, "this node is %s the volume: %s\n",
              supervisor->was_live ? "rejoining" : "joining", what);
@@ -279,7 +279,7 @@ static void note_live(struct supervisor *supervisor)
     supervisor->live_since_ms = now_ms();
     supervisor->join_failure[0] = '\0';
     if (supervisor->was_live)
-        log_notice(supervisor->log, "the mount is served again after %llu ms",
+        log_notice(supervisor->log, "the mount is available again after %llu ms",
                    (unsigned long long)(now_ms() - supervisor->unserved_since_ms));
     else
         startup_notify_systemd("READY=1");
@@ -437,7 +437,7 @@ static void hear_signals(struct supervisor *supervisor)
 
 static void accept_client(struct supervisor *supervisor)
 {
-    static const char busy[] = "another restart of this mount is under way\n";
+    static const char busy[] = "another restart of this mount is in progress\n";
     CLEANUP_CLOSE int client =
         accept4(supervisor->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (client < 0 || !local_socket_is_root(client))
@@ -540,8 +540,8 @@ static void patrol(struct supervisor *supervisor)
     waited_ms = now_ms() - supervisor->unserved_since_ms;
     if (!supervisor->standby.is_failing && patience_ms != 0 && waited_ms >= patience_ms) {
         log_error(supervisor->log, ERROR_REJOIN_OVERDUE,
-                  "this node has not rejoined within %u s (stall-timeout): requests get EIO until "
-                  "it has",
+                  "this node has not rejoined within %u s (stall-timeout): requests fail with EIO "
+                  "until it does",
                   patience_ms / 1000);
         supervisor->standby.is_failing = true;
     }

@@ -80,9 +80,9 @@ bool supervisor_restart_is_possible(const struct supervisor_config *config, int 
     if (TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0)
         return true;
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM)
-        snprintf(said, sizeof(said), "it did not answer within %d s", CHECK_SECONDS_MAX);
+        snprintf(said, sizeof(said), "it did not respond within %d s", CHECK_SECONDS_MAX);
     else if (pread(output, said, sizeof(said) - 1, 0) <= 0)
-        snprintf(said, sizeof(said), "it ended with wait status %d", status);
+        snprintf(said, sizeof(said), "it exited with wait status %d", status);
     text_add(why, "%s cannot take over this mount: %.*s", config->program, (int)strcspn(said, "\n"),
              said);
     return false;

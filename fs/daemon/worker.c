@@ -138,13 +138,13 @@ static void set_lease(struct worker *worker)
     worker->allows_lease = timeouts.is_bounded || options->allow_unbounded;
     worker->lease.is_unbounded = !worker->allows_lease;
     worker->lease.stall_timeout_ns = (uint64_t)options->stall_timeout_ms * 1000000;
-    log_notice(&worker->log.log,
-               "%s: %s, %s cache; beat %u ms, lease %u ms, drift %llu ms, I/O at most %llu ms (%s)",
-               worker->context->device->path, worker->context->device->layers,
-               worker->device->has_volatile_cache ? "volatile" : "no volatile", options->beat_ms,
-               options->lease_ms, (unsigned long long)worker->lease.drift_ns / 1000000,
-               (unsigned long long)timeouts.io_max_ms,
-               timeouts.is_bounded ? "bounded" : "not bounded");
+    log_notice(
+        &worker->log.log,
+        "%s: %s, %s cache; heartbeat %u ms, lease %u ms, drift %llu ms, I/O at most %llu ms (%s)",
+        worker->context->device->path, worker->context->device->layers,
+        worker->device->has_volatile_cache ? "volatile" : "no volatile", options->beat_ms,
+        options->lease_ms, (unsigned long long)worker->lease.drift_ns / 1000000,
+        (unsigned long long)timeouts.io_max_ms, timeouts.is_bounded ? "bounded" : "not bounded");
     if (timeouts.io_max_ms > options->lease_ms && worker->allows_lease)
         log_notice(&worker->log.log, "%s: a fence by lease would wait %llu s for this node's I/O",
                    worker->context->device->path, (unsigned long long)timeouts.io_max_ms / 1000);
@@ -460,7 +460,7 @@ static int start_volume(struct worker *worker)
         volume_start(worker->volume, slot, incarnation, dlm_service_locks(locks_of(worker)));
     if (result != 0) {
         log_error(&worker->log.log, error_is_check(result) ? -result : 0,
-                  "%s: the journal of slot %u: %s", worker->context->device->path, slot,
+                  "%s: cannot open the journal of slot %u: %s", worker->context->device->path, slot,
                   error_text(result));
         return result;
     }
@@ -547,7 +547,7 @@ static int start_fuse(struct worker *worker)
     int result = worker_mount_start(&worker->mount, &config, worker->cluster, locks_of(worker));
     worker->fuse = worker->mount.server;
     if (result != 0) {
-        log_error(&worker->log.log, 0, "mounting at %s: %s", worker->context->directory,
+        log_error(&worker->log.log, 0, "cannot mount at %s: %s", worker->context->directory,
                   error_text(result));
         return result;
     }
@@ -582,7 +582,8 @@ static void start_control(struct worker *worker)
         },
         &worker->control);
     if (result != 0)
-        log_warning(&worker->log.log, "the control socket %s: %s", path, error_text(result));
+        log_warning(&worker->log.log, "cannot start the control socket %s: %s", path,
+                    error_text(result));
 }
 
 // Now that nobody else can change it: a repair may have begun, and been cut off, since the first
@@ -595,7 +596,8 @@ static int check_state(struct worker *worker)
     if (was_cut_off && !worker->context->options->no_recovery)
         result = -ERROR_VOLUME_NEEDS_FSCK;
     if (result == 0 && memcmp(now.uuid, worker->geometry.uuid, sizeof(now.uuid)) != 0) {
-        log_error(&worker->log.log, 0, "%s: its UUID was changed just now: mount it again",
+        log_error(&worker->log.log, 0,
+                  "%s: the volume's UUID changed during the mount: mount it again",
                   worker->context->device->path);
         return -EAGAIN;
     }
@@ -754,7 +756,7 @@ int worker_run(const struct worker_context *context)
     worker->context = context;
     int result = log_daemon_start(context->log);
     if (result != 0) {
-        startup_send(context->report_descriptor, MOUNT_EXIT_SYSTEM, "starting a thread: %s",
+        startup_send(context->report_descriptor, MOUNT_EXIT_SYSTEM, "cannot start a thread: %s",
                      error_text(result));
         free(worker);
         return MOUNT_EXIT_SYSTEM;

@@ -78,8 +78,8 @@ static int check_timeouts(struct worker_luns *luns, const struct candidate *cand
         return 0;
     if (luns->has_joined) {
         text_add(why,
-                 "%s: an I/O to it may take longer than this mount counts with: give it the "
-                 "timeouts of the others, or add it while the volume is not mounted",
+                 "%s: its I/O timeouts are longer than this mount allows for: set them as on the "
+                 "other LUNs, or add the LUN while the volume is not mounted",
                  candidate->found.path);
         return -EINVAL;
     }
@@ -97,10 +97,10 @@ static int lock_and_reserve(struct worker_luns *luns, const struct candidate *ca
     else if (luns->solo != NULL)
         result = solo_lun_joins(luns->solo, descriptor);
     if (result == -EAGAIN)
-        text_add(why, "%s: another mount on this host has I/O under way to it",
+        text_add(why, "%s: another mount on this host has I/O in flight to it",
                  candidate->found.path);
     else if (result != 0)
-        text_add(why, "%s: it cannot be reserved as the volume's other LUNs are: %s",
+        text_add(why, "%s: cannot reserve it like the volume's other LUNs: %s",
                  candidate->found.path, error_text(result));
     return result;
 }

@@ -109,7 +109,7 @@ static void name_obstacle(const struct worker_mount *mount, struct text *why)
             why,
             "I/O is suspended on a node or the cluster is waiting (see lunfs nodes); try later");
     else if (freeze_is_under_way(mount->volume->freeze))
-        text_add(why, "the volume is frozen; thaw it");
+        text_add(why, "the volume is frozen; run lunfs thaw");
     else if (has_old_member(mount) && fuse_server_holds_locks(mount->server))
         text_add(why, "a node of an earlier release is mounted, so files with locks would return "
                       "EIO; upgrade that node first");

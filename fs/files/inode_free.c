@@ -156,9 +156,10 @@ static int change_last(struct transaction *t, void *context)
         return result;
     result = change_inode_to_nothing(t, last, &doomed);
     if (result == 0 && !inode_is_bare(&doomed))
-        result = cache_report_damage(t->volume->cache, -ERROR_CORRUPT_INODE,
-                                     "inode %llu: something is left of it when all is freed",
-                                     (unsigned long long)doomed.number);
+        result =
+            cache_report_damage(t->volume->cache, -ERROR_CORRUPT_INODE,
+                                "inode %llu: it is not empty after all its contents were freed",
+                                (unsigned long long)doomed.number);
     if (result == 0)
         result = inode_destroy(&doomed, t->handle);
     if (doomed.block != NULL)

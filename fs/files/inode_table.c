@@ -185,7 +185,7 @@ static void flush_or_discard(struct open_inode *open)
     if (result == 0 || volume_check(volume) != 0)
         return;
     log_error(volume->log, error_is_check(result) ? -result : 0,
-              "inode %llu: what was written last could not be kept: %s",
+              "inode %llu: cannot commit the most recent writes: %s",
               (unsigned long long)open->number, error_text(result));
     if (open->table->lost != NULL)
         open->table->lost(open->table->lost_context, open->number);

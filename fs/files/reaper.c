@@ -110,8 +110,8 @@ static void free_loaded(struct volume *volume, struct inode *inode)
     int result = inode_free(inode);
     if (result != 0 && volume_check(volume) == 0)
         log_error(volume->log, error_is_check(result) ? -result : 0,
-                  "unlinked inode %llu stays on its orphan list: %s", (unsigned long long)number,
-                  error_text(result));
+                  "cannot free unlinked inode %llu, which stays on the orphan list: %s",
+                  (unsigned long long)number, error_text(result));
 }
 
 static int make_dead_on_disk(struct volume *volume, const struct inode *inodes, size_t count)

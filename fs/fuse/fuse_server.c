@@ -149,7 +149,7 @@ static void on_shut_out(struct environment_post *post)
 {
     struct fuse_server *server =
         (struct fuse_server *)((char *)post - offsetof(struct fuse_server, shut_out_post));
-    volume_fail(server->volume, -ERROR_SHUT_OUT, "a lane's I/O was refused");
+    volume_fail(server->volume, -ERROR_SHUT_OUT, "an I/O thread's request was refused");
 }
 
 static void wind_down(void *argument)
@@ -188,7 +188,7 @@ static void on_ended(struct environment_post *post)
 {
     struct fuse_server *server =
         (struct fuse_server *)((char *)post - offsetof(struct fuse_server, ended_post));
-    coroutine_start(server->volume->scheduler, "fuse wind-down", wind_down, server);
+    coroutine_start(server->volume->scheduler, "FUSE shutdown", wind_down, server);
 }
 
 // --- start and end ---------------------------------------------------------------------------
@@ -334,7 +334,7 @@ void fuse_server_hand_over(struct fuse_server *server)
     if (volume_check(server->volume) != 0)
         fuse_server_stop_readers(server);
     else if (!was_asked)
-        coroutine_start(server->volume->scheduler, "fuse hand-over", hand_over, server);
+        coroutine_start(server->volume->scheduler, "FUSE handover", hand_over, server);
 }
 
 void fuse_server_free(struct fuse_server *server)

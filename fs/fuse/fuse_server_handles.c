@@ -166,8 +166,8 @@ int fuse_handle_check_old_pages(struct fuse_server *server, struct fuse_handle *
     atomic_store(&handle->is_lost, true);
     atomic_store(&handle->record->state, FUSE_FILE_LOST);
     log_error(server->volume->log, ERROR_DESCRIPTOR_LOST,
-              "inode %llu: an open descriptor returns EIO from now on: stores into a mapping were "
-              "not written back before this node lost its locks",
+              "inode %llu: an open descriptor returns EIO from now on: changes to a memory mapping "
+              "were not written back before this node lost its locks",
               (unsigned long long)handle->inode);
     return -ERROR_DESCRIPTOR_LOST;
 }

@@ -91,7 +91,8 @@ static void tell_names(struct fuse_server *server)
     ssize_t written = write(fuse_session_fd(server->session), &header, sizeof(header));
     if (written < 0 && errno != ENODEV && errno != ENOTCONN &&
         !fuse_session_exited(server->session))
-        log_error(server->volume->log, 0, "the kernel keeps names: %s", error_text(-errno));
+        log_error(server->volume->log, 0, "cannot invalidate the kernel's cached names: %s",
+                  error_text(-errno));
     atomic_fetch_add_explicit(&server->epoch_count, 1, memory_order_relaxed);
 }
 
@@ -301,7 +302,8 @@ void fuse_server_begin_lending(struct fuse_server *server)
     struct volume *volume = server->volume;
     server->is_lending = volume->options.keep_names && server->can_epochs;
     if (volume->options.keep_names && !server->can_epochs)
-        log_warning(volume->log, "keep-names needs Linux 6.16: the kernel keeps no names");
+        log_warning(volume->log,
+                    "keep-names needs Linux 6.16 or later: names are not cached in the kernel");
 }
 
 void fuse_server_end_lending(struct fuse_server *server)

@@ -91,7 +91,7 @@ static void describe(struct fuse_server *server, struct fuse_file_record *record
     if (record->receipt_table != 0)
         file->receipts = &server->state->receipt_tables[record->receipt_table - 1];
     if (++record->attempts > FUSE_STATE_ATTEMPTS_MAX)
-        file->why_lost = "several workers ended while they reopened it";
+        file->why_lost = "several workers exited while reopening it";
     if (record->has_unrecorded_locks) {
         file->has_locks = true;
         file->why_lost = "this node held more locks than it can record";

@@ -117,7 +117,7 @@ static const char *why_not_repeated(struct fuse_slot *slot, const struct fuse_in
     if (slot->progress.has_changed && is_unrepeatable(request))
         return "it may or may not have taken effect";
     if (has_attempt_limit(request) && ++slot->attempts > FUSE_STATE_ATTEMPTS_MAX)
-        return "several workers ended while they served it";
+        return "several workers exited while serving it";
     return NULL;
 }
 
@@ -129,8 +129,9 @@ static void repeat(struct fuse_reader *reader, struct fuse_slot *slot)
     const char *why = why_not_repeated(slot, request);
     reader->repeated = slot;
     if (why != NULL) {
-        log_warning(server->volume->log, "a request of process %u (FUSE opcode %u) gets EIO: %s",
-                    request->pid, request->opcode, why);
+        log_warning(server->volume->log,
+                    "a request of process %u (FUSE opcode %u) fails with EIO: %s", request->pid,
+                    request->opcode, why);
         fuse_channel_answer(server->config.descriptor, unique, EIO, NULL, 0);
     } else if (request->opcode != FUSE_INIT || server->state->init_bytes == 0) {
         dispatch(reader, request, slot->bytes);
@@ -347,8 +348,8 @@ void fuse_server_run_readers(struct fuse_server *server)
     sigaction(SIGURG, &(struct sigaction){.sa_handler = on_signal}, NULL);
     int result = start_reader(server);
     if (result != 0) {
-        log_error(server->volume->log, 0, "no thread can serve %s: %s", server->directory,
-                  strerror(-result));
+        log_error(server->volume->log, 0, "cannot start a thread to serve %s: %s",
+                  server->directory, strerror(-result));
         return;
     }
     while (sem_wait(&server->readers_stopped) != 0) {

@@ -75,16 +75,16 @@ static void become_important(struct guard *guard)
 {
     struct sched_param lowest = {.sched_priority = 1};
     if (sched_setscheduler(0, SCHED_RR, &lowest) != 0)
-        log_warning(guard->log, "the guard gets no real-time priority: %s", strerror(errno));
+        log_warning(guard->log, "cannot set real-time priority for the guard: %s", strerror(errno));
     if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0)
-        log_warning(guard->log, "memory is not locked: %s", strerror(errno));
+        log_warning(guard->log, "cannot lock memory: %s", strerror(errno));
 }
 
 static void confine(struct guard *guard)
 {
     int result = sandbox_enter(SANDBOX_GUARD, 0, &guard->page->refused[SANDBOX_GUARD]);
     if (result != 0)
-        log_warning(guard->log, "the guard cannot be confined: %s", strerror(-result));
+        log_warning(guard->log, "cannot sandbox the guard: %s", strerror(-result));
 }
 
 // What a process asked the kernel for and may not: either an intruder is at work, or a library does
@@ -95,7 +95,7 @@ static void tell_refused(struct guard *guard)
     char call[SANDBOX_CALL_BYTES];
     for (int process = 0; process < SANDBOX_PROCESSES; process++) {
         while (sandbox_next_refused(&guard->page->refused[process], call))
-            log_error(guard->log, 0, "the %s asked the kernel for %s, which it may not: refused",
+            log_error(guard->log, 0, "the sandbox blocked a system call of the %s: %s",
                       names[process], call);
     }
 }
@@ -108,7 +108,7 @@ static void answer_run(struct guard *guard, enum guard_message_type type, uint32
     struct guard_message answer = {.type = type, .id = id, .status = status};
     int result = guard_message_send(guard->processes.worker_socket, &answer);
     if (result != 0)
-        log_warning(guard->log, "the result of a fence command could not be told: %s",
+        log_warning(guard->log, "cannot report the result of a fence command: %s",
                     strerror(-result));
 }
 
@@ -198,8 +198,8 @@ static void hear_helper(struct guard *guard)
     if (got >= 0)
         return;
     log_error(guard->log, 0,
-              "the helper has ended: no fence command is run and no reservation "
-              "asked for any more");
+              "the helper process has exited: this node can no longer run fence commands or "
+              "reservation commands; unmount the volume and mount it again");
     close(*socket);
     *socket = -1;
     while (guard->run_count > 0) {
@@ -213,7 +213,8 @@ static void tell_helper(struct guard *guard, enum guard_message_type type, uint3
     struct guard_message message = {.type = type, .id = id};
     int result = guard_message_send(guard->processes.helper_socket, &message);
     if (result != 0)
-        log_error(guard->log, 0, "the helper cannot be asked: %s", strerror(-result));
+        log_error(guard->log, 0, "cannot send a request to the helper process: %s",
+                  strerror(-result));
 }
 
 static void note_join_failure(struct guard *guard, const char *sentence)
@@ -290,14 +291,14 @@ static void kill_worker(struct guard *guard)
 {
     if (!guard->worker_gone &&
         pidfd_send_signal(guard->processes.worker_descriptor, SIGKILL, NULL, 0) != 0)
-        log_error(guard->log, 0, "the worker could not be killed: %s", strerror(errno));
+        log_error(guard->log, 0, "cannot kill the worker: %s", strerror(errno));
 }
 
 // A mount that is not live yet serves nobody: its worker is simply ended. With the worker gone
 // there is only the proof of its drain to give up: the others will fence its slot.
 static void end_on_request(struct guard *guard)
 {
-    log_notice(guard->log, "asked to end");
+    log_notice(guard->log, "received a request to stop");
     guard->was_asked_to_end = true;
     guard->suggests_retry = false;
     if (guard->worker_gone)
@@ -353,7 +354,7 @@ static void try_lock(struct guard *guard)
         atomic_load(&guard->page->gate.beat_ns) != 0)
         guard->config->supervision->state->state->drained_incarnation = guard->incarnation;
     if (guard->got_lock)
-        log_notice(guard->log, "slot %u: the worker's I/O has drained, %llu ms after its end",
+        log_notice(guard->log, "slot %u: the worker's I/O has drained, %llu ms after it exited",
                    guard->slot, (unsigned long long)(now_ms() - guard->gone_at_ms));
     else if (!guard->drain_warned && now_ms() > guard->gone_at_ms + DRAIN_WARNING_MS) {
         guard->drain_warned = true;
@@ -389,7 +390,7 @@ static void act(struct guard *guard, enum guard_action action)
 {
     switch (action) {
     case GUARD_KILL:
-        log_error(guard->log, ERROR_LEASE_LOST, "the lease is about to end: killing the worker");
+        log_error(guard->log, ERROR_LEASE_LOST, "the lease is about to expire: killing the worker");
         kill_worker(guard);
         break;
     case GUARD_ABORT:
@@ -478,10 +479,10 @@ static void report_silent_end(struct guard *guard)
         return;
     guard->suggests_retry = WIFSIGNALED(guard->worker_status) && may_try_again(guard);
     if (guard->suggests_retry)
-        note_join_failure(guard, "the worker was killed while it joined (see the log)");
+        note_join_failure(guard, "the worker was killed while joining (see the log)");
     else
         startup_send(guard->config->parent_descriptor, MOUNT_EXIT_FAILURE,
-                     "lunfsd ended before the mount was live (see the log)");
+                     "lunfsd exited before the volume was mounted (see the log)");
 }
 
 // Whether the worker can have no write under way: else the watchdog is to do what it is for.
@@ -512,8 +513,10 @@ static int start(struct guard *guard)
             return result;
         }
         if (guard->watchdog.keeps_timeout)
-            log_warning(guard->log, "%s has a timeout of its own: it cannot be set to the lease",
-                        options->watchdog);
+            log_warning(
+                guard->log,
+                "cannot set the timeout of watchdog %s to the lease time: it keeps its own timeout",
+                options->watchdog);
     }
     int result =
         guard_processes_start(&guard->processes, guard->config, guard->watchdog.descriptor);

@@ -30,7 +30,7 @@ static void answer(struct guard_commands *commands, int socket, enum guard_messa
     struct guard_message result = {.type = type, .id = id, .status = status};
     int error = guard_message_send(socket, &result);
     if (error != 0)
-        log_warning(commands->log, "the result of a fence command could not be told: %s",
+        log_warning(commands->log, "cannot report the result of a fence command: %s",
                     strerror(-error));
 }
 
@@ -65,8 +65,8 @@ void guard_commands_fence(struct guard_commands *commands, const char *command,
     if (error == 0)
         error = fence_command_spawn(command, request, &pid);
     if (error != 0) {
-        log_error(commands->log, 0, "the fence command against %s could not be started: %s",
-                  request->name, strerror(-error));
+        log_error(commands->log, 0, "cannot start the fence command against %s: %s", request->name,
+                  strerror(-error));
         answer(commands, socket, GUARD_FENCE_RESULT, request->id, 1);
         return;
     }
@@ -132,9 +132,9 @@ uint32_t guard_commands_expire(struct guard_commands *commands, uint64_t now_ms,
         if (entry->pid == 0)
             continue;
         if (now_ms >= entry->deadline_ms) {
-            log_error(commands->log, 0, "%s%s took too long",
+            log_error(commands->log, 0, "%s%s timed out",
                       entry->answer == GUARD_FENCE_RESULT ? "the fence command against "
-                                                          : "asking for the LUN's reservation for ",
+                                                          : "the reservation command for ",
                       entry->name);
             kill_group(entry);
             entry->deadline_ms = UINT64_MAX;

@@ -96,8 +96,8 @@ static int detach(const struct guard_helper_config *config)
     if (result != 0)
         log_error(config->log, 0, "unmounting failed: %s", strerror(-result));
     else if (was_busy)
-        log_warning(config->log, "in use: gone from the directory tree now, and left when the last "
-                                 "open file is closed");
+        log_warning(config->log, "the mount is in use: it was detached, and this node leaves the "
+                                 "cluster when the last open file is closed");
     return result;
 }
 
@@ -121,7 +121,7 @@ static void unmount(struct helper *helper)
     if (child > 0)
         helper->unmounter = child;
     else
-        log_error(helper->config->log, 0, "unmounting: %s", strerror(errno));
+        log_error(helper->config->log, 0, "cannot unmount: %s", strerror(errno));
 }
 
 static void abort_mount(struct helper *helper, uint32_t connection)
@@ -132,7 +132,7 @@ static void abort_mount(struct helper *helper, uint32_t connection)
     // Without a child it is done here: better late than never.
     bool is_done = fuse_mount_abort(connection, helper->config->directory) == 0;
     if (!is_done)
-        log_error(helper->config->log, 0, "FUSE connection %u could not be aborted", connection);
+        log_error(helper->config->log, 0, "cannot abort FUSE connection %u", connection);
     if (child == 0)
         _exit(is_done ? 0 : 1);
 }

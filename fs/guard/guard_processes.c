@@ -81,7 +81,7 @@ static void become_child(const struct guard_config *config, pid_t guard, const c
     forbid_core_dumps(config->options);
     // No process of ours may wait for memory that only it can help to free.
     if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0)
-        log_warning(log_daemon_log(config->log), "memory is not locked: %s", strerror(errno));
+        log_warning(log_daemon_log(config->log), "cannot lock memory: %s", strerror(errno));
 }
 
 // --- the children ----------------------------------------------------------------------------
@@ -121,8 +121,7 @@ static int confine_worker(const struct guard_processes *processes,
     int result = sandbox_enter(SANDBOX_WORKER, config->options->port,
                                &processes->page->refused[SANDBOX_WORKER]);
     if (result != 0)
-        startup_send(report, MOUNT_EXIT_SYSTEM, "the worker cannot be confined: %s",
-                     strerror(-result));
+        startup_send(report, MOUNT_EXIT_SYSTEM, "cannot sandbox the worker: %s", strerror(-result));
     return result;
 }
 

@@ -216,9 +216,10 @@ int guard_watchdog_open(struct guard_watchdog *watchdog, const char *path, uint3
 
 const char *guard_watchdog_advice(int error)
 {
-    return error == -EBUSY ? ": another program, such as sbd or systemd, has this watchdog. Give "
-                             "lunfs a second one: modprobe softdog, and watchdog=/dev/watchdog1"
-                           : "";
+    return error == -EBUSY
+               ? ": another program, such as sbd or systemd, uses this watchdog. Give lunfs a "
+                 "second one: run modprobe softdog and mount with watchdog=/dev/watchdog1"
+               : "";
 }
 
 void guard_watchdog_pet(struct guard_watchdog *watchdog, uint64_t now_ms)

@@ -193,7 +193,7 @@ static void watch(void *argument)
     freeze->watcher = NULL;
     if (result == 0) {
         freeze_leave(freeze);
-        log_notice(volume->log, "%s: thawed after %llu ms: changes go on", volume->device->name,
+        log_notice(volume->log, "%s: thawed after %llu ms: changes continue", volume->device->name,
                    (unsigned long long)(now_ns(freeze) - freeze->other_since_ns) / 1000000);
     }
     coroutine_ended(freeze);
@@ -211,7 +211,8 @@ void freeze_forget(struct volume *volume, struct cluster_lock *lock)
     if (freeze == NULL || freeze->is_stopping || freeze->watcher != NULL ||
         freeze->state != FREEZE_NONE || volume_check(volume) != 0)
         return;
-    log_notice(volume->log, "%s: frozen by another node: changes wait", volume->device->name);
+    log_notice(volume->log, "%s: frozen by another node: changes are suspended",
+               volume->device->name);
     start(freeze, "thaw watch", watch);
 }
 
@@ -254,11 +255,12 @@ static void thaw(struct freeze *freeze, int why)
     cluster_lock_release(freeze->lock, LOCK_EXCLUSIVE);
     cluster_lock_give_back(freeze->thaw_lock);
     log_line(volume->log, why == 0 ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING, 0,
-             "%s: the freeze of this node is over after %llu ms: %s", volume->device->name,
+             "%s: this node's freeze ended after %llu ms: %s", volume->device->name,
              (unsigned long long)held_ns / 1000000,
-             why == 0            ? "as asked for"
-             : why == -ETIMEDOUT ? "its time limit: a copy that was under way is not whole"
-             : why == -ECANCELED ? "another node asked for it"
+             why == 0 ? "as requested"
+             : why == -ETIMEDOUT
+                 ? "it reached its time limit, so a copy that was in progress may be inconsistent"
+             : why == -ECANCELED ? "another node requested the thaw"
                                  : error_text(why));
 }
 
@@ -326,15 +328,15 @@ static void not_frozen(struct freeze *freeze, int why)
     environment_timer_disarm(volume->environment, &freeze->limit);
     freeze->ended = why;
     set_state(freeze, FREEZE_NONE);
-    log_line(volume->log, LOG_LEVEL_WARNING, 0, "%s: not frozen: %s", volume->device->name,
-             error_text(why));
+    log_line(volume->log, LOG_LEVEL_WARNING, 0, "%s: cannot freeze the volume: %s",
+             volume->device->name, error_text(why));
 }
 
 static void frozen(struct freeze *freeze)
 {
     struct volume *volume = freeze->volume;
     set_state(freeze, FREEZE_HOLDS);
-    log_notice(volume->log, "%s: frozen: nothing changes until the thaw, for at most %llu s",
+    log_notice(volume->log, "%s: frozen: changes are suspended until the thaw, for at most %llu s",
                volume->device->name,
                (unsigned long long)(freeze->until_ns - now_ns(freeze)) / 1000000000);
 }
@@ -439,7 +441,7 @@ static void prove(void *argument)
     }
     if (result != 0)
         log_line(volume->log, LOG_LEVEL_WARNING, 0,
-                 "%s: nobody knows whether the freeze held: a copy may not be whole: %s",
+                 "%s: cannot verify that the freeze held, so a copy may be inconsistent: %s",
                  volume->device->name, error_text(result));
     freeze->ended = result;
     freeze->is_unproved = false;
@@ -455,7 +457,7 @@ static int thaw_as_asked(struct freeze *freeze)
                           !SABOTAGE(reservation_thaw_unproved) &&
                           !gate_has_beaten_since(volume->gate, freeze->since_ns);
     if (freeze->is_unproved)
-        start(freeze, "thaw proof", prove);
+        start(freeze, "freeze verification", prove);
     return result;
 }
 
@@ -488,7 +490,7 @@ static void ask_end(void *argument)
 void freeze_ask_end(struct freeze *freeze)
 {
     if (freeze->asker == NULL && !freeze->is_stopping)
-        start(freeze, "ask for a thaw", ask_end);
+        start(freeze, "thaw request", ask_end);
 }
 
 void freeze_status_get(const struct freeze *freeze, struct freeze_status *status)

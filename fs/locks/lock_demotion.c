@@ -110,12 +110,12 @@ static void run_round(struct lock_table *table, struct demotion_round *round)
     struct volume *volume = table->volume;
     int result = volume->journal != NULL ? write_back(volume, round) : 0;
     if (result != 0)
-        volume_fail(volume, result, "giving up a lock");
+        volume_fail(volume, result, "releasing a lock");
     finish_those(round, true, result);
     if (result == 0 && volume->journal != NULL) {
         result = retire(volume, round);
         if (result != 0)
-            volume_fail(volume, result, "giving up a lock");
+            volume_fail(volume, result, "releasing a lock");
     }
     finish_those(round, false, result);
 }

@@ -208,7 +208,7 @@ int operation_check_removable(const struct inode *inode)
     if (result != -EAGAIN)
         return result;
     inode_get_claim(inode, &claim);
-    log_notice(inode->volume->log, "inode %llu is the disk of a VM on node %u: not removed",
+    log_notice(inode->volume->log, "cannot remove inode %llu: it is the disk of a VM on node %u",
                (unsigned long long)inode->number, claim.node_id);
     return -EBUSY;
 }

@@ -92,8 +92,7 @@ int operation_open_inode(struct volume *volume, uint64_t number, struct open_ino
 // Whoever wants to write hears who does; the log says which node that is.
 static int refuse_disk(struct volume *volume, const struct attributes *now)
 {
-    log_notice(volume->log,
-               "inode %llu is the disk of a machine on node %u: not opened for writing",
+    log_notice(volume->log, "cannot open inode %llu for writing: it is the disk of a VM on node %u",
                (unsigned long long)now->inode, now->claim_node_id);
     return -EBUSY;
 }

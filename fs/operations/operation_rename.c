@@ -77,7 +77,7 @@ static int is_below(struct volume *volume, uint64_t directory, uint64_t ancestor
     while (directory != ancestor && directory != volume->geometry.root_inode) {
         if (++depth > DEPTH_MAX)
             return cache_report_damage(volume->cache, -ERROR_CORRUPT_DIRECTORY,
-                                       "directory %llu: its parents go round in a circle",
+                                       "directory %llu: its parent directories form a loop",
                                        (unsigned long long)directory);
         struct inode inode;
         LOCK_SET(set);

@@ -113,7 +113,7 @@ static void report_dropped(struct log_daemon *daemon, uint64_t *reported)
     if (dropped == *reported)
         return;
     struct line line = {.level = LOG_LEVEL_WARNING};
-    snprintf(line.text, sizeof(line.text), "%llu lines of the log were dropped",
+    snprintf(line.text, sizeof(line.text), "the log could not keep up; lines dropped: %llu",
              (unsigned long long)(dropped - *reported));
     *reported = dropped;
     write_line(daemon, &line);

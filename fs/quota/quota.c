@@ -129,7 +129,7 @@ static int settle_index(struct quota *quota, struct quota_bucket *bucket,
         entry.block_spent = entry.inode_spent = 0;
     if (!quota_settle_into(&record, &entry, ledger->slot, quota_now_s(quota)))
         cache_report_damage(quota->volume->cache, -ERROR_CORRUPT_TREE,
-                            "quota of kind %d, number %u: slot %u has a share that was not lent",
+                            "quota of kind %d, ID %u: slot %u has a share that was never granted",
                             (int)owner.kind, owner.id, ledger->slot);
     struct quota_change change = {
         .bucket = bucket, .record = &record, .ledger = ledger, .index = index, .uses_margin = true};
@@ -371,7 +371,7 @@ int quota_take(struct quota *quota, struct quota_charge *charge)
             return result;
         if (!error_is_check(result)) // who met damage has reported it
             cache_report_damage(quota->volume->cache, -ERROR_BLOCK_CONTENT,
-                                "quota of kind %d, number %u: %s: what is freed is not counted",
+                                "quota of kind %d, ID %u: %s: freed space is not accounted",
                                 (int)delta->owner.kind, delta->owner.id, error_text(result));
         charge->is_damaged = true; // deletes go on; fsck.lunfs counts anew
     }

@@ -150,7 +150,7 @@ static int scan_area(const struct scan *scan, const void *area, size_t area_byte
     int result = format_node_open(&node, area, area_bytes, &reason);
     if (result == 0 && level >= 0 && node.level != level) {
         result = -ERROR_CORRUPT_TREE;
-        reason = "a tree node is of another level";
+        reason = "a tree node has the wrong level";
     }
     if (result != 0)
         return cache_report_damage(scan->walk->count->volume->cache, result, "tree of %llu: %s",
@@ -210,7 +210,7 @@ static bool is_met_again(struct walk *walk, uint64_t number)
 static int refuse_second_place(const struct walk *walk, uint64_t number)
 {
     return cache_report_damage(walk->count->volume->cache, -ERROR_CORRUPT_DIRECTORY,
-                               "directory %llu stands in two places", (unsigned long long)number);
+                               "directory %llu has two parents", (unsigned long long)number);
 }
 
 static int count_inode(struct walk *walk, const struct found *found, struct inode_disk *disk)
@@ -277,7 +277,7 @@ static void read_all(struct walk *walk)
 {
     struct scheduler *scheduler = walk->count->volume->scheduler;
     for (walk->reader_count = 0; walk->reader_count < READERS; walk->reader_count++)
-        coroutine_start(scheduler, "count for quotas", read_found, walk);
+        coroutine_start(scheduler, "quota scan", read_found, walk);
     while (walk->reader_count > 0)
         wait_queue_wait(scheduler, &walk->changed);
 }

@@ -80,7 +80,7 @@ static void fire(struct environment_timer *timer)
     struct quota *quota = (struct quota *)(void *)((char *)timer - offsetof(struct quota, timer));
     quota->is_armed = false;
     quota->is_settling = true;
-    coroutine_start(quota->volume->scheduler, "settle quotas", settle, quota);
+    coroutine_start(quota->volume->scheduler, "quota update", settle, quota);
 }
 
 void quota_stop(struct quota *quota)

@@ -193,7 +193,7 @@ static int give_up(struct quota *quota, const struct quota_charge *charge, int e
         return error;
     quota->is_ledger_bad = true;
     cache_report_damage(quota->volume->cache, error_is_check(error) ? error : -ERROR_BLOCK_CONTENT,
-                        "quota ledger of slot %u: %s: this node goes on without quotas",
+                        "quota ledger of slot %u: %s: this node continues without quotas",
                         quota->volume->slot, error_text(error));
     return 0;
 }

@@ -293,7 +293,7 @@ static int find_neighbours(struct inode *inode, const struct extent *run, struct
         return result;
     bool overlaps = (left->block_count > 0 && end_of(left) > run->file_block) ||
                     (right->block_count > 0 && right->file_block < end_of(run));
-    return overlaps ? corrupt(inode, run->file_block, "a run to be mapped is mapped already") : 0;
+    return overlaps ? corrupt(inode, run->file_block, "the range to map is already mapped") : 0;
 }
 
 // Adds a run, merged with its neighbours.
@@ -365,7 +365,7 @@ int extent_map_set_shared(struct inode *inode, struct journal_handle *handle, ui
         return result;
     if (result != 0 || extent.file_block > file_block || end_of(&extent) < file_block + count ||
         extent.state != EXTENT_WRITTEN_RUN)
-        return corrupt(inode, file_block, "an extent that was there is gone");
+        return corrupt(inode, file_block, "an expected extent is missing");
     if (extent.is_shared == is_shared)
         return 0;
     return write_part(inode, handle, &extent, file_block, file_block + count, is_shared);

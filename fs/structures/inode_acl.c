@@ -11,7 +11,7 @@
 static int corrupt(const struct inode *inode, const char *name)
 {
     return cache_report_damage(inode->volume->cache, -ERROR_CORRUPT_INODE,
-                               "inode %llu: %s is no access control list",
+                               "inode %llu: %s is not a valid access control list",
                                (unsigned long long)inode->number, name);
 }
 

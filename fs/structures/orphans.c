@@ -52,7 +52,7 @@ int orphan_list_insert(struct orphan_list *list, struct journal_handle *handle, 
 int orphan_list_remove(struct orphan_list *list, struct journal_handle *handle, uint64_t inode)
 {
     int result = tree_delete(&list->root.tree, handle, key_of(inode));
-    return result == -ENOENT ? report(list, inode, "it does not stand there") : result;
+    return result == -ENOENT ? report(list, inode, "the inode is not on the list") : result;
 }
 
 static int decode(const struct orphan_list *list, const struct tree_cursor *cursor,
@@ -63,7 +63,7 @@ static int decode(const struct orphan_list *list, const struct tree_cursor *curs
         .value = cursor->value,
         .length = (uint16_t)cursor->length,
     };
-    const char *reason = "an item of another kind";
+    const char *reason = "unexpected item type";
     if (item.key.kind == ITEM_ORPHAN && format_orphan_decode(&item, generation, &reason) == 0)
         return 0;
     return report(list, item.key.major, reason);

@@ -71,7 +71,7 @@ static int decode(const struct inode *inode, const struct tree_cursor *cursor,
         return corrupt(inode, cursor->key.major, reason);
     if (decoded.value_length > XATTR_VALUE_BYTES_MAX ||
         decoded.part_length != first_part(decoded.name_length, decoded.value_length))
-        return corrupt(inode, cursor->key.major, "an attribute's lengths do not agree");
+        return corrupt(inode, cursor->key.major, "an attribute's lengths are inconsistent");
     attribute->hash = cursor->key.major;
     attribute->collision = cursor->key.minor >> CHUNK_BITS;
     attribute->value_length = decoded.value_length;

@@ -86,15 +86,14 @@ static int verify_place(const struct tree_cursor *path, unsigned depth, unsigned
     unsigned count = tree_node_count(node);
     struct tree_key bound;
     if (tree_node_level(node) + 1 != tree_node_level(parent))
-        return tree_corrupt(path->tree, child,
-                            "a tree node's level does not follow from its parent's");
+        return tree_corrupt(path->tree, child, "a tree node's level does not match its parent's");
     if (count == 0)
         return tree_corrupt(path->tree, child, "a tree node is empty");
     if (tree_key_compare(tree_node_key(node, 0), tree_node_key(parent, index)) < 0)
-        return tree_corrupt(path->tree, child, "a tree node's keys lie below its parent's");
+        return tree_corrupt(path->tree, child, "a tree node's keys are below its parent's key");
     if (upper_bound(path, depth, index, &bound) &&
         tree_key_compare(tree_node_key(node, count - 1), bound) >= 0)
-        return tree_corrupt(path->tree, child, "a tree node's keys reach into its neighbour's");
+        return tree_corrupt(path->tree, child, "a tree node's keys overlap its neighbour's");
     return 0;
 }
 

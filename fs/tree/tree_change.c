@@ -318,7 +318,8 @@ static int check_move(const struct tree_cursor *path, struct tree_key new_key, b
     bool passes_previous =
         index > 0 && tree_key_compare(tree_node_key(node, index - 1), new_key) >= 0;
     if (passes_next || passes_previous)
-        return tree_corrupt(path->tree, path->path[leaf].block, "an item moved past its neighbour");
+        return tree_corrupt(path->tree, path->path[leaf].block,
+                            "an item is out of order with its neighbour");
     *in_place = tree_path_covers(path, new_key);
     return 0;
 }

@@ -24,7 +24,8 @@ int volume_read_geometry(struct block_device *device, struct scheduler *schedule
         *geometry = found.places[found.chosen].geometry;
     if (result == 0 && first != 0)
         log_line(log, LOG_LEVEL_WARNING, -first,
-                 "%s: block %d: %s; the volume goes on with a copy of the superblock: run fsck",
+                 "%s: block %d: %s; using a backup superblock: unmount the volume on all hosts "
+                 "when you can and run fsck.lunfs",
                  device->name, FORMAT_SUPERBLOCK_BLOCK, error_text(first));
     return result;
 }

@@ -46,7 +46,7 @@ static void adopt_slots(struct volume *volume, const struct geometry *now)
     memcpy(g->added_slots, now->added_slots, sizeof(g->added_slots));
     g->added_slot_count = now->added_slot_count;
     g->slot_count = now->slot_count;
-    log_notice(volume->log, "%s: the volume has %u node slots now", volume->device->name,
+    log_notice(volume->log, "%s: the volume now has %u node slots", volume->device->name,
                g->slot_count);
 }
 

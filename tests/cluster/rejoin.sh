@@ -4,7 +4,7 @@
 
 # How often a worker of the node has begun to serve the mount after the first one.
 rejoin_count() {
-    grep -c 'the mount is served again' "$RUN_DIR/$1/log/lunfs" || true
+    grep -c 'the mount is available again' "$RUN_DIR/$1/log/lunfs" || true
 }
 
 has_rejoined() {

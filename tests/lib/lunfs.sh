@@ -141,7 +141,8 @@ lunfs_start_all() {
 
 # lunfs_kept_to_its_list NODE: whether no daemon of the node asked the kernel for what it may not.
 lunfs_kept_to_its_list() {
-    ! grep ', which it may not: refused' "$RUN_DIR/$1/log/lunfs"
+    # The second text is that of the first release, which some tests run.
+    ! grep -E 'the sandbox blocked a system call|, which it may not: refused' "$RUN_DIR/$1/log/lunfs"
 }
 
 # lunfs_stop_all: unmounts every node that still has the volume, checks it, ends the cluster.

@@ -724,8 +724,9 @@ int claim_release(struct claim *claim)
 const char *claim_purpose_text(enum claim_purpose purpose)
 {
     static const char *const names[] = {
-        [CLAIM_IDLE] = "nobody",     [CLAIM_CLUSTER] = "a cluster", [CLAIM_LOCAL] = "a local mount",
-        [CLAIM_FSCK] = "fsck.lunfs", [CLAIM_MKFS] = "mkfs.lunfs",   [CLAIM_TOOL] = "lunfs",
+        [CLAIM_IDLE] = "an unknown program", [CLAIM_CLUSTER] = "a cluster",
+        [CLAIM_LOCAL] = "a local mount",     [CLAIM_FSCK] = "fsck.lunfs",
+        [CLAIM_MKFS] = "mkfs.lunfs",         [CLAIM_TOOL] = "lunfs",
     };
     return (unsigned)purpose <= CLAIM_PURPOSE_LAST ? names[purpose] : "unknown";
 }

@@ -20,7 +20,7 @@ struct fence {
 const char *fence_method_text(enum fence_method method)
 {
     static const char *const names[] = {
-        [FENCE_METHOD_NONE] = "nothing",    [FENCE_METHOD_DRAINED] = "its guard",
+        [FENCE_METHOD_NONE] = "none",       [FENCE_METHOD_DRAINED] = "its guard",
         [FENCE_METHOD_COMMAND] = "command", [FENCE_METHOD_CONFIRMED] = "an administrator",
         [FENCE_METHOD_LEASE] = "lease",     [FENCE_METHOD_RESERVATION] = "reservation",
     };
@@ -118,7 +118,7 @@ bool fence_confirm(struct fence *fence, uint32_t node_id)
     struct fence_attempt *attempt = attempt_of_node(fence, node_id);
     bool found = attempt != NULL;
     for (; attempt != NULL; attempt = attempt_of_node(fence, node_id)) {
-        log_warning(fence->config.log, "an administrator vouches that %s (slot %u) is down",
+        log_warning(fence->config.log, "an administrator confirmed that %s (slot %u) is down",
                     attempt->victim.name, attempt->victim.slot);
         fence_attempt_proved(attempt, FENCE_METHOD_CONFIRMED);
     }

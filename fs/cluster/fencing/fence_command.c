@@ -126,7 +126,8 @@ static void command_try(struct environment_timer *timer)
     int result = guard_message_send(config->guard_socket, &request);
     if (result == 0)
         return;
-    log_warning(config->log, "the guard does not take a fence request: %s", error_text(result));
+    log_warning(config->log, "cannot send the fence request to the guard process: %s",
+                error_text(result));
     fence_command_answered(attempt, FENCE_STATUS_UNKNOWN);
 }
 
@@ -173,5 +174,5 @@ void fence_command_to_text(const struct fence_attempt *attempt, struct text *tex
     if (attempt->command_state == COMMAND_RUNNING)
         text_add(text, " by command,");
     else if (attempt->command_failures > 0)
-        text_add(text, " by command (failed %u times),", attempt->command_failures);
+        text_add(text, " by command (failed attempts: %u),", attempt->command_failures);
 }

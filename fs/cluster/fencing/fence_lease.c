@@ -46,7 +46,7 @@ bool fence_lease_is_over(struct fence_attempt *attempt)
     if (info.fence_verdict == LEASE_FENCE_ABORTED && !attempt->lease_was_aborted) {
         attempt->lease_was_aborted = true;
         log_error(attempt->config->log, ERROR_LEASE_LOST,
-                  "slot %u of %s shows incarnation %llu, but %llu is to be fenced",
+                  "slot %u of %s has incarnation %llu, but the incarnation to fence is %llu",
                   attempt->victim.slot, attempt->victim.name,
                   (unsigned long long)info.sighting.incarnation,
                   (unsigned long long)attempt->victim.incarnation);

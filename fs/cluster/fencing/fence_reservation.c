@@ -103,8 +103,8 @@ static void wait_for_landing(struct fence_attempt *attempt, int why)
     uint64_t wait_ns = landing_ns(attempt);
     if (wait_ns > 0)
         log_warning(attempt->config->log,
-                    "%s has lost its key, but the LUN cannot confirm that its writes have ended "
-                    "(%s): waiting %llu s for the command timeout",
+                    "the key of %s was removed, but the LUN cannot confirm that its writes have "
+                    "completed (%s): waiting %llu s for the command timeout",
                     attempt->victim.name, strerror(-why),
                     (unsigned long long)((wait_ns + 999999999) / 1000000000));
     arm(attempt, RESERVATION_LANDING, wait_ns);
@@ -158,7 +158,7 @@ void fence_reservation_to_text(const struct fence_attempt *attempt, struct text 
         return;
     text_add(text, " by reservation");
     if (attempt->reservation_failures > 0)
-        text_add(text, " (failed %u times)", attempt->reservation_failures);
+        text_add(text, " (failed attempts: %u)", attempt->reservation_failures);
     if (attempt->is_key_gone || attempt->reservation_state == RESERVATION_DRAINED)
-        text_add(text, ", until its last writes have landed");
+        text_add(text, ", waiting for its last writes to complete");
 }

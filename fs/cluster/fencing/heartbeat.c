@@ -161,9 +161,9 @@ static void check_core(struct heartbeat *heartbeat, uint64_t now_ns)
     if (hung_ns <= patience_ns || heartbeat->machine.end != HEARTBEAT_ALIVE)
         return;
     log_error(heartbeat->config.log, ERROR_LEASE_LOST,
-              "the core has not turned for %llu ms: this node stops",
+              "the metadata thread has not responded for %llu ms: stopping this node",
               (unsigned long long)(hung_ns / 1000000));
-    heartbeat_machine_end(&heartbeat->machine, HEARTBEAT_END_CORE, "the core hangs");
+    heartbeat_machine_end(&heartbeat->machine, HEARTBEAT_END_CORE, "the metadata thread is hung");
     heartbeat->config.core_hung(heartbeat->config.context, hung_ns);
 }
 

@@ -102,7 +102,7 @@ static void check_lease(struct heartbeat_machine *machine, uint64_t now_ns)
     bool is_late = machine->lease.until_ns == 0 && !may_write(machine, now_ns);
     if (lease_has_run_out(&machine->lease, now_ns) || is_late)
         heartbeat_machine_end(machine, HEARTBEAT_END_LEASE,
-                              "the heartbeat could not be written for the length of the lease");
+                              "the heartbeat could not be written before the lease expired");
     uint64_t timeout_ns = machine->config.lease.stall_timeout_ns;
     if (is_lapsed(machine, now_ns) && timeout_ns != 0 &&
         now_ns >= machine->lease.until_ns + timeout_ns)
@@ -511,7 +511,7 @@ static void completed_read_back(struct heartbeat_machine *machine, int result, u
     }
     if (content.incarnation != machine->config.incarnation && content.state != HEARTBEAT_FREE)
         heartbeat_machine_end(machine, HEARTBEAT_END_SLOT,
-                              "another incarnation stands in this node's heartbeat block");
+                              "another incarnation has overwritten this node's heartbeat block");
     beat_failed(machine, now_ns);
 }
 
@@ -524,7 +524,7 @@ static bool note_is_ours(const struct heartbeat_machine *machine,
 static void poisoned(struct heartbeat_machine *machine, const struct mailbox_content *mailbox)
 {
     char reason[HEARTBEAT_REASON_BYTES];
-    snprintf(reason, sizeof(reason), "fenced by node %u (slot %u): %.80s", mailbox->writer_node_id,
+    snprintf(reason, sizeof(reason), "fenced by node %u in slot %u: %.80s", mailbox->writer_node_id,
              mailbox->writer_slot, mailbox->reason);
     heartbeat_machine_end(machine, HEARTBEAT_END_POISONED, reason);
 }
@@ -605,7 +605,7 @@ static void completed_claim(struct heartbeat_machine *machine, int result, uint6
         retry_round(machine, now_ns);
     else if (!claim_is_of_a_mount(machine))
         heartbeat_machine_end(machine, HEARTBEAT_END_SLOT,
-                              "another program took the volume while the LUN was stalled");
+                              "another program acquired the volume while the LUN was stalled");
     else if (machine->phase == PHASE_RENEW_CLAIM)
         end_round(machine, now_ns);
     else
@@ -625,7 +625,7 @@ static void completed_probe_slot(struct heartbeat_machine *machine, int result, 
     if (result != 0 || content.incarnation != machine->config.incarnation ||
         content.state == HEARTBEAT_FREE)
         heartbeat_machine_end(machine, HEARTBEAT_END_SLOT,
-                              "this node was recovered while the LUN was stalled");
+                              "another node recovered this node while the LUN was stalled");
 }
 
 static void completed_note(struct heartbeat_machine *machine, int result, uint64_t now_ns)
@@ -730,7 +730,8 @@ void heartbeat_machine_completed(struct heartbeat_machine *machine, int result, 
     CHECK(type != HEARTBEAT_IO_NONE);
     // Somebody has fenced this life, whatever its clock says of the lease. Nothing is tried again.
     if (result == -EBADE && !SABOTAGE(reservation_conflict_retried))
-        heartbeat_machine_end(machine, HEARTBEAT_END_SHUT_OUT, "the LUN refuses its writes");
+        heartbeat_machine_end(machine, HEARTBEAT_END_SHUT_OUT,
+                              "the LUN rejects this node's writes");
     switch (type) {
     case HEARTBEAT_IO_NONE:
         break;

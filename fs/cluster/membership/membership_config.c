@@ -102,13 +102,16 @@ static int read_quorum(struct corosync_config *config, struct log *log)
     votequorum_handle_t handle;
     struct votequorum_info info = {0};
     if (votequorum_initialize(&handle, &callbacks) != CS_OK) {
-        log_error(log, ERROR_COROSYNC, "corosync's quorum cannot be asked");
+        log_error(log, ERROR_COROSYNC,
+                  "cannot connect to corosync's votequorum service: set quorum.provider to "
+                  "corosync_votequorum in corosync.conf");
         return -ERROR_COROSYNC;
     }
     cs_error_t result = votequorum_getinfo(handle, config->node_id, &info);
     votequorum_finalize(handle);
     if (result != CS_OK) {
-        log_error(log, ERROR_COROSYNC, "corosync's quorum gives no answer (error %d)", (int)result);
+        log_error(log, ERROR_COROSYNC, "cannot query corosync's votequorum service (error %d)",
+                  (int)result);
         return -ERROR_COROSYNC;
     }
     config->is_two_node = (info.flags & VOTEQUORUM_INFO_TWONODE) != 0;
@@ -150,7 +153,7 @@ static int read_all(cmap_handle_t cmap, struct corosync_config *config, struct l
         return result;
     // A read that fails looks like a missing entry: corosync must have been there throughout.
     if (get_number(cmap, "runtime.config.totem.token") == 0) {
-        log_error(log, ERROR_COROSYNC, "corosync stopped while its configuration was read");
+        log_error(log, ERROR_COROSYNC, "corosync stopped while its configuration was being read");
         return -ERROR_COROSYNC;
     }
     make_cluster_id(config);

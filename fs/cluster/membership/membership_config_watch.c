@@ -63,7 +63,7 @@ static void deliver(struct environment_post *post)
     struct reading *reading = atomic_exchange(&watch->pending, NULL);
     CHECK(reading != NULL);
     if (reading->error[0] != '\0' && strcmp(reading->error, watch->last_error) != 0)
-        log_warning(watch->log, "reading corosync's configuration again: %s", reading->error);
+        log_warning(watch->log, "cannot reload corosync's configuration: %s", reading->error);
     text_copy(watch->last_error, sizeof(watch->last_error), reading->error);
     if (reading->result == 0)
         watch->changed(watch->context, &reading->config);
@@ -176,7 +176,7 @@ int corosync_watch_start(struct environment *environment, struct log *log,
         *out = watch;
         return 0;
     }
-    log_error(log, 0, "cannot start the thread that follows corosync's configuration: %s",
+    log_error(log, 0, "cannot start the thread that monitors corosync's configuration: %s",
               strerror(-result));
     if (watch->stop_fd >= 0)
         close(watch->stop_fd);

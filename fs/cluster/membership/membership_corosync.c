@@ -391,7 +391,7 @@ static void reconnected(struct environment_post *post)
     pthread_join(self->reconnector, NULL);
     self->is_reconnecting = false;
     set_connected(self, true);
-    log_notice(self->config.log, "corosync is back");
+    log_notice(self->config.log, "reconnected to corosync");
     self->busy++;
     tell(self, &event);
     self->busy--;
@@ -408,7 +408,7 @@ static void lose(struct corosync *self)
     if (self->is_closed)
         return;
     start_reconnecting(self);
-    log_error(self->config.log, ERROR_COROSYNC, "the connection to corosync is lost");
+    log_error(self->config.log, ERROR_COROSYNC, "lost the connection to corosync");
     tell(self, &event);
 }
 
@@ -510,10 +510,12 @@ int corosync_open(const struct corosync_open_config *config, struct corosync **o
     }
     if (result != CS_OK) {
         if (self->lacks_quorum_provider)
-            log_error(config->log, ERROR_COROSYNC, "corosync has no quorum provider");
+            log_error(config->log, ERROR_COROSYNC,
+                      "corosync has no quorum provider: set quorum.provider to corosync_votequorum "
+                      "in corosync.conf");
         else
-            log_error(config->log, ERROR_COROSYNC, "corosync does not let this node in (error %d)",
-                      (int)result);
+            log_error(config->log, ERROR_COROSYNC,
+                      "cannot join the corosync process group (error %d)", (int)result);
         close_all(self);
         free(self);
         return -ERROR_COROSYNC;

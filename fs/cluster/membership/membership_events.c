@@ -189,7 +189,7 @@ static void on_tick(struct membership *self)
     if (self->is_lost && !self->has_run &&
         self->now_ns >= self->lost_ns + self->config.patience_ns &&
         self->standing != MEMBERSHIP_OUT)
-        membership_end(self, -ERROR_COROSYNC, "corosync is gone and has not come back");
+        membership_end(self, -ERROR_COROSYNC, "corosync stopped and has not restarted");
     membership_round_tick(self);
     membership_links_tick(self);
 }

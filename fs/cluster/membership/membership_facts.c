@@ -82,7 +82,7 @@ static void deliver_join(struct membership *self, struct membership_process from
     int error = refusal(state, &member);
     if (error != 0) {
         if (is_ours)
-            membership_end(self, error, "the cluster cannot let this node in");
+            membership_end(self, error, "the cluster refused this node");
         return;
     }
     member.slot = membership_state_free_slot(state, member.slot);
@@ -251,7 +251,7 @@ static void judge_link(struct membership *self, const struct membership_member *
     struct membership_wish wish = {.type = MEMBERSHIP_MESSAGE_EXPEL,
                                    .node = membership_member_node(victim),
                                    .process = membership_member_process(victim)};
-    snprintf(wish.reason, sizeof(wish.reason), "its lock link to node %u is down",
+    snprintf(wish.reason, sizeof(wish.reason), "its lock connection to node %u is down",
              victim == a ? b->node_id : a->node_id);
     membership_wish_add(self, &wish);
 }

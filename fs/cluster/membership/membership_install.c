@@ -103,7 +103,7 @@ static void take_standing(struct membership *self)
             membership_emit(self, MEMBERSHIP_EFFECT_LEFT);
         self->left_told = true;
     } else {
-        membership_end(self, -ERROR_NODE_EXPELLED, "the cluster went on without this node");
+        membership_end(self, -ERROR_NODE_EXPELLED, "the cluster continued without this node");
     }
 }
 
@@ -224,21 +224,22 @@ void membership_syncs_complete(struct membership *self)
     if (base == NULL) {
         self->has_state = false;
         if (lost_our_members(self))
-            membership_end(self, -ERROR_STATE_ENDED, "the members have gone; mount again");
+            membership_end(self, -ERROR_STATE_ENDED,
+                           "all other members left while this node was joining; mount again");
         else
             found_if_we_must(self);
         return;
     }
     if (self->is_founding && !self->found_accepted) {
-        membership_end(self, -ERROR_CLAIM_HELD, "another node has taken the volume meanwhile");
+        membership_end(self, -ERROR_CLAIM_HELD, "another node acquired the volume first");
         return;
     }
     if (!catch_up(self, base)) {
         bool is_named = is_member_of(base, self->config.self.node_id, self->incarnation);
         if (is_named) // cannot be: nobody installs what not everybody has prepared
-            membership_end(self, -ERROR_VIEW_MISSED, "this node has missed a view");
+            membership_end(self, -ERROR_VIEW_MISSED, "this node missed a membership change");
         else
-            membership_end(self, -ERROR_NODE_EXPELLED, "the cluster went on without this node");
+            membership_end(self, -ERROR_NODE_EXPELLED, "the cluster continued without this node");
         return;
     }
     merge_all(self, base);

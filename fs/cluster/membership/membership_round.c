@@ -150,7 +150,7 @@ static void tell_starter(struct membership *self, const struct membership_messag
             return;
         struct membership_message expel = {.type = MEMBERSHIP_MESSAGE_EXPEL};
         expel.expel.process = self->excluded[i];
-        snprintf(expel.expel.reason, sizeof(expel.expel.reason), "expelled before");
+        snprintf(expel.expel.reason, sizeof(expel.expel.reason), "it was expelled earlier");
         membership_send(self, &expel);
     }
 }
@@ -235,7 +235,8 @@ static void deliver_ack(struct membership *self, struct membership_member_proces
     if (self->round.phase != ROUND_ACKING)
         return;
     if (message->generation != self->prepared->generation) {
-        membership_end(self, -ERROR_MESSAGE_FIELD, "two members computed different views");
+        membership_end(self, -ERROR_MESSAGE_FIELD,
+                       "two members computed different membership views");
         return;
     }
     process->has_acked = true;
@@ -337,7 +338,7 @@ uint64_t membership_round_deadline_ns(const struct membership *self)
 static void expel_process(struct membership *self, struct membership_process process)
 {
     struct membership_wish wish = {.type = MEMBERSHIP_MESSAGE_EXPEL, .process = process};
-    snprintf(wish.reason, sizeof(wish.reason), "does not answer a membership round");
+    snprintf(wish.reason, sizeof(wish.reason), "it does not respond to membership messages");
     membership_wish_add(self, &wish);
 }
 

@@ -85,8 +85,8 @@ static void order_fence(struct membership *self, const struct membership_dead *d
     effect->fence.yields =
         self->config.is_two_node && self->config.self.node_id > dead->node_id && dead->pid != 0;
     snprintf(effect->fence.reason, sizeof(effect->fence.reason), "%s",
-             dead->pid == 0             ? "left behind by an earlier life of the cluster"
-             : effect->fence.is_node_up ? "its process went down"
+             dead->pid == 0             ? "it did not unmount before the cluster last stopped"
+             : effect->fence.is_node_up ? "its daemon has stopped"
                                         : "it is no longer in the cluster");
 }
 

@@ -95,13 +95,13 @@ void membership_status_to_text(const struct membership *self, const struct membe
     else if (self->round.phase == ROUND_SYNCING || self->round.phase == ROUND_ACKING)
         add_silent(self, words, text);
     else if (self->round.phase == ROUND_NONE)
-        text_add(text, "agreeing on who is in the cluster\n");
+        text_add(text, "agreeing on cluster membership\n");
     if (self->is_founding)
-        text_add(text, "taking the volume\n");
+        text_add(text, "acquiring the volume\n");
     if (self->has_state)
         add_dead(self, words, text);
     if (self->mailbox_asked)
-        text_add(text, "reading the mailbox before going on\n");
+        text_add(text, "checking this node's mailbox on the LUN before resuming\n");
 }
 
 static const char *phase_text(enum membership_phase phase)

@@ -370,7 +370,7 @@ void check_expelled(struct sim_life *life, const char *reason)
 {
     struct sim *sim = life->sim;
     uint32_t peer_id;
-    if (sscanf(reason, "its lock link to node %u is down", &peer_id) != 1)
+    if (sscanf(reason, "its lock connection to node %u is down", &peer_id) != 1)
         return;
     CHECK(peer_id >= 1 && peer_id <= sim->node_count);
     const struct sim_life *peer = sim_life_of(sim, peer_id, life->link_reported[peer_id - 1]);

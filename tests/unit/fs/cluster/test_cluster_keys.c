@@ -359,10 +359,10 @@ static void test_failing_registration_is_logged(void **state)
     atomic_store(&world.gate.has_conflict, true);
     assert_in_range(run_for(20), 1, 5);
     assert_non_null(strstr(world.logged, error_text(-EIO)));
-    assert_null(strstr(world.logged, "have its key now"));
+    assert_null(strstr(world.logged, "registered on all working paths"));
     world.host.rejects = 0;
     run_for(10);
-    assert_non_null(strstr(world.logged, "have its key now"));
+    assert_non_null(strstr(world.logged, "registered on all working paths"));
     assert_int_equal(world.cluster.failure, 0);
 }
 

@@ -296,7 +296,7 @@ static void test_key_that_was_gone_leaves_time_to_land(void **state)
     acknowledge_beat(SECOND_NS);
     assert_int_equal(world.fenced_count, 0);
     fence_progress_to_text(world.fence, VICTIM_SLOT, VICTIM_INCARNATION, &text);
-    assert_string_equal(text.bytes, " by reservation, until its last writes have landed");
+    assert_string_equal(text.bytes, " by reservation, waiting for its last writes to complete");
     timer_fire(COMMAND_NS);
     expect_fenced_by_next_beat();
 }

@@ -240,9 +240,9 @@ static void ask_in_batches(void)
     CHECK(receive_line(descriptor, line, sizeof(line)));
     CHECK(strstr(line, "[{},{\"error\":\"unknown verb\"},{\"value\":7},{}]") != NULL);
     close(descriptor);
-    expect_error(BATCH("7"), "a batch has");
-    expect_error(BATCH("[" REQUEST("echo") ",null]"), "a batch has");
-    expect_error(BATCH("[{\"verb\":\"echo\"}]"), "a batch has");
+    expect_error(BATCH("7"), "invalid batch");
+    expect_error(BATCH("[" REQUEST("echo") ",null]"), "invalid batch");
+    expect_error(BATCH("[{\"verb\":\"echo\"}]"), "invalid batch");
 }
 
 static void test_batch(void **state)
@@ -259,8 +259,8 @@ static void send_nonsense(void)
     expect_error("{\n", "JSON object");
     expect_error("[]\n", "JSON object");
     expect_error("{} {}\n", "JSON object");
-    expect_error("{}\n", "no verb");
-    expect_error("{\"verb\":7}\n", "no verb");
+    expect_error("{}\n", "\"verb\" is missing");
+    expect_error("{\"verb\":7}\n", "\"verb\" is missing");
     expect_error("{\"verb\":\"echo\",\"arguments\":[1]}\n", "arguments");
     expect_error("{\"verb\":\"\"}\n", "unknown verb");
     memset(deep, '[', 4000);

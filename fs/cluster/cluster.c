@@ -456,6 +456,7 @@ int cluster_join(struct cluster *cluster)
         result = read_survey(cluster);
     if (result != 0)
         return result;
+    cluster_nodes_report_names(cluster);
     cluster->incarnation = choose_incarnation(cluster);
     watch_guard(cluster);
     result = cluster_reservation_register(cluster);

@@ -46,6 +46,8 @@ struct cluster_config {
     void *context;
     // This node's life in the cluster is over; the volume has failed by then.
     void (*ended)(void *context, int error);
+    // Called for each host of corosync's node list whenever the list is read. May be NULL.
+    void (*node_named)(void *context, uint32_t node_id, const char *name);
 };
 
 // Never NULL. To be freed by cluster_leave or cluster_abandon.

@@ -21,6 +21,16 @@ const char *cluster_node_name(const struct cluster *cluster, uint32_t node_id)
     return node != NULL ? node->name : "unknown node";
 }
 
+void cluster_nodes_report_names(const struct cluster *cluster)
+{
+    const struct corosync_config *config = cluster->corosync_config;
+    if (cluster->config.node_named == NULL)
+        return;
+    for (uint32_t i = 0; i < config->node_count; i++)
+        cluster->config.node_named(cluster->config.context, config->nodes[i].node_id,
+                                   config->nodes[i].name);
+}
+
 // --- reload ----------------------------------------------------------------------------------
 
 // A member of protocol version 1 uses the key that it read at mount until it unmounts.
@@ -119,6 +129,7 @@ void cluster_nodes_reload(struct cluster *cluster, const struct corosync_config 
         return;
     }
     take_nodes(cluster, fresh);
+    cluster_nodes_report_names(cluster);
     take_key(cluster, fresh);
     cluster_nodes_update_links(cluster);
     if (fresh->is_two_node == config->is_two_node)

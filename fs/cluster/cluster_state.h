@@ -203,6 +203,8 @@ void cluster_grace_follow(struct cluster *cluster);
 // cluster_nodes.c
 // The name from corosync's node list, or "unknown node".
 const char *cluster_node_name(const struct cluster *cluster, uint32_t node_id);
+// Passes the current node list to config.node_named.
+void cluster_nodes_report_names(const struct cluster *cluster);
 // Applies a configuration that corosync has reloaded. `fresh` is only read, during the call.
 void cluster_nodes_reload(struct cluster *cluster, const struct corosync_config *fresh);
 // Gives the lock links the current node list and, if all members can follow it, the current key.

@@ -17,6 +17,7 @@
 #include "fs/locks/lock_types.h"
 #include "fs/locks/lock_waits.h"
 #include "fs/locks/range_locks.h"
+#include "fs/protocol/log_daemon.h"
 #include "fs/volume/volume.h"
 
 enum { ROWS_MAX = 200, LINES_MAX = 20 }; // of one answer, and of one round of logging
@@ -181,9 +182,11 @@ static struct json_object *row_of(const struct status_source *source, const stru
     TEXT(cause, 256);
     describe_waiter(wait, &waiter);
     describe_cause(source, wait, &cause);
+    TEXT(named, 512);
+    log_daemon_add_node_names(source->log, cause.bytes, &named);
     status_add_number(row, "waited_ms", age_ns(source, wait) / 1000000);
     status_add_text(row, "waiter", waiter.bytes);
-    status_add_text(row, "waits_for", cause.bytes);
+    status_add_text(row, "waits_for", named.bytes);
     if (wait->request.exported != NULL)
         status_add_text(row, "export", wait->request.exported);
     else if (wait->request.operation != NULL)

@@ -331,6 +331,12 @@ static int make_volume(struct worker *worker)
     return result;
 }
 
+static void node_named(void *context, uint32_t node_id, const char *name)
+{
+    struct worker *worker = context;
+    log_daemon_set_node_name(worker->context->log, node_id, name);
+}
+
 static int join_cluster(struct worker *worker)
 {
     struct cluster_config config = {
@@ -358,6 +364,7 @@ static int join_cluster(struct worker *worker)
         .stall_grace_ns = (uint64_t)worker->context->options->stall_grace_ms * 1000000,
         .context = worker,
         .ended = member_ended,
+        .node_named = node_named,
     };
     worker->cluster = cluster_new(&config);
     worker->status.cluster = worker->cluster; // whoever waits may ask what for

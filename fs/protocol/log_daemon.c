@@ -9,17 +9,21 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/utsname.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/text.h"
+#include "fs/protocol/node_names.h"
 
 enum { RING_LINES = 512, LINE_BYTES = 512 };
 
 struct line {
     enum log_level level;
     int code;
+    struct timespec time; // when it was logged, which may be long before it is written
     char text[LINE_BYTES];
 };
 
@@ -32,6 +36,7 @@ enum log_form {
 struct log_daemon {
     struct log log; // first: the log is the daemon's
     char prefix[128];
+    struct utsname host;
     int descriptor; // -1: none
     enum log_form form;
     bool has_thread;
@@ -41,6 +46,7 @@ struct log_daemon {
     bool is_ending;
     uint64_t written, taken; // lines ever put into and taken out of the ring
     _Atomic uint64_t dropped;
+    struct node_names node_names; // under the mutex
     struct line ring[RING_LINES];
 };
 
@@ -82,16 +88,25 @@ static void send_journal(struct log_daemon *daemon, const struct line *line, con
          MSG_NOSIGNAL | (daemon->has_thread ? 0 : MSG_DONTWAIT));
 }
 
+// As RFC 3339, so that the lines of several hosts can be merged: 2026-03-02T09:14:07.123+01:00.
+static void add_time(struct text *text, const struct timespec *time)
+{
+    struct tm local = {0};
+    localtime_r(&time->tv_sec, &local);
+    long offset_minutes = labs(local.tm_gmtoff) / 60;
+    text_add(text, "%04d-%02d-%02dT%02d:%02d:%02d.%03ld%c%02ld:%02ld", local.tm_year + 1900,
+             local.tm_mon + 1, local.tm_mday, local.tm_hour, local.tm_min, local.tm_sec,
+             time->tv_nsec / 1000000, local.tm_gmtoff < 0 ? '-' : '+', offset_minutes / 60,
+             offset_minutes % 60);
+}
+
 static void write_text(struct log_daemon *daemon, const struct line *line, const char *code)
 {
-    struct timespec now;
-    struct tm local;
-    char when[32];
-    clock_gettime(CLOCK_REALTIME, &now);
-    localtime_r(&now.tv_sec, &local);
-    strftime(when, sizeof(when), "%H:%M:%S", &local);
-    dprintf(daemon->descriptor, "%s.%03ld lunfsd[%d] %s: %s: %s%s\n", when, now.tv_nsec / 1000000,
-            (int)getpid(), daemon->prefix, words[line->level], code, line->text);
+    TEXT(when, 48);
+    add_time(&when, &line->time);
+    dprintf(daemon->descriptor, "%s %s lunfsd[%d] %s: %s: %s%s\n", when.bytes,
+            daemon->host.nodename, (int)getpid(), daemon->prefix, words[line->level], code,
+            line->text);
 }
 
 static void write_line(struct log_daemon *daemon, const struct line *line)
@@ -113,6 +128,7 @@ static void report_dropped(struct log_daemon *daemon, uint64_t *reported)
     if (dropped == *reported)
         return;
     struct line line = {.level = LOG_LEVEL_WARNING};
+    clock_gettime(CLOCK_REALTIME, &line.time);
     snprintf(line.text, sizeof(line.text), "the log could not keep up; lines dropped: %llu",
              (unsigned long long)(dropped - *reported));
     *reported = dropped;
@@ -161,7 +177,10 @@ static void log_write(struct log *log, enum log_level level, int code, const cha
 {
     struct log_daemon *daemon = (struct log_daemon *)log;
     struct line line = {.level = level, .code = code};
-    snprintf(line.text, sizeof(line.text), "%s", text);
+    struct text named;
+    clock_gettime(CLOCK_REALTIME, &line.time);
+    text_init(&named, line.text, sizeof(line.text));
+    log_daemon_add_node_names(daemon, text, &named);
     if (daemon->has_thread)
         put_line(daemon, &line);
     else
@@ -200,6 +219,8 @@ struct log_daemon *log_daemon_new(const char *prefix, int descriptor, bool with_
     daemon->log.level_max = with_debug ? LOG_LEVEL_DEBUG : LOG_LEVEL_NOTICE;
     daemon->log.write = log_write;
     snprintf(daemon->prefix, sizeof(daemon->prefix), "%s", prefix);
+    uname(&daemon->host);
+    tzset(); // reads the zone's file now, so that no later line waits for a file system
     daemon->descriptor = descriptor;
     if (descriptor < 0)
         open_system_log(daemon);
@@ -236,6 +257,22 @@ void log_daemon_free(struct log_daemon *daemon)
 struct log *log_daemon_log(struct log_daemon *daemon)
 {
     return &daemon->log;
+}
+
+void log_daemon_set_node_name(struct log_daemon *daemon, uint32_t node_id, const char *name)
+{
+    TEXT(escaped, NODE_NAME_BYTES);
+    escape_add(&escaped, name);
+    pthread_mutex_lock(&daemon->mutex);
+    node_names_set(&daemon->node_names, node_id, escaped.bytes);
+    pthread_mutex_unlock(&daemon->mutex);
+}
+
+void log_daemon_add_node_names(struct log_daemon *daemon, const char *message, struct text *text)
+{
+    pthread_mutex_lock(&daemon->mutex);
+    node_names_annotate(&daemon->node_names, message, text);
+    pthread_mutex_unlock(&daemon->mutex);
 }
 
 uint64_t log_daemon_dropped(const struct log_daemon *daemon)

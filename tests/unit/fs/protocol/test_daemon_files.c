@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -83,6 +84,38 @@ static void test_log_lines(void **state)
     assert_int_equal(count_lines(path_of("log"), "/vm: error: LUNFS-1405: with a code"), 1);
     assert_int_equal(count_lines(path_of("log"), "not wanted"), 0);
     assert_int_equal(count_lines(path_of("log"), "many"), 100);
+}
+
+// The zone is half an hour off and west of Greenwich, so that sign and minutes are both tested.
+static void test_log_line_has_time_and_host(void **state)
+{
+    char line[512], expected[256], host[HOST_NAME_MAX + 1];
+    struct timespec before, after;
+    struct tm shown = {0};
+    (void)state;
+    setenv("TZ", "TEST3:30", 1);
+    int descriptor = open(path_of("timed"), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    struct log_daemon *daemon = log_daemon_new("/vm", descriptor, false);
+    unsetenv("TZ");
+    log_daemon_set_node_name(daemon, 2, "hv\n2");
+    clock_gettime(CLOCK_REALTIME, &before);
+    log_notice(log_daemon_log(daemon), "fenced by node 2 in slot 1");
+    clock_gettime(CLOCK_REALTIME, &after);
+    log_daemon_free(daemon);
+
+    FILE *file = fopen(path_of("timed"), "r");
+    assert_non_null(file);
+    assert_non_null(fgets(line, sizeof(line), file));
+    fclose(file);
+    const char *fraction = strptime(line, "%Y-%m-%dT%H:%M:%S.", &shown);
+    assert_non_null(fraction);
+    assert_in_range(timegm(&shown) + 12600, before.tv_sec, after.tv_sec);
+    assert_int_equal(strspn(fraction, "0123456789"), 3);
+    assert_int_equal(gethostname(host, sizeof(host)), 0);
+    snprintf(expected, sizeof(expected),
+             "-03:30 %s lunfsd[%d] /vm: notice: fenced by node 2 (hv\\x0a2) in slot 1\n", host,
+             (int)getpid());
+    assert_string_equal(fraction + 3, expected);
 }
 
 // A target that takes nothing: the writer hangs, nobody else does, and the loss is counted.
@@ -283,6 +316,7 @@ int main(void)
     }
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_log_lines, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_log_line_has_time_and_host, setup, teardown),
         cmocka_unit_test_setup_teardown(test_log_never_blocks, setup, teardown),
         cmocka_unit_test(test_report),
         cmocka_unit_test(test_run_lock),

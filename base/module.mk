@@ -5,3 +5,7 @@ PURE += $(addprefix base/cli/,value_duration.c value_mac.c value_number.c value_
 PURE += $(addprefix base/,crc32c.c error.c hash_limit.c memory.c random.c siphash.c text.c)
 PURE += base/host/path_owners.c
 PURE += $(wildcard base/virtio/*.c)
+
+.PHONY: errors-page
+errors-page:
+	@base/errors-page > docs/reference/error-codes.md

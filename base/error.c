@@ -5,6 +5,8 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "base/text.h"
+
 struct error_row {
     int number;
     int errno_value;
@@ -45,4 +47,10 @@ const char *error_text(int result)
 int error_is_check(int result)
 {
     return row_of(result) != NULL;
+}
+
+void error_add_code(struct text *text, int result)
+{
+    if (error_is_check(result))
+        text_add(text, "LUNFS-%04d: ", -result);
 }

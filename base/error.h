@@ -6,6 +6,8 @@
 
 #include <errno.h>
 
+struct text;
+
 enum error {
 #define ERROR(name, number, errno_value, sentence) ERROR_##name = number,
 #include "base/errors.def"
@@ -18,3 +20,5 @@ int error_to_errno(int result);
 const char *error_text(int result);
 // True for a failed check of ours (and so a result with a LUNFS-nnnn code).
 int error_is_check(int result);
+// Appends "LUNFS-nnnn: " if the result has a code, so that the user can look it up.
+void error_add_code(struct text *text, int result);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/error.h"
 #include "base/escape.h"
 #include "base/text.h"
 
@@ -19,7 +20,8 @@ void log_line(struct log *log, enum log_level level, int code, const char *forma
     va_end(arguments);
     TEXT(escaped, LINE_BYTES);
     escape_add(&escaped, line);
-    log->write(log, level, code, escaped.bytes);
+    // Callers that negate a result may pass an errno, which has no entry in the manual.
+    log->write(log, level, error_is_check(-code) ? code : 0, escaped.bytes);
 }
 
 static void write_stderr(struct log *log, enum log_level level, int code, const char *line)

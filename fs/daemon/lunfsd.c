@@ -168,18 +168,21 @@ static int check(struct invocation *invocation)
     if (!S_ISDIR(found.st_mode))
         return fail(MOUNT_EXIT_FAILURE, "%s is not a directory", invocation->directory);
     int result = volume_probe(invocation->device, &invocation->geometry);
+    TEXT(code, 16);
+    error_add_code(&code, result);
     if (result != 0)
-        return fail(MOUNT_EXIT_FAILURE, "%s: %s", invocation->device,
+        return fail(MOUNT_EXIT_FAILURE, "%s%s: %s", code.bytes, invocation->device,
                     volume_probe_error_text(result));
     bool was_cut_off = (invocation->geometry.state & SUPERBLOCK_STATE_NEEDS_FSCK) != 0;
     if (was_cut_off && !invocation->options.no_recovery)
-        return fail(MOUNT_EXIT_FAILURE, "%s: %s: a repair was cut off", invocation->device,
+        return fail(MOUNT_EXIT_FAILURE, "LUNFS-%04d: %s: %s: a repair was interrupted",
+                    ERROR_VOLUME_NEEDS_FSCK, invocation->device,
                     error_text(-ERROR_VOLUME_NEEDS_FSCK));
     if ((invocation->geometry.state & SUPERBLOCK_STATE_DAMAGED) != 0)
         fail(0,
-             "%s: warning: damage was found on this volume: unmount it on all hosts and run "
-             "fsck.lunfs",
-             invocation->device);
+             "LUNFS-%04d: %s: warning: damage was found on this volume: unmount it on all hosts "
+             "and run fsck.lunfs",
+             ERROR_VOLUME_NEEDS_FSCK, invocation->device);
     return MOUNT_EXIT_OK;
 }
 

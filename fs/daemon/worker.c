@@ -55,7 +55,8 @@ enum { LANES_MAX = 16, DRAIN_POLL_NS = 20 * 1000 * 1000 };
 struct log_tap {
     struct log log; // first
     struct log *target;
-    char last_error[200];
+    char last_error[240];
+    int last_code; // of that line; 0: it has none
 };
 
 // Each request of a deep queue has one, and each lock of those that another node asks for at once.
@@ -107,8 +108,10 @@ static void worker_moved(struct worker *worker)
 static void tap_write(struct log *log, enum log_level level, int code, const char *line)
 {
     struct log_tap *tap = (struct log_tap *)log;
-    if (level == LOG_LEVEL_ERROR)
+    if (level == LOG_LEVEL_ERROR) {
         text_copy(tap->last_error, sizeof(tap->last_error), line);
+        tap->last_code = code;
+    }
     tap->target->write(tap->target, level, code, line);
 }
 
@@ -714,8 +717,10 @@ static void report_failure(struct worker *worker, int result)
         worker->log.last_error[0] != '\0' ? worker->log.last_error : error_text(result);
     bool was_fenced = result == -ERROR_NODE_EXPELLED || result == -ERROR_LEASE_LOST ||
                       result == -ERROR_LEASE_POISONED || result == -ERROR_SHUT_OUT;
+    TEXT(code, 16);
+    error_add_code(&code, worker->log.last_code != 0 ? -worker->log.last_code : result);
     startup_send(worker->context->report_descriptor,
-                 was_fenced ? STARTUP_TRY_AGAIN : MOUNT_EXIT_FAILURE, "%s", why);
+                 was_fenced ? STARTUP_TRY_AGAIN : MOUNT_EXIT_FAILURE, "%s%s", code.bytes, why);
     worker->exit_code = MOUNT_EXIT_FAILURE;
 }
 

@@ -76,12 +76,14 @@ static void test_log_lines(void **state)
     log_notice(log, "before the thread");
     assert_int_equal(log_daemon_start(daemon), 0);
     log_error(log, 1405, "with a code");
+    log_error(log, EIO, "with an errno");
     log_debug(log, "not wanted");
     for (unsigned i = 0; i < 100; i++)
         log_warning(log, "many %u", i);
     log_daemon_free(daemon);
     assert_int_equal(count_lines(path_of("log"), "/vm: notice: before the thread"), 1);
     assert_int_equal(count_lines(path_of("log"), "/vm: error: LUNFS-1405: with a code"), 1);
+    assert_int_equal(count_lines(path_of("log"), "/vm: error: with an errno"), 1);
     assert_int_equal(count_lines(path_of("log"), "not wanted"), 0);
     assert_int_equal(count_lines(path_of("log"), "many"), 100);
 }

@@ -239,6 +239,11 @@ tests/unit/test_control_SOURCES   := tests/unit/fs/control/test_control.c
 tests/unit/test_control_LIBRARIES := fs base
 tests/unit/test_control_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_node_names
+tests/unit/test_node_names_SOURCES   := tests/unit/fs/protocol/test_node_names.c
+tests/unit/test_node_names_LIBRARIES := fs/protocol base
+tests/unit/test_node_names_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_daemon_files
 tests/unit/test_daemon_files_SOURCES   := tests/unit/fs/protocol/test_daemon_files.c
 tests/unit/test_daemon_files_LIBRARIES := fs base

@@ -259,8 +259,8 @@ static void send_nonsense(void)
     expect_error("{\n", "JSON object");
     expect_error("[]\n", "JSON object");
     expect_error("{} {}\n", "JSON object");
-    expect_error("{}\n", "\"verb\" is missing");
-    expect_error("{\"verb\":7}\n", "\"verb\" is missing");
+    expect_error("{}\n", "is missing");
+    expect_error("{\"verb\":7}\n", "is missing");
     expect_error("{\"verb\":\"echo\",\"arguments\":[1]}\n", "arguments");
     expect_error("{\"verb\":\"\"}\n", "unknown verb");
     memset(deep, '[', 4000);

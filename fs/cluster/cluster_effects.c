@@ -243,7 +243,7 @@ static void resume(struct cluster *cluster)
     heartbeat_set_state(presence_heartbeat(cluster->presence), HEARTBEAT_RUNNING);
     gated_device_gate_moved(cluster->config.gated_device);
     gated_device_gate_moved(cluster->config.volume->recovery_device);
-    log_notice(cluster->config.log, "running");
+    log_notice(cluster->config.log, "this node is an active member of the cluster");
 }
 
 // --- all effects -----------------------------------------------------------------------------

@@ -18,10 +18,10 @@ PURE += fs/fuse/fuse_dialect.c
 PURE += fs/guard/guard_rules.c
 PURE += $(addprefix fs/lanes/,pass.c pass_map.c)
 PURE += fs/protocol/mount_options.c
-PURE += fs/protocol/node_names.c
 PURE += fs/quota/quota_limits.c
 PURE += fs/structures/quota_charge.c
 PURE += fs/tree/tree_node.c
+PURE += fs/protocol/node_names.c
 
 PROGRAMS += lunfsd
 lunfsd_SOURCES   := fs/daemon/lunfsd.c

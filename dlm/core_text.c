@@ -407,7 +407,7 @@ static void rule_to_text(const struct core_rule *rule, struct text *text)
         text_add(text, " ");
         node_to_text(rule->members[i], text);
     }
-    text_add(text, rule->member_count ? "" : " anybody");
+    text_add(text, rule->member_count ? "" : " any node");
     text_add(text, rule->is_noted ? " and noted by none but these, until recovered"
                                   : ", until recovered");
     for (uint32_t i = 0; i < rule->blocker_count; i++) {

@@ -53,8 +53,8 @@ int control_batch_run(const struct control_server_config *config, struct json_ob
     struct batch batch = {.config = config,
                           .requests = json_object_object_get(arguments, "requests")};
     if (!is_well_formed(batch.requests)) {
-        *why = "invalid batch: expected at most 64 requests, each with the members \"verb\" and "
-               "\"arguments\"";
+        *why = "invalid batch: expected at most 64 requests, each with the members `verb` and "
+               "`arguments`";
         return -EINVAL;
     }
     size_t count = json_object_array_length(batch.requests);

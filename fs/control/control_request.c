@@ -32,10 +32,10 @@ bool control_request_parse(const char *line, size_t length, struct control_reque
         *why = "invalid request: expected one JSON object on one line";
     } else if (!json_object_object_get_ex(object, "verb", &verb) ||
                !json_object_is_type(verb, json_type_string)) {
-        *why = "invalid request: the member \"verb\" is missing";
+        *why = "invalid request: the member `verb` is missing";
     } else if (json_object_object_get_ex(object, "arguments", &arguments) &&
                !json_object_is_type(arguments, json_type_object)) {
-        *why = "invalid request: \"arguments\" is not an object";
+        *why = "invalid request: `arguments` is not an object";
     } else {
         request->verb = strdup(json_object_get_string(verb));
         CHECK(request->verb != NULL);

@@ -5,6 +5,8 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "base/text.h"
+
 struct error_row {
     int number;
     int errno_value;
@@ -37,12 +39,18 @@ const char *error_text(int result)
 {
     const struct error_row *row = row_of(result);
     if (result == -EBADE)
-        return "the LUN is reserved by other hosts, which use it or were cut off: unmount it "
-               "there, or see lunfs unreserve";
+        return "the LUN is reserved by other hosts (reservation conflict): unmount the volume "
+               "there, or run lunfs unreserve if no host has it mounted";
     return row ? row->sentence : strerror(-result);
 }
 
 int error_is_check(int result)
 {
     return row_of(result) != NULL;
+}
+
+void error_add_code(struct text *text, int result)
+{
+    if (error_is_check(result))
+        text_add(text, "LUNFS-%04d: ", -result);
 }

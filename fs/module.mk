@@ -21,6 +21,7 @@ PURE += fs/protocol/mount_options.c
 PURE += fs/quota/quota_limits.c
 PURE += fs/structures/quota_charge.c
 PURE += fs/tree/tree_node.c
+PURE += fs/protocol/node_names.c
 
 PROGRAMS += lunfsd
 lunfsd_SOURCES   := fs/daemon/lunfsd.c

@@ -17,6 +17,7 @@
 #include "fs/locks/lock_types.h"
 #include "fs/locks/lock_waits.h"
 #include "fs/locks/range_locks.h"
+#include "fs/protocol/log_daemon.h"
 #include "fs/volume/volume.h"
 
 enum { ROWS_MAX = 200, LINES_MAX = 20 }; // of one answer, and of one round of logging
@@ -123,9 +124,9 @@ static void describe_lock(const struct status_source *source, const struct lock_
         text_add(text, "held on this node by %u operations, last taken for %s", lock->holder_count,
                  lock->last_holder);
     else if (lock->is_recalling)
-        text_add(text, "whose pages this node's kernel has to drop first");
+        text_add(text, "waiting for this node's kernel to invalidate its cached pages");
     else if (lock->is_demoting || !lock->is_requested)
-        text_add(text, "which this node gives up when its I/O and write-back have ended");
+        text_add(text, "which this node releases when its I/O and write-back have completed");
     else
         wait_holders_of_lock(source->locks, lock->name, text);
 }
@@ -137,7 +138,8 @@ static void describe_range(const struct status_source *source, const struct rang
     if (range->space == RANGE_LOCK_FLOCK)
         text_add(text, "flock lock, ");
     else if (range->end == UINT64_MAX)
-        text_add(text, "fcntl lock from byte %llu on, ", (unsigned long long)range->start);
+        text_add(text, "fcntl lock from byte %llu to the end of the file, ",
+                 (unsigned long long)range->start);
     else
         text_add(text, "fcntl lock on bytes %llu-%llu, ", (unsigned long long)range->start,
                  (unsigned long long)range->end);
@@ -180,9 +182,11 @@ static struct json_object *row_of(const struct status_source *source, const stru
     TEXT(cause, 256);
     describe_waiter(wait, &waiter);
     describe_cause(source, wait, &cause);
+    TEXT(named, 512);
+    log_daemon_add_node_names(source->log, cause.bytes, &named);
     status_add_number(row, "waited_ms", age_ns(source, wait) / 1000000);
     status_add_text(row, "waiter", waiter.bytes);
-    status_add_text(row, "waits_for", cause.bytes);
+    status_add_text(row, "waits_for", named.bytes);
     if (wait->request.exported != NULL)
         status_add_text(row, "export", wait->request.exported);
     else if (wait->request.operation != NULL)
@@ -246,7 +250,7 @@ static void on_timer(struct environment_timer *timer)
     }
     if (new_count > LINES_MAX)
         log_line(source->volume->log, LOG_LEVEL_WARNING, ERROR_LONG_WAIT,
-                 "%zu more have waited as long: see `lunfs locks --waiters`",
+                 "other requests that have waited as long: %zu (see `lunfs locks --waiters`)",
                  new_count - LINES_MAX);
     free(waits.each);
     arm(watch);

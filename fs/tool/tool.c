@@ -8,6 +8,7 @@ extern const struct cli_command tool_clone_command;
 extern const struct cli_command tool_defrag_command;
 extern const struct cli_command tool_device_command;
 extern const struct cli_command tool_df_command;
+extern const struct cli_command tool_doctor_command;
 extern const struct cli_command tool_du_command;
 extern const struct cli_command tool_dump_command;
 extern const struct cli_command tool_export_command;
@@ -68,6 +69,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_unreserve_command,
 
     CLI_HEADING("Diagnose"),
+    &tool_doctor_command,
     &tool_scrub_command,
     &tool_probe_command,
     &tool_dump_command,

@@ -109,7 +109,8 @@ struct cluster_node_status {
     uint64_t heartbeat_age_ms;
     bool is_self;
     bool is_member;
-    bool is_stalled; // a member that cannot reach the LUN
+    bool is_stalled;             // a member that cannot reach the LUN
+    uint16_t port, protocol_max; // of a member: its lock port and its newest cluster protocol
 };
 struct cluster_status {
     uint64_t epoch;

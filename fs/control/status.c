@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cli/version.h"
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment_event.h"
@@ -136,6 +137,7 @@ static int handle_info(struct status_source *source, struct json_object *argumen
     TEXT(options, 1024);
     (void)arguments, (void)why;
     mount_options_to_text(&source->options, &options);
+    status_add_text(result, "version", LUNFS_VERSION);
     status_add_text(result, "device", source->device);
     status_add_text(result, "mount", source->directory);
     status_add_text(result, "options", options.bytes);
@@ -167,6 +169,10 @@ static void add_node(struct json_object *nodes, const struct cluster_node_status
     status_add_number(row, "heartbeat_age_ms", node->heartbeat_age_ms);
     status_add_flag(row, "self", node->is_self);
     status_add_flag(row, "member", node->is_member);
+    if (node->port != 0) {
+        status_add_number(row, "port", node->port);
+        status_add_number(row, "protocol_max", node->protocol_max);
+    }
     json_object_array_add(nodes, row);
 }
 

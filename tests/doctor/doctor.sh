@@ -7,8 +7,9 @@
 RESULT=$RUN_DIR/result.json
 # Each check is provoked by exactly one script. test-host has all that match neither pattern.
 LIBVIRT_CHECKS='^libvirt\.'
-CLUSTER_CHECKS='^(corosync|quorum|ports|fencing|clocks)\.|^(timeouts\.token|versions\.nodes|daemon\.state)$'
-export LIBVIRT_CHECKS CLUSTER_CHECKS
+CLUSTER_CHECKS='^(corosync|quorum|ports|fencing|clocks)\.|^(timeouts\.(token|lease|queueing)|versions\.nodes|daemon\.state)$'
+FAKE_SAN=$REPOSITORY/tests/doctor/fake-san
+export LIBVIRT_CHECKS CLUSTER_CHECKS FAKE_SAN
 
 mkdir "$RUN_DIR/etc"
 mount -t tmpfs -o mode=0755 lunfs-test "$RUN_DIR/etc"
@@ -34,6 +35,12 @@ as_nobody() {
     "$@"
 }
 
+# edited FILTER COMMAND...: the doctor sees the daemon's answers through that jq filter.
+edited() {
+    local RUNNER=("${RUNNER[@]}" "$REPOSITORY/tests/doctor/edit-answers" "$1")
+    "${@:2}"
+}
+
 result_has() {
     jq -e --arg status "$1" --arg name "$2" --arg pattern "${3:-}" 'any(.checks[];
         .status == $status and .name == $name and (.finding + " " + .remedy | test($pattern)))' \
@@ -49,7 +56,6 @@ has() {
     esac
     jq -e --arg name "$2" 'all(.checks[] | select(.name == $name and .status != "ok"); .remedy != "")' \
         "$RESULT" > /dev/null || fail "$2 has no remedy"
-    jq -r --arg name "$2" '.checks[] | select(.name == $name) | "\(.status) \(.name): \(.finding) -> \(.remedy)"' "$RESULT"
     echo "$2" >> "$RUN_DIR/provoked"
 }
 
@@ -87,9 +93,9 @@ all_were_provoked() {
     ! grep -v -x -F -f "$RUN_DIR/provoked" <<< "$names" || fail "these checks were never provoked"
 }
 
-# mount_local [OPTIONS]: mounts $LUN, or $DEVICE, at $MOUNT.
+# mount_local: mounts $LUN, or $DEVICE, at $MOUNT.
 mount_local() {
-    mount.lunfs "${DEVICE:-$LUN}" "$MOUNT" -o "local,log=$RUN_DIR/lunfs.log${1:+,$1}"
+    mount.lunfs "${DEVICE:-$LUN}" "$MOUNT" -o "local,log=$RUN_DIR/lunfs.log"
 }
 
 # run_cases "FUNCTION DESCRIPTION"...: all, or those whose function is in the variable CASES.

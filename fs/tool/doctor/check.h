@@ -29,7 +29,8 @@ struct check {
     void (*run)(const struct host_facts *host, const struct volume_facts *volume);
 };
 
-// What is wrong, or for CHECK_SKIPPED why that is not known: a phrase without a final period.
+// What is wrong; for CHECK_SKIPPED, why that is not known; for CHECK_OK, what was seen. A phrase
+// without a final period.
 void check_finding(enum check_level level, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 // What to do about the findings since the last remedy: complete sentences.
@@ -38,4 +39,14 @@ void check_remedy(const char *format, ...) __attribute__((format(printf, 1, 2)))
 void check_denied(void);
 
 // Each table ends with an empty entry.
+extern const struct check daemon_checks[];
+extern const struct check paths_checks[];
+extern const struct check timeouts_checks[];
+extern const struct check fencing_checks[];
+extern const struct check corosync_checks[];
+extern const struct check ports_checks[];
+extern const struct check clocks_checks[];
+extern const struct check versions_checks[];
 extern const struct check libvirt_checks[];
+extern const struct check space_checks[];
+extern const struct check boot_checks[];

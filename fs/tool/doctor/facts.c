@@ -4,8 +4,10 @@
 #include <errno.h>
 #include <json-c/json.h>
 #include <string.h>
+#include <sys/select.h>
 
 #include "base/cleanup.h"
+#include "base/host/descriptors.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
@@ -34,6 +36,11 @@ struct json_object *volume_facts_answer(const struct volume_facts *volume, const
 bool volume_facts_is_clustered(const struct volume_facts *volume)
 {
     return !volume->options.is_local && !volume->options.no_recovery;
+}
+
+bool volume_facts_fences_by(const struct volume_facts *volume, const char *method)
+{
+    return strstr(tool_text(volume_facts_answer(volume, "nodes"), "fenced_by"), method) != NULL;
 }
 
 bool volume_facts_is_denied(const struct volume_facts *volume)
@@ -160,17 +167,17 @@ static bool is_named(const struct volume_facts *volume, const char *name, const 
 // bind mounts.
 static bool keep_named(struct host_facts *host, const char *name, const char *socket)
 {
-    const struct volume_facts *found = NULL;
+    size_t index = host->volume_count, longest = 0, kept = 0;
     for (size_t i = 0; i < host->volume_count; i++) {
-        const struct volume_facts *volume = &host->volumes[i];
-        if (is_named(volume, name, socket) &&
-            (found == NULL || strlen(volume->directory) > strlen(found->directory)))
-            found = volume;
+        size_t length = strlen(host->volumes[i].directory);
+        if (length > longest && is_named(&host->volumes[i], name, socket)) {
+            index = i;
+            longest = length;
+        }
     }
-    if (found == NULL)
+    if (index == host->volume_count)
         return false;
-    unsigned long long mount_device = found->mount_device;
-    size_t index = (size_t)(found - host->volumes), kept = 0;
+    unsigned long long mount_device = host->volumes[index].mount_device;
     for (size_t i = 0; i < host->volume_count; i++) {
         if (i == index || (mount_device != 0 && host->volumes[i].mount_device == mount_device))
             memmove(&host->volumes[kept++], &host->volumes[i], sizeof(*host->volumes));
@@ -218,6 +225,7 @@ static void take_answers(struct volume_facts *volume, const struct task *task)
 bool host_facts_collect(struct host_facts *host, const char *only, struct text *why)
 {
     *host = (struct host_facts){0};
+    descriptors_reserve(FD_SETSIZE); // each check of each volume takes a pipe
     volume_list_read(host);
     add_sockets(host);
     if (only != NULL && !keep_only(host, only, why))

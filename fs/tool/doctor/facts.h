@@ -48,5 +48,7 @@ const char *volume_facts_name(const struct volume_facts *volume);
 struct json_object *volume_facts_answer(const struct volume_facts *volume, const char *name);
 // Whether it is mounted, or would be, as a member of a cluster.
 bool volume_facts_is_clustered(const struct volume_facts *volume);
+// Whether the daemon names this method among those it fences by: reservation, command or lease.
+bool volume_facts_fences_by(const struct volume_facts *volume, const char *method);
 // Whether the caller's privileges were not enough to ask the daemon or to read the device.
 bool volume_facts_is_denied(const struct volume_facts *volume);

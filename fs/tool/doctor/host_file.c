@@ -71,6 +71,13 @@ bool host_file_matches(const char *pattern)
     return matches;
 }
 
+bool host_file_unit_is_enabled(const char *unit)
+{
+    TEXT(pattern, PATH_MAX);
+    text_add(&pattern, "/etc/systemd/system/*.{wants,requires}/%s", unit);
+    return host_file_matches(pattern.bytes);
+}
+
 bool host_file_is_below(const char *path, const char *directory)
 {
     size_t length = strcmp(directory, "/") == 0 ? 0 : strlen(directory);

@@ -14,5 +14,7 @@ char *host_file_read(const char *path, size_t *length);
 bool host_file_attribute(const char *directory, const char *name, char value[HOST_ATTRIBUTE_BYTES]);
 // Whether any path matches the glob(7) pattern.
 bool host_file_matches(const char *pattern);
+// Whether systemd starts the unit at boot.
+bool host_file_unit_is_enabled(const char *unit);
 // Whether `path` is `directory` or below it, by their spelling.
 bool host_file_is_below(const char *path, const char *directory);

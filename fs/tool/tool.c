@@ -23,6 +23,7 @@ extern const struct cli_command tool_nodes_command;
 extern const struct cli_command tool_probe_command;
 extern const struct cli_command tool_protect_command;
 extern const struct cli_command tool_quota_command;
+extern const struct cli_command tool_report_command;
 extern const struct cli_command tool_restart_command;
 extern const struct cli_command tool_scrub_command;
 extern const struct cli_command tool_slots_command;
@@ -70,6 +71,7 @@ static const struct cli_command *const subcommands[] = {
 
     CLI_HEADING("Diagnose"),
     &tool_doctor_command,
+    &tool_report_command,
     &tool_scrub_command,
     &tool_probe_command,
     &tool_dump_command,

@@ -8,6 +8,7 @@ extern const struct cli_command tool_clone_command;
 extern const struct cli_command tool_defrag_command;
 extern const struct cli_command tool_device_command;
 extern const struct cli_command tool_df_command;
+extern const struct cli_command tool_doctor_command;
 extern const struct cli_command tool_du_command;
 extern const struct cli_command tool_dump_command;
 extern const struct cli_command tool_export_command;
@@ -22,6 +23,7 @@ extern const struct cli_command tool_nodes_command;
 extern const struct cli_command tool_probe_command;
 extern const struct cli_command tool_protect_command;
 extern const struct cli_command tool_quota_command;
+extern const struct cli_command tool_report_command;
 extern const struct cli_command tool_restart_command;
 extern const struct cli_command tool_scrub_command;
 extern const struct cli_command tool_slots_command;
@@ -68,6 +70,8 @@ static const struct cli_command *const subcommands[] = {
     &tool_unreserve_command,
 
     CLI_HEADING("Diagnose"),
+    &tool_doctor_command,
+    &tool_report_command,
     &tool_scrub_command,
     &tool_probe_command,
     &tool_dump_command,
@@ -83,7 +87,8 @@ static const struct cli_program program = {
             .notes = "MOUNT is a mount point on this node, or a file beneath it. DEVICE is a block "
                      "device, an image file, UUID=UUID or LABEL=LABEL.\n"
                      "Exit status: 0 success, 1 failure, 2 usage error, 3 no lunfs volume (probe) "
-                     "or the offer is gone (export create), 4 damage was found (scrub).",
+                     "or the offer is gone (export create), 4 damage (scrub) or problems "
+                     "(doctor) were found, 5 some checks could not run (doctor).",
             .subcommands = subcommands,
         },
     .usage_exit_code = TOOL_EXIT_USAGE,

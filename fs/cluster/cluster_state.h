@@ -37,7 +37,7 @@ struct cluster_peer {
     bool link_is_up;
     bool link_down_told;
     uint64_t link_since_ns;
-    uint64_t returned_ns;       // when its last grace period ended
+    uint64_t returned_ns;       // when it became known, or its last grace period ended
     uint64_t stall_reported_ns; // its latest stall report; 0: none
     uint64_t blocking_since_ns; // since when those say that it blocks others; 0: they do not
     bool is_stalled;

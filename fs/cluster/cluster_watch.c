@@ -33,7 +33,10 @@ struct cluster_peer *cluster_peer_get(struct cluster *cluster, const struct memb
         return peer;
     CHECK(cluster->peer_count < MEMBERSHIP_NODES_MAX);
     peer = &cluster->peers[cluster->peer_count++];
-    *peer = (struct cluster_peer){.node = *node};
+    // The slot's last reading may still show the silence of its previous owner, so only silence
+    // from now on counts against this one.
+    *peer = (struct cluster_peer){.node = *node,
+                                  .returned_ns = environment_boot_ns(cluster->config.environment)};
     return peer;
 }
 

@@ -26,6 +26,7 @@ static struct world {
     struct membership_view view;
     bool is_watched[SLOTS];
     uint64_t silent_ns[SLOTS]; // as a watched slot shows it
+    uint64_t now_ns;
     struct membership_node expelled[SLOTS];
     unsigned expelled_count;
     int failure; // of the cluster
@@ -185,7 +186,7 @@ void presence_watch_stall(struct presence *presence)
 static uint64_t boot_ns(struct environment *environment)
 {
     (void)environment;
-    return 100 * SECOND_NS;
+    return world.now_ns;
 }
 
 // Node N has slot N - 1; a view is told as the lives of its nodes, 0: not in it.
@@ -268,7 +269,7 @@ static void test_single_heartbeat_does_not_restart_the_grace(void **state)
     world.cluster.config.stall_grace_ns = 90 * SECOND_NS;
     peer->is_stalled = true;
     peer->blocking_since_ns = 20 * SECOND_NS;
-    peer->stall_reported_ns = 100 * SECOND_NS;
+    peer->stall_reported_ns = world.now_ns = 100 * SECOND_NS;
     cluster_watch_heartbeats(&world.cluster);
     assert_int_equal(peer->blocking_since_ns, 20 * SECOND_NS);
 }
@@ -322,6 +323,21 @@ static void test_next_life_in_the_slot_is_watched(void **state)
     assert_int_equal(world.expelled[0].incarnation, 15);
 }
 
+// The slot was last read at second 50, when its previous owner had long been silent.
+static void test_silence_of_the_previous_owner_does_not_count(void **state)
+{
+    (void)state;
+    world.now_ns = 60 * SECOND_NS;
+    rejoin();
+    install((uint64_t[SLOTS]){15, 12, 13, 0});
+    world.silent_ns[0] = 50 * SECOND_NS;
+    cluster_watch_heartbeats(&world.cluster);
+    assert_int_equal(world.expelled_count, 0);
+    world.silent_ns[0] = 66 * SECOND_NS;
+    cluster_watch_heartbeats(&world.cluster);
+    assert_int_equal(world.expelled_count, 1);
+}
+
 // Another view comes while the next life is still a joiner.
 static void test_joiner_in_the_slot_is_watched(void **state)
 {
@@ -346,6 +362,7 @@ static void test_copy_is_refused(void **state)
     cluster->config.lease.beat_ns = SECOND_NS;
     cluster->survey.slot_count = SLOTS;
     cluster->proves_lun = true;
+    world.now_ns = 100 * SECOND_NS;
     cluster->proves_since_ns = (100 - 17) * SECOND_NS + 1; // lease, longest I/O and two beats: 17 s
     cluster_watch_heartbeats(cluster);
     assert_int_equal(world.failure, 0);
@@ -366,6 +383,7 @@ int main(void)
         cmocka_unit_test_setup(test_who_left_is_not_watched, setup),
         cmocka_unit_test_setup(test_the_dead_are_watched, setup),
         cmocka_unit_test_setup(test_next_life_in_the_slot_is_watched, setup),
+        cmocka_unit_test_setup(test_silence_of_the_previous_owner_does_not_count, setup),
         cmocka_unit_test_setup(test_joiner_in_the_slot_is_watched, setup),
         cmocka_unit_test_setup(test_copy_is_refused, setup),
     };

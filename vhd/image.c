@@ -24,7 +24,8 @@ static int detect(struct vhd_file *file, enum vhd_format *format, struct text *w
     if (memcmp(first.cookie, "vhdxfile", 8) == 0)
         *format = VHD_FORMAT_VHDX;
     else if (!vhd_footer_has_cookie(&first) && !vhd_footer_has_cookie(&last)) {
-        text_add(why, "it is neither a VHD nor a VHDX image; a raw disk has to be named as one");
+        text_add(why, "neither a VHD nor a VHDX image; a raw disk must be identified explicitly, "
+                      "for example by the extension .raw");
         return -ERROR_IMAGE_FORMAT;
     }
     return 0;
@@ -33,7 +34,7 @@ static int detect(struct vhd_file *file, enum vhd_format *format, struct text *w
 static int open_raw(struct vhd_image *image, struct text *why)
 {
     if (image->file->size_bytes < VHD_FILE_SECTOR_BYTES) {
-        text_add(why, "a raw disk has at least one sector of 512 bytes");
+        text_add(why, "a raw disk must have at least one 512-byte sector");
         return -ERROR_IMAGE_SIZE;
     }
     vhd_map_init_linear(&image->map, image->file->size_bytes);

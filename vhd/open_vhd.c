@@ -152,7 +152,8 @@ static int read_blocks(struct vhd_image *image, uint64_t size_bytes, struct text
     image->vhd.header_offset = header_offset;
     int result = vhd_file_read(image->file, header_offset, header, sizeof(*header));
     if (result == -ERROR_IMAGE_BLOCK) {
-        text_add(why, "the footer places the dynamic header at %llu; the file has %llu bytes",
+        text_add(why,
+                 "the footer places the dynamic header at offset %llu, but the file has %llu bytes",
                  (unsigned long long)header_offset, (unsigned long long)image->file->size_bytes);
         return -ERROR_IMAGE_HEADER;
     }
@@ -165,8 +166,8 @@ static int read_blocks(struct vhd_image *image, uint64_t size_bytes, struct text
     if (table_offset % VHD_SECTOR_BYTES != 0 || table_offset > image->file->size_bytes ||
         table_end > image->file->size_bytes) {
         text_add(why,
-                 "the dynamic header places the block table at %llu to %llu; the file has %llu "
-                 "bytes",
+                 "the dynamic header places the block table at offsets %llu to %llu, but the file "
+                 "has %llu bytes",
                  (unsigned long long)table_offset, (unsigned long long)table_end,
                  (unsigned long long)image->file->size_bytes);
         return -ERROR_IMAGE_HEADER;
@@ -201,8 +202,8 @@ int vhd_open_vhd(struct vhd_image *image, struct text *why)
     if (image->kind != VHD_FIXED)
         return read_blocks(image, size_bytes, why);
     if (size_bytes > image->file->size_bytes - 511) {
-        text_add(why, "the disk has %llu bytes, the file only %llu", (unsigned long long)size_bytes,
-                 (unsigned long long)image->file->size_bytes);
+        text_add(why, "the file is truncated: the disk has %llu bytes, the file only %llu",
+                 (unsigned long long)size_bytes, (unsigned long long)image->file->size_bytes);
         return -ERROR_IMAGE_SIZE;
     }
     vhd_map_init_linear(&image->map, size_bytes);

@@ -90,7 +90,7 @@ static int read_parent(struct vhd_image *image, const struct vhdx_metadata_table
     uint32_t length = item == NULL ? 0 : le32_get(item->length);
     struct vhdx_locator locator;
     if (length < sizeof(struct vhdx_locator_disk) || length > VHDX_LOCATOR_BYTES_MAX) {
-        text_add(why, "the metadata names no parent, though the image has one");
+        text_add(why, "the image is a differencing image, but its metadata has no parent locator");
         return -ERROR_IMAGE_HEADER;
     }
     CLEANUP_FREE uint8_t *bytes = memory_new(length);
@@ -208,7 +208,8 @@ static int read_blocks(struct vhd_image *image, struct text *why)
     uint64_t entries = vhdx_table_entries(image->map.block_count, ratio, has_parent);
     image->vhdx.chunk_ratio = ratio;
     if (entries * 8 > regions->table_bytes) {
-        text_add(why, "the block table has room for %llu entries, the disk needs %llu",
+        text_add(why,
+                 "the block table is too small: it holds %llu entries, but the disk needs %llu",
                  (unsigned long long)regions->table_bytes / 8, (unsigned long long)entries);
         return -ERROR_IMAGE_HEADER;
     }

@@ -52,7 +52,7 @@ static int find_header(struct vhd_image *image, struct text *why)
     }
     if (le16_get(image->vhdx.header.version) == 1)
         return 0;
-    text_add(why, "the header has format version %u; this program knows 1",
+    text_add(why, "the header has format version %u; only 1 is supported",
              le16_get(image->vhdx.header.version));
     return -ERROR_IMAGE_FEATURE;
 }
@@ -91,7 +91,9 @@ static int read_log(struct vhd_image *image, struct vhdx_log_plan *plan, struct 
     if (le16_get(header->log_version) != 0 || length == 0 || length > VHDX_LOG_BYTES_MAX ||
         length % VHDX_LOG_SECTOR_BYTES != 0 || offset < VHDX_ALIGNMENT || offset > file_bytes ||
         length > file_bytes - offset) {
-        text_add(why, "the header places a log of version %u at %llu, %u bytes; the file has %llu",
+        text_add(why,
+                 "the header has an invalid log: version %u, offset %llu, %u bytes, in a file of "
+                 "%llu bytes",
                  le16_get(header->log_version), (unsigned long long)offset, length,
                  (unsigned long long)file_bytes);
         return -ERROR_IMAGE_LOG;

@@ -82,8 +82,7 @@ static int check_headers(struct work *work)
             found(work, work->is_repair, "header %u is damaged", i + 1);
     }
     if (work->image->has_log)
-        found(work, work->is_repair,
-              "the image was not closed cleanly: its log has to be replayed");
+        found(work, work->is_repair, "the image was not closed cleanly: its log must be replayed");
     return 0;
 }
 
@@ -99,7 +98,7 @@ static int check_places(struct work *work)
          i = vhd_map_next(map, i + 1)) {
         if (vhd_map_state(map, i) != VHD_BLOCK_DAMAGED)
             continue;
-        found(work, work->is_repair, "block %llu, at %llu of the disk, lies outside the file",
+        found(work, work->is_repair, "block %llu (disk offset %llu) is outside the file",
               (unsigned long long)i, (unsigned long long)i << map->block_shift);
         if (work->is_repair)
             result = vhd_image_drop(image, i, absent);
@@ -120,7 +119,7 @@ static void check_bitmaps(struct work *work)
     const uint8_t *bits;
     for (uint64_t i = vhd_map_next(map, 0); i < map->block_count; i = vhd_map_next(map, i + 1))
         if (vhd_map_state(map, i) == VHD_BLOCK_MIXED && vhd_image_bitmap(work->image, i, &bits) < 0)
-            found(work, false, "the sector bitmap of block %llu, at %llu of the disk, is lost",
+            found(work, false, "the sector bitmap of block %llu (disk offset %llu) is lost",
                   (unsigned long long)i, (unsigned long long)i << map->block_shift);
 }
 
@@ -158,14 +157,13 @@ static int check_overlaps(struct work *work)
             continue;
         overlaps += used->length;
         if (overlaps > VHD_CHECK_OVERLAP_BYTES_MAX) {
-            found(work, false, "too many blocks lie over others: the block table is worthless");
+            found(work, false, "too many blocks overlap: the block table is unusable");
             result = -ERROR_IMAGE_HEADER;
         } else if (used->block == VHD_SPACE_FORMAT) {
-            found(work, false, "tables lie over one another at %llu of the file",
+            found(work, false, "tables overlap at file offset %llu",
                   (unsigned long long)used->offset);
         } else {
-            found(work, work->is_repair,
-                  "block %llu, at %llu of the disk, lies over something else",
+            found(work, work->is_repair, "block %llu (disk offset %llu) overlaps other data",
                   (unsigned long long)used->block,
                   (unsigned long long)used->block << work->image->map.block_shift);
             if (work->is_repair)

@@ -37,15 +37,15 @@ static int check_size(const struct vhd_create_request *request, struct text *why
     bool is_vhdx = request->format == VHD_FORMAT_VHDX;
     uint64_t most = is_vhdx ? VHDX_SIZE_BYTES_MAX : VHD_SIZE_BYTES_MAX;
     if (request->size_bytes > most) {
-        text_add(why, "%llu bytes are too many for a %s: at most %s",
+        text_add(why, "%llu bytes is too large for a %s: at most %s",
                  (unsigned long long)request->size_bytes, is_vhdx ? "VHDX" : "VHD",
                  is_vhdx ? "64 TiB" : "2040 GiB; a VHDX can have 64 TiB");
         return -ERROR_IMAGE_SIZE;
     }
     if (request->size_bytes != 0 && request->size_bytes % request->sector_bytes == 0)
         return 0;
-    text_add(why, "a disk has whole sectors of %u bytes, not %llu bytes", request->sector_bytes,
-             (unsigned long long)request->size_bytes);
+    text_add(why, "the disk size must be a multiple of the %u-byte sector size, not %llu bytes",
+             request->sector_bytes, (unsigned long long)request->size_bytes);
     return -ERROR_IMAGE_SIZE;
 }
 
@@ -55,26 +55,26 @@ static int check_request(const struct vhd_create_request *request, struct text *
     uint32_t block = request->block_bytes;
     uint32_t least = is_vhdx ? VHDX_BLOCK_BYTES_MIN : VHD_BLOCK_BYTES_MIN;
     if (block < least || block > VHDX_BLOCK_BYTES_MAX || (block & (block - 1)) != 0) {
-        text_add(why, "blocks have a power of two from %s to 256 MiB, not ",
+        text_add(why, "the block size must be a power of two from %s to 256 MiB, not ",
                  is_vhdx ? "1 MiB" : "4 KiB");
         text_add_size(why, block);
         return -EINVAL;
     }
     if (!is_sector_size(request->sector_bytes) || !is_sector_size(request->physical_sector_bytes) ||
         (!is_vhdx && request->sector_bytes != 512)) {
-        text_add(why, is_vhdx ? "sectors have 512 or 4096 bytes"
-                              : "sectors of a VHD have 512 bytes; a VHDX can have 4096");
+        text_add(why, is_vhdx ? "the sector size must be 512 or 4096 bytes"
+                              : "a VHD must have 512-byte sectors; a VHDX can have 4096");
         return -EINVAL;
     }
     if (request->link.parent != NULL && request->link.parent->format != request->format) {
-        text_add(why, "an image and its parent are of one format; %s is of another",
+        text_add(why, "an image must have the format of its parent, but %s has a different one",
                  request->link.parent->file->name);
         return -EINVAL;
     }
     if (request->link.parent != NULL &&
         request->link.parent->sector_bytes != request->sector_bytes) {
-        text_add(why, "%s has sectors of %u bytes", request->link.parent->file->name,
-                 request->link.parent->sector_bytes);
+        text_add(why, "the sector size must match the parent's: %s has %u-byte sectors",
+                 request->link.parent->file->name, request->link.parent->sector_bytes);
         return -EINVAL;
     }
     return check_size(request, why);

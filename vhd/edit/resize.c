@@ -283,15 +283,15 @@ static int check_size(const struct vhd_image *image, uint64_t size_bytes, struct
                     : image->format == VHD_FORMAT_VHDX ? VHDX_SIZE_BYTES_MAX
                                                        : INT64_MAX;
     if (size_bytes > most) {
-        text_add(why, "%llu bytes are too many for a %s: at most ", (unsigned long long)size_bytes,
+        text_add(why, "%llu bytes is too large for a %s: at most ", (unsigned long long)size_bytes,
                  image->format == VHD_FORMAT_VHD ? "VHD" : "VHDX");
         text_add_size(why, most);
         return -ERROR_IMAGE_SIZE;
     }
     if (size_bytes != 0 && size_bytes % image->sector_bytes == 0)
         return 0;
-    text_add(why, "a disk has whole sectors of %u bytes, not %llu bytes", image->sector_bytes,
-             (unsigned long long)size_bytes);
+    text_add(why, "the disk size must be a multiple of the %u-byte sector size, not %llu bytes",
+             image->sector_bytes, (unsigned long long)size_bytes);
     return -ERROR_IMAGE_SIZE;
 }
 

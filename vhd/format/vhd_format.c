@@ -134,7 +134,7 @@ static int check_version(uint32_t version, const char *what, struct text *why)
 {
     if (version >> 16 == VHD_VERSION >> 16)
         return 0;
-    text_add(why, "the %s has format version %u.%u; this program knows 1.0", what, version >> 16,
+    text_add(why, "the %s has format version %u.%u; only 1.0 is supported", what, version >> 16,
              version & 0xffff);
     return -ERROR_IMAGE_FEATURE;
 }
@@ -143,11 +143,11 @@ int vhd_footer_verify(const struct vhd_footer_disk *footer, struct text *why)
 {
     uint32_t type = be32_get(footer->disk_type);
     if (!vhd_footer_has_cookie(footer)) {
-        text_add(why, "there is no VHD footer");
+        text_add(why, "no VHD footer found");
         return -ERROR_IMAGE_FOOTER;
     }
     if (be32_get(footer->checksum) != footer_checksum(footer)) {
-        text_add(why, "the footer's checksum is %08x, its bytes give %08x",
+        text_add(why, "the footer's checksum is wrong: stored %08x, computed %08x",
                  be32_get(footer->checksum), footer_checksum(footer));
         return -ERROR_IMAGE_FOOTER;
     }
@@ -155,14 +155,15 @@ int vhd_footer_verify(const struct vhd_footer_disk *footer, struct text *why)
     if (result < 0)
         return result;
     if (type < VHD_TYPE_FIXED || type > VHD_TYPE_DIFFERENCING) {
-        text_add(why, "the footer names disk type %u; known are 2, 3 and 4", type);
+        text_add(why, "the footer has the unsupported disk type %u (supported: 2, 3 and 4)", type);
         return -ERROR_IMAGE_FEATURE;
     }
     uint64_t size_bytes = vhd_footer_size_bytes(footer);
     if (size_bytes == 0 || size_bytes > VHD_SIZE_BYTES_MAX) {
-        text_add(why,
-                 "the footer says that the disk has %llu bytes; a VHD has 1 sector to 2040 GiB",
-                 (unsigned long long)size_bytes);
+        text_add(
+            why,
+            "the footer has an invalid disk size of %llu bytes; a VHD holds 1 sector to 2040 GiB",
+            (unsigned long long)size_bytes);
         return -ERROR_IMAGE_SIZE;
     }
     return 0;
@@ -172,11 +173,11 @@ int vhd_header_verify(const struct vhd_header_disk *header, uint64_t size_bytes,
 {
     uint32_t block = be32_get(header->block_size), count = be32_get(header->table_count);
     if (memcmp(header->cookie, "cxsparse", 8) != 0) {
-        text_add(why, "there is no dynamic header where the footer says");
+        text_add(why, "no dynamic header found at the offset given in the footer");
         return -ERROR_IMAGE_HEADER;
     }
     if (be32_get(header->checksum) != header_checksum(header)) {
-        text_add(why, "the dynamic header's checksum is %08x, its bytes give %08x",
+        text_add(why, "the dynamic header's checksum is wrong: stored %08x, computed %08x",
                  be32_get(header->checksum), header_checksum(header));
         return -ERROR_IMAGE_HEADER;
     }
@@ -185,14 +186,14 @@ int vhd_header_verify(const struct vhd_header_disk *header, uint64_t size_bytes,
         return result;
     if (block < VHD_BLOCK_BYTES_MIN || block > VHD_BLOCK_BYTES_MAX || (block & (block - 1)) != 0) {
         text_add(why,
-                 "the dynamic header names blocks of %u bytes: no power of two from 4 KiB to "
-                 "256 MiB",
+                 "the dynamic header has an invalid block size of %u bytes: must be a power of two "
+                 "from 4 KiB to 256 MiB",
                  block);
         return -ERROR_IMAGE_HEADER;
     }
     if ((size_bytes + block - 1) / block > count) {
-        text_add(why, "the block table has %u entries, the disk %llu blocks", count,
-                 (unsigned long long)((size_bytes + block - 1) / block));
+        text_add(why, "the block table is too small: it holds %u entries, but the disk needs %llu",
+                 count, (unsigned long long)((size_bytes + block - 1) / block));
         return -ERROR_IMAGE_HEADER;
     }
     return 0;

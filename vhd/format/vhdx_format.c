@@ -88,14 +88,16 @@ static int take_region(const struct vhdx_region_disk *entry, uint64_t file_bytes
     bool is_table = vhdx_guid_equal(&entry->type, &vhdx_region_table), is_known = true;
     if (!is_table && !vhdx_guid_equal(&entry->type, &vhdx_region_metadata)) {
         if (le32_get(entry->is_required) & 1) {
-            text_add(why, "the region table has a required region that this program does not know");
+            text_add(why, "the region table has an unsupported required region");
             return -ERROR_IMAGE_FEATURE;
         }
         is_known = false;
     }
     if (offset < VHDX_ALIGNMENT || offset % VHDX_ALIGNMENT != 0 || offset > file_bytes ||
         length > file_bytes - offset || length < VHDX_TABLE_BYTES) {
-        text_add(why, "the region table places the %s at %llu, %llu bytes; the file has %llu",
+        text_add(why,
+                 "the region table has an invalid location for the %s: offset %llu, %llu bytes, in "
+                 "a file of %llu bytes",
                  is_table   ? "block table"
                  : is_known ? "metadata"
                             : "region",
@@ -135,7 +137,7 @@ int vhdx_region_table_decode(const void *bytes, uint64_t file_bytes, struct vhdx
     }
     if (regions->table_bytes != 0 && regions->metadata_bytes != 0)
         return 0;
-    text_add(why, "the region table names no %s",
+    text_add(why, "the region table has no entry for the %s",
              regions->table_bytes == 0 ? "block table" : "metadata");
     return -ERROR_IMAGE_HEADER;
 }
@@ -170,11 +172,11 @@ int vhdx_metadata_table_verify(const struct vhdx_metadata_table_disk *table, uin
         const struct vhdx_item_disk *item = &table->entries[i];
         uint64_t offset = le32_get(item->offset), length = le32_get(item->length);
         if (length != 0 && (offset < VHDX_TABLE_BYTES || offset + length > region_bytes)) {
-            text_add(why, "metadata item %u lies outside the metadata", i);
+            text_add(why, "metadata item %u is outside the metadata region", i);
             return -ERROR_IMAGE_HEADER;
         }
         if ((le32_get(item->flags) & VHDX_ITEM_IS_REQUIRED) && !is_known_item(&item->type)) {
-            text_add(why, "metadata item %u is required, and this program does not know it", i);
+            text_add(why, "metadata item %u is required but not supported", i);
             return -ERROR_IMAGE_FEATURE;
         }
     }
@@ -200,21 +202,25 @@ int vhdx_metadata_verify(const struct vhdx_metadata *metadata, struct text *why)
     uint32_t block = metadata->block_bytes;
     if (block < VHDX_BLOCK_BYTES_MIN || block > VHDX_BLOCK_BYTES_MAX ||
         (block & (block - 1)) != 0) {
-        text_add(why, "the metadata names blocks of %u bytes: no power of two from 1 to 256 MiB",
+        text_add(why,
+                 "the metadata has an invalid block size of %u bytes: must be a power of two from "
+                 "1 to 256 MiB",
                  block);
         return -ERROR_IMAGE_HEADER;
     }
     if (!is_sector_size(metadata->logical_sector_bytes) ||
         !is_sector_size(metadata->physical_sector_bytes)) {
-        text_add(why, "the metadata names sectors of %u and %u bytes; there are 512 and 4096",
+        text_add(why,
+                 "the metadata has invalid sector sizes (logical %u, physical %u): each must be "
+                 "512 or 4096",
                  metadata->logical_sector_bytes, metadata->physical_sector_bytes);
         return -ERROR_IMAGE_HEADER;
     }
     if (metadata->size_bytes == 0 || metadata->size_bytes > VHDX_SIZE_BYTES_MAX ||
         metadata->size_bytes % metadata->logical_sector_bytes != 0) {
         text_add(why,
-                 "the metadata says that the disk has %llu bytes; a VHDX has whole sectors, at "
-                 "most 64 TiB",
+                 "the metadata has an invalid disk size of %llu bytes: must be a multiple of the "
+                 "sector size, at most 64 TiB",
                  (unsigned long long)metadata->size_bytes);
         return -ERROR_IMAGE_SIZE;
     }

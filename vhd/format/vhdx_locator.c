@@ -74,7 +74,7 @@ int vhdx_locator_decode(const uint8_t *item, uint32_t length, struct vhdx_locato
     uint32_t count = le16_get(disk->count);
     *locator = (struct vhdx_locator){0};
     if (!vhdx_guid_equal(&disk->type, &vhdx_locator_type)) {
-        text_add(why, "the parent is named in a way that this program does not know");
+        text_add(why, "the parent locator has an unsupported type");
         return -ERROR_IMAGE_FEATURE;
     }
     if (count > (length - sizeof(*disk)) / sizeof(disk->entries[0])) {

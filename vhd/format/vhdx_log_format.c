@@ -103,7 +103,7 @@ static int find_entries(const uint8_t *ring, uint32_t log_length, const struct v
         uint32_t length = le32_get(entry->length);
         summed += length;
         if (summed > 4 * (uint64_t)log_length) {
-            text_add(why, "the entries of the log lie over one another");
+            text_add(why, "the log entries overlap");
             return -ERROR_IMAGE_LOG;
         }
         if (le32_get(entry->checksum) == entry_checksum(entry, length) &&
@@ -157,7 +157,7 @@ static int plan_entry(struct vhdx_log_plan *plan, const struct vhdx_log_entry_di
             .descriptor = descriptor,
         };
         if (change.offset > plan->file_bytes || change.length > plan->file_bytes - change.offset) {
-            text_add(why, "the log writes to %llu, behind the end of the file at %llu",
+            text_add(why, "the log writes to offset %llu, beyond the end of the file at %llu",
                      (unsigned long long)change.offset, (unsigned long long)plan->file_bytes);
             return -ERROR_IMAGE_LOG;
         }
@@ -181,7 +181,7 @@ static int check_size(const struct vhdx_log_entry_disk *head, uint64_t file_byte
                            : file_bytes;
     if (flushed <= file_bytes && last <= 2 * VHDX_SIZE_BYTES_MAX)
         return 0;
-    text_add(why, "the log needs a file of %llu to %llu bytes; this one has %llu: it was cut off",
+    text_add(why, "the file is truncated: the log needs %llu to %llu bytes, but the file has %llu",
              (unsigned long long)flushed, (unsigned long long)last, (unsigned long long)file_bytes);
     return -ERROR_IMAGE_LOG;
 }

@@ -19,7 +19,7 @@ static int check_vhdx(const struct vhd_image *image, const struct vhd_image *par
     if ((flags & VHD_CHAIN_SAME_UUID) || vhdx_guid_equal(is, &vhdx->parent_write) ||
         (!vhdx_guid_is_zero(&vhdx->parent_write2) && vhdx_guid_equal(is, &vhdx->parent_write2)))
         return 0;
-    text_add(why, "%s was changed after %s had been made from it, or is another image",
+    text_add(why, "%s was changed after %s was created from it, or is a different image",
              parent->file->name, image->file->name);
     return -ERROR_IMAGE_PARENT_CHANGED;
 }
@@ -32,7 +32,7 @@ static int check_vhd(const struct vhd_image *image, const struct vhd_image *pare
     if (memcmp(header->parent_uuid, parent->vhd.footer.uuid, 16) != 0) {
         text_add(why, "%s has UUID ", parent->file->name);
         text_add_uuid(why, parent->vhd.footer.uuid);
-        text_add(why, "; %s was made from ", image->file->name);
+        text_add(why, "; %s was created from ", image->file->name);
         text_add_uuid(why, header->parent_uuid);
         return -ERROR_IMAGE_PARENT_CHANGED;
     }
@@ -40,8 +40,8 @@ static int check_vhd(const struct vhd_image *image, const struct vhd_image *pare
         vhd_footer_is_xen(&image->vhd.footer) || parent->file->modified_s == wanted_s)
         return 0;
     text_add(why,
-             "%s was last changed %lld s %s the time that %s has noted of it; if only its time is "
-             "wrong, for it was copied: lunvhd rebase --relink",
+             "%s was last changed %lld s %s the time recorded in %s; if only the timestamp "
+             "differs, as after a copy, run `lunvhd rebase --relink`",
              parent->file->name, llabs((long long)(parent->file->modified_s - wanted_s)),
              parent->file->modified_s > wanted_s ? "after" : "before", image->file->name);
     return -ERROR_IMAGE_PARENT_CHANGED;
@@ -51,7 +51,7 @@ int vhd_chain_check_parent(const struct vhd_image *image, const struct vhd_image
                            unsigned flags, struct text *why)
 {
     if (image->format != parent->format) {
-        text_add(why, "%s is of another format than %s", parent->file->name, image->file->name);
+        text_add(why, "%s and %s have different formats", parent->file->name, image->file->name);
         return -ERROR_IMAGE_PARENT_CHANGED;
     }
     return image->format == VHD_FORMAT_VHDX ? check_vhdx(image, parent, flags, why)
@@ -86,7 +86,7 @@ const char *vhd_opener_error_text(int error)
 {
     switch (-error) {
     case EXDEV:
-        return "it lies in another volume";
+        return "it is on a different file system";
     case EACCES:
         return "permission denied: the owner of the image or link that names it needs access to it";
     case EPERM:
@@ -154,7 +154,7 @@ static int open_parent(struct chain *chain, struct vhd_image *child)
         return result;
     text_init(chain->why, chain->why->bytes, chain->why->capacity);
     text_add(chain->why, "the parent of %s, %s, cannot be opened: %s", child->file->name,
-             child->locators[0] != NULL ? child->locators[0] : "which it does not name",
+             child->locators[0] != NULL ? child->locators[0] : "whose name is not recorded",
              vhd_opener_error_text(refusal != 0 ? refusal : result));
     return -ERROR_IMAGE_PARENT;
 }
@@ -165,7 +165,7 @@ int vhd_chain_open_parents(struct vhd_opener *opener, struct vhd_image *image, u
     struct chain chain = {.opener = opener, .top = image, .flags = flags, .length = 1, .why = why};
     for (struct vhd_image *at = image; at->kind == VHD_DIFFERENCING; at = at->parent) {
         if (++chain.length > VHD_CHAIN_MAX) {
-            text_add(why, "more than %d images lie over one another", VHD_CHAIN_MAX);
+            text_add(why, "the chain has more than %d images", VHD_CHAIN_MAX);
             return -ERROR_IMAGE_CHAIN;
         }
         int result = open_parent(&chain, at);

@@ -124,8 +124,9 @@ int vhd_probe(struct vhd_file *file, enum vhd_content named, struct vhd_probe *p
 
 int vhd_probe_refuse_references(struct text *why)
 {
-    text_add(why, "an image names other files, but its own name does not give its format; if no "
-                  "guest can have written its header, rename it or give the format with --from");
+    text_add(why,
+             "the image refers to other files, but its file name does not indicate its format; if "
+             "no guest can have written its header, rename it or give the format with --from");
     return -EPERM;
 }
 

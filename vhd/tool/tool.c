@@ -24,7 +24,7 @@ int tool_fail_file(const char *path, int error, const struct text *why)
 {
     const char *reason = why != NULL && why->length > 0 ? why->bytes : error_text(error);
     if (error == -EBUSY)
-        reason = "another program has it open: a virtual machine that runs, or lunvhd";
+        reason = "the image is in use by another program, such as a running VM or lunvhd";
     if (error == -EACCES && geteuid() == 0)
         reason = vhd_opener_error_text(error);
     if (error == -ECANCELED)

@@ -24,8 +24,8 @@ int tool_resize(struct tool_options *options)
         exit_code = cli_refuse(options->call, "%s", why.bytes);
     } else if (bytes < old_bytes && !options->is_shrink) {
         exit_code = tool_fail(TOOL_EXIT_FAILURE,
-                              "%s: the disk has %llu bytes; a smaller one loses what stands behind "
-                              "its end: --shrink",
+                              "%s: the disk has %llu bytes; use --shrink to make it smaller and "
+                              "discard the data beyond the new end",
                               path, (unsigned long long)old_bytes);
     } else {
         int result = vhd_resize(image, bytes, &why);
@@ -64,9 +64,10 @@ int tool_compact(struct tool_options *options)
         return exit_code;
     vhd_image_information(image, &information);
     if (information.block_bytes == 0 || information.kind == VHD_FIXED) {
-        exit_code =
-            tool_fail(TOOL_EXIT_FAILURE,
-                      "%s: a fixed image always has its size; convert makes a dynamic one", path);
+        exit_code = tool_fail(TOOL_EXIT_FAILURE,
+                              "%s: a fixed or raw image cannot be compacted; use `lunvhd convert` "
+                              "to create a dynamic one",
+                              path);
         return tool_close(image, path, exit_code);
     }
     tool_progress_init(&progress, options, "compacting");

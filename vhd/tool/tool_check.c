@@ -30,14 +30,15 @@ static void print(const struct tool_check *tool, const char *path, const char *p
     if (parent_problem[0] != '\0')
         escape_printf("%s\n", parent_problem);
     if (check->lost_bytes > 0)
-        printf("%s at the end of the file belong to nothing; the next writer gives them back\n",
+        printf("%s at the end of the file is unused and will be freed when the image is next "
+               "written\n",
                lost.bytes);
     if (check->problem_count == 0 && parent_problem[0] == '\0')
-        escape_printf("%s: nothing wrong\n", path);
+        escape_printf("%s: no problems found\n", path);
     else if (check->problem_count > 0)
-        escape_printf("%s: %llu problems, %llu put right\n", path,
-                      (unsigned long long)check->problem_count,
-                      (unsigned long long)check->repaired_count);
+        escape_printf(
+            "%s: %llu problem%s, %llu repaired\n", path, (unsigned long long)check->problem_count,
+            check->problem_count == 1 ? "" : "s", (unsigned long long)check->repaired_count);
 }
 
 static void print_json(const struct tool_check *tool, const char *path, const char *parent_problem)

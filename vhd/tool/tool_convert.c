@@ -42,7 +42,7 @@ static int check_content(const struct tool_options *options, const char *path)
         (is_ours && probe.content == vhd_content_of_name(path)))
         return TOOL_EXIT_OK;
     return tool_fail(TOOL_EXIT_FAILURE, "%s: the file contains %s; %s", path, probe.description,
-                     is_ours ? "its name says otherwise, so give the format with --from"
+                     is_ours ? "its name indicates another format, so give the format with --from"
                              : "unpack or convert it first (qemu-img, lunvm import), or use --from "
                                "raw if it is a raw disk");
 }
@@ -92,8 +92,10 @@ int tool_convert(struct tool_options *options)
     enum vhd_format format =
         options->format != VHD_FORMAT_AUTO ? options->format : vhd_format_of_name(to);
     if (format == VHD_FORMAT_AUTO)
-        return tool_fail(TOOL_EXIT_USAGE, "%s: its name tells no format: --format vhd, vhdx or raw",
-                         to);
+        return tool_fail(
+            TOOL_EXIT_USAGE,
+            "%s: cannot determine the format from the file name; use --format vhd, vhdx or raw",
+            to);
     int exit_code = check_content(options, from);
     if (exit_code == TOOL_EXIT_OK)
         exit_code = tool_open(options, from, 0, &source);

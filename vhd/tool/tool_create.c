@@ -16,8 +16,10 @@ int tool_create(struct tool_options *options)
     if (!value_parse_size(size, NULL, &request.size_bytes, &why))
         return cli_refuse(options->call, "%s", why.bytes);
     if (request.format == VHD_FORMAT_AUTO)
-        return tool_fail(TOOL_EXIT_USAGE, "%s: its name tells no format: --format vhd, vhdx or raw",
-                         path);
+        return tool_fail(
+            TOOL_EXIT_USAGE,
+            "%s: cannot determine the format from the file name; use --format vhd, vhdx or raw",
+            path);
     int exit_code = tool_create_image(path, &request, &image);
     return exit_code == TOOL_EXIT_OK ? tool_commit_image(image, path) : exit_code;
 }

@@ -35,14 +35,14 @@ static void print_blocks(const struct vhd_information *i)
     printf("%-16s %llu of %llu stored, %s each\n", "blocks", (unsigned long long)i->blocks_stored,
            (unsigned long long)i->block_count, block.bytes);
     if (i->blocks_damaged > 0)
-        printf("%-16s %llu: lunvhd check\n", "damaged blocks",
+        printf("%-16s %llu (run lunvhd check)\n", "damaged blocks",
                (unsigned long long)i->blocks_damaged);
 }
 
 static void print_parent(const struct vhd_information *i)
 {
     escape_printf("%-16s %s\n", "parent", i->parent_name != NULL ? i->parent_name : "(not named)");
-    print_uuid(i->format == VHD_FORMAT_VHDX ? "parent's state" : "parent's UUID", i->parent_uuid);
+    print_uuid(i->format == VHD_FORMAT_VHDX ? "parent write ID" : "parent UUID", i->parent_uuid);
 }
 
 static void print_image(const struct vhd_image *image)
@@ -59,10 +59,11 @@ static void print_image(const struct vhd_image *image)
         print_blocks(&i);
     if (i.format != VHD_FORMAT_RAW) {
         print_uuid("UUID", i.uuid);
-        escape_printf("%-16s %s\n", "made by", i.creator);
+        escape_printf("%-16s %s\n", "creator", i.creator);
     }
     if (i.has_log)
-        printf("%-16s %s\n", "log", "was not closed cleanly; what the log holds is in effect");
+        printf("%-16s %s\n", "log",
+               "not closed cleanly; the changes in the log are applied when reading");
     if (i.kind == VHD_DIFFERENCING)
         print_parent(&i);
 }

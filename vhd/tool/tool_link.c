@@ -95,7 +95,7 @@ static int verify_path(const struct vhd_file *child, const struct vhd_image *par
         return result;
     }
     if (memcmp(file->identity, vhd_image_file(parent)->identity, sizeof(file->identity)) != 0) {
-        text_add(why, "the path leads to another file now");
+        text_add(why, "the path now refers to a different file");
         vhd_file_close(file);
         return -ESTALE;
     }

@@ -22,7 +22,7 @@ static int merge(struct tool_options *options, const char *path)
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;
     if (vhd_image_parent(image) == NULL) {
-        exit_code = tool_fail(TOOL_EXIT_FAILURE, "%s: it has no parent", path);
+        exit_code = tool_fail(TOOL_EXIT_FAILURE, "%s: the image has no parent", path);
         return tool_close(image, path, exit_code);
     }
     tool_progress_init(&progress, options, "merging");
@@ -102,7 +102,7 @@ int tool_rebase(struct tool_options *options)
     struct vhd_information is, wanted;
     CLEANUP_FREE char *itself = realpath(path, NULL);
     if (itself != NULL && absolute != NULL && strcmp(itself, absolute) == 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: no image is its own parent", path);
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: an image cannot be its own parent", path);
     unsigned flags = VHD_CHAIN_WRITABLE | (options->is_relink ? VHD_CHAIN_NO_PARENTS : 0);
     int exit_code = tool_open(options, path, flags, &image);
     if (exit_code != TOOL_EXIT_OK)
@@ -114,8 +114,9 @@ int tool_rebase(struct tool_options *options)
     vhd_image_information(parent, &wanted);
     if (is.kind != VHD_DIFFERENCING || is.format != wanted.format) {
         exit_code = tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path,
-                              is.kind != VHD_DIFFERENCING ? "it has no parent"
-                                                          : "its parent has to be of its format");
+                              is.kind != VHD_DIFFERENCING
+                                  ? "the image has no parent"
+                                  : "the new parent must have the same format as the image");
     } else if (is.sector_bytes != wanted.sector_bytes) {
         exit_code =
             tool_fail(TOOL_EXIT_FAILURE, "%s has %u-byte sectors, but %s has %u-byte sectors", path,

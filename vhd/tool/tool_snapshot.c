@@ -40,10 +40,11 @@ int tool_snapshot(struct tool_options *options)
     vhd_image_information(parent, &information);
     if (information.format == VHD_FORMAT_RAW)
         exit_code =
-            tool_fail(TOOL_EXIT_FAILURE, "%s: a raw disk cannot be a parent: convert it", path);
+            tool_fail(TOOL_EXIT_FAILURE,
+                      "%s: a raw disk cannot be a parent; convert it to VHD or VHDX first", path);
     else if (named != VHD_FORMAT_AUTO && named != information.format)
         exit_code = tool_fail(TOOL_EXIT_FAILURE,
-                              "%s: a child has the format of its parent; end its name in .%s",
+                              "%s: a child must have the format of its parent; end its name in .%s",
                               child_path, tool_format_text(information.format));
     else
         exit_code = create_child(options, parent, information.format);

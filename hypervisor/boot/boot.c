@@ -31,7 +31,7 @@ bool boot_tell_command_line(const struct boot_options *boot, const struct guest_
 {
     size_t length = strlen(boot->command_line) + 1;
     if (length > bytes_max) {
-        text_add(why, "the kernel takes a command line of %llu bytes at most",
+        text_add(why, "the kernel command line is too long: this kernel accepts at most %llu bytes",
                  (unsigned long long)bytes_max);
         return false;
     }

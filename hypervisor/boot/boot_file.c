@@ -23,7 +23,7 @@ bool boot_file_open(struct boot_file *file, const char *path, struct text *why)
     }
     text_add(why, "%s: cannot be read: %s", path,
              file->file < 0 && errno != ENXIO ? path_beneath_error_text(-errno)
-                                              : "it is not a file");
+                                              : "not a regular file");
     boot_file_close(file);
     return false;
 }
@@ -46,7 +46,7 @@ bool boot_file_read(const struct boot_file *file, uint64_t offset, void *bytes, 
             continue;
         if (count <= 0) {
             text_add(why, "%s: cannot be read: %s", file->path,
-                     count < 0 ? strerror(errno) : "it is too short");
+                     count < 0 ? strerror(errno) : "the file is truncated");
             return false;
         }
         done += (size_t)count;
@@ -60,7 +60,7 @@ static bool load_high(const struct boot_file *file, const struct guest_ram *ram,
     if (end > ram->regions[0].length)
         end = ram->regions[0].length;
     if (file->bytes > end || (end - file->bytes) / PAGE_BYTES * PAGE_BYTES < first) {
-        text_add(why, "%s: the machine has not enough memory for it", file->path);
+        text_add(why, "%s: does not fit into the VM's memory; increase --memory", file->path);
         return false;
     }
     uint64_t address = (end - file->bytes) / PAGE_BYTES * PAGE_BYTES;

@@ -23,10 +23,13 @@ static bool check_header(const struct boot_file *kernel, const struct setup_head
                          struct text *why)
 {
     if (header->header != HEADER_MAGIC)
-        text_add(why, "%s: is not a Linux kernel (a bzImage, as /boot/vmlinuz is, or a vmlinux)",
-                 kernel->path);
+        text_add(
+            why,
+            "%s: is not a Linux kernel (expected a bzImage, such as /boot/vmlinuz, or a vmlinux)",
+            kernel->path);
     else if (header->version < VERSION_64 || (header->xloadflags & XLF_KERNEL_64) == 0)
-        text_add(why, "%s: is not a kernel for 64 bits of version 3.8 or later", kernel->path);
+        text_add(why, "%s: unsupported kernel: a 64-bit Linux 3.8 or later is required",
+                 kernel->path);
     else
         return true;
     return false;
@@ -48,7 +51,8 @@ static bool load_kernel(const struct boot_file *kernel, const struct guest_ram *
     uint64_t wanted = header->init_size > length ? header->init_size : length;
     uint8_t *place = guest_ram_at(ram, header->pref_address, wanted);
     if (place == NULL) {
-        text_add(why, "%s: needs a machine with more memory than ", kernel->path);
+        text_add(why, "%s: not enough memory for this kernel: the VM needs more than ",
+                 kernel->path);
         text_add_size(why, header->pref_address + wanted);
         return false;
     }

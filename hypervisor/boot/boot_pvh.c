@@ -86,7 +86,7 @@ static bool read_segments(struct elf *elf, struct text *why)
         return false;
     if (header.e_ident[EI_CLASS] != ELFCLASS64 || header.e_machine != EM_X86_64 ||
         header.e_phentsize != sizeof(Elf64_Phdr) || header.e_phnum > SEGMENTS_MAX) {
-        text_add(why, "%s: is not a kernel for 64 bits", elf->file->path);
+        text_add(why, "%s: is not a 64-bit x86 kernel", elf->file->path);
         return false;
     }
     elf->segment_count = header.e_phnum;
@@ -100,7 +100,7 @@ static bool load_segment(struct elf *elf, const Elf64_Phdr *segment, struct text
                          ? guest_ram_at(elf->ram, segment->p_paddr, segment->p_memsz)
                          : NULL;
     if (place == NULL) {
-        text_add(why, "%s: has no place in the machine's memory: it wants ", elf->file->path);
+        text_add(why, "%s: does not fit into the VM's memory: a segment needs ", elf->file->path);
         text_add_size(why, segment->p_memsz);
         text_add(why, " at 0x%llx", (unsigned long long)segment->p_paddr);
         return false;
@@ -146,8 +146,10 @@ static bool load_kernel(struct elf *elf, struct text *why)
             is_good = read_notes(elf, segment, why);
     }
     if (is_good && elf->entry == 0)
-        text_add(why, "%s: has no entry for a machine without firmware (CONFIG_PVH)",
-                 elf->file->path);
+        text_add(
+            why,
+            "%s: the kernel has no PVH entry point; use a bzImage, or build it with CONFIG_PVH",
+            elf->file->path);
     return is_good && elf->entry != 0;
 }
 

@@ -53,14 +53,16 @@ static bool read_into(struct firmware *firmware, const struct boot_file *file, s
 {
     if (file->bytes < FIRMWARE_BYTES_MIN || file->bytes > FIRMWARE_BYTES_MAX ||
         file->bytes % PAGE_BYTES != 0) {
-        text_add(why, "%s: is no firmware of a PC (SeaBIOS is in Debian's package seabios)",
+        text_add(why,
+                 "%s: is not a valid PC firmware image (SeaBIOS is in Debian's package seabios)",
                  file->path);
         return false;
     }
     void *bytes =
         mmap(NULL, file->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (bytes == MAP_FAILED) {
-        text_add(why, "%s: there is no memory for it: %s", file->path, strerror(errno));
+        text_add(why, "%s: cannot allocate memory for the firmware: %s", file->path,
+                 strerror(errno));
         return false;
     }
     firmware->bytes = bytes;

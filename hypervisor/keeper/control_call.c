@@ -94,7 +94,7 @@ static bool call(int socket, const struct control_listener *listener, const char
     bool is_done = greet_and_execute(&talk, command, arguments, result, why);
     fclose(talk.answers);
     if (!is_done && why->length == 0)
-        text_add(why, "no answer has come from the machine: `lunvm show` says how it is");
+        text_add(why, "the VM did not respond; check its state with `lunvm show`");
     return is_done;
 }
 
@@ -149,7 +149,8 @@ bool agent_call(int socket, const char *command, struct json_object **result, st
     bool is_done = is_there && execute(&talk, command, NULL, result, why);
     fclose(talk.answers);
     if (!is_done && why->length == 0)
-        text_add(why, is_there ? "the guest's agent has not answered in time"
-                               : "no agent answers in the guest (qemu-guest-agent)");
+        text_add(why, is_there ? "the guest agent did not respond in time"
+                               : "the guest agent does not respond; check that qemu-guest-agent is "
+                                 "running in the guest");
     return is_done;
 }

@@ -80,11 +80,12 @@ static void carry_out(struct client *client, const struct qmp_request *request)
 {
     const struct control_socket_config *config = &client->control->config;
     struct json_object *result = NULL;
-    const char *why = "it cannot be done";
+    const char *why = "the command failed";
     bool is_first = strcmp(request->command, "qmp_capabilities") == 0;
     if (is_first != !client->is_ready) {
         refuse(client, request, -ENOSYS,
-               is_first ? "qmp_capabilities comes once" : "qmp_capabilities comes first");
+               is_first ? "capabilities negotiation is already complete"
+                        : "send qmp_capabilities before any other command");
         return;
     }
     client->is_ready = true;
@@ -108,7 +109,7 @@ static bool take_request(struct client *client)
     int taken = qmp_take(client->bytes, client->received, &request, &why);
     if (taken < 0 || (taken == 0 && client->received == sizeof(client->bytes))) {
         tell(client, qmp_error("GenericError",
-                               taken < 0 ? "this is no JSON" : "the request is too long", NULL));
+                               taken < 0 ? "invalid JSON" : "the request is too long", NULL));
         end(client);
     }
     if (taken <= 0)

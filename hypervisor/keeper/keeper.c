@@ -79,7 +79,7 @@ static void on_signal(int signals, short what, void *context)
     if (keeper->life > 0 && waitpid(keeper->life, &waited, WNOHANG) == keeper->life) {
         keeper->status = life_status(waited);
         if (WIFSIGNALED(waited) && !keeper->is_cut)
-            fprintf(stderr, "lunvm: the machine's process has died: %s\n",
+            fprintf(stderr, "lunvm: the VM process was killed by a signal: %s\n",
                     strsignal(WTERMSIG(waited)));
         keeper->life = -1;
         event_base_loopbreak(keeper->base);
@@ -205,10 +205,11 @@ static bool tell_end(struct keeper *keeper)
                                                  : "host-error";
     struct json_object *data = json_object_new_object();
     if (keeper->started < 0) // else whoever starts it is shown the log
-        fprintf(stderr, "lunvm: the machine %s: %s\n", begins ? "is reset" : "ends here", why);
+        fprintf(stderr, "lunvm: the VM %s: %s\n", begins ? "was reset" : "stopped on this host",
+                why);
     json_object_object_add(data, "guest", json_object_new_boolean(strncmp(why, "guest", 5) == 0));
     json_object_object_add(data, "reason", json_object_new_string(why));
-    control_socket_settle(keeper->control, 0, "the machine has ended");
+    control_socket_settle(keeper->control, 0, "the VM has stopped");
     control_socket_announce(keeper->control, begins ? "RESET" : "SHUTDOWN", data);
     return begins;
 }

@@ -19,7 +19,7 @@
 static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
                        const char **why)
 {
-    *why = "the machine's process does not listen";
+    *why = "the VM process does not respond";
     return keeper_order(keeper, order, number) ? 0 : -EIO;
 }
 
@@ -61,7 +61,7 @@ static int query_usage(struct keeper *keeper, struct json_object **result, const
 {
     clockid_t clock;
     if (clock_getcpuclockid(keeper->life, &clock) != 0) {
-        *why = "the machine's process has just ended";
+        *why = "the VM process has exited";
         return -ESRCH;
     }
     query_status(keeper, result, why);
@@ -108,7 +108,8 @@ static int press_button(struct keeper *keeper, struct json_object **result, cons
 {
     (void)result;
     if (keeper->state == KEEPER_PAUSED) {
-        *why = "the machine is paused, and would not notice its button";
+        *why = "the VM is paused and cannot shut down; run `lunvm resume` first, or power it off "
+               "with `lunvm stop --force`";
         return -EBUSY;
     }
     int error = give(keeper, ORDER_BUTTON, why);
@@ -151,8 +152,8 @@ static int balloon(struct keeper *keeper, struct json_object *arguments, const c
     uint64_t wanted = given > 0 ? (uint64_t)given : 0, all = machine->memory_bytes;
     if (wanted == 0 || (wanted > all && wanted > machine->memory_max_bytes) ||
         json_object_object_length(arguments) != 1) {
-        *why = "its one argument is value: how many bytes of memory the guest has, up to what the "
-               "machine was made with (--memory, --memory-max)";
+        *why = "expected one argument, value: the guest's memory in bytes, at most the VM's "
+               "--memory or --memory-max";
         return -EINVAL;
     }
     int error = give_number(keeper, ORDER_LEND, wanted < all ? all - wanted : 0, why);
@@ -167,12 +168,12 @@ static int resize(struct keeper *keeper, struct json_object *arguments, const ch
 {
     struct json_object *device, *size;
     TEXT(bytes, 24);
-    *why = "the arguments are device, a disk's file, and size, in bytes";
+    *why = "expected the arguments device (a disk's file) and size (in bytes)";
     if (!json_object_object_get_ex(arguments, "device", &device) ||
         !json_object_object_get_ex(arguments, "size", &size) ||
         !json_object_is_type(size, json_type_int))
         return -EINVAL;
-    *why = "lunfs does not resize the disk: the machine's log says why";
+    *why = "cannot resize the disk; see the VM's log in /run/lunvm on its host";
     text_add(&bytes, "%" PRId64, json_object_get_int64(size));
     return disk_exports_resize(&keeper->exports, json_object_get_string(device), bytes.bytes)
                ? 0
@@ -187,11 +188,11 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     int index = device != NULL ? vm_find_disk(keeper->vm, device) : -1;
     char folder[PATH_MAX];
     struct text text;
-    *why = "the machine has no such disk: has it just been moved?";
+    *why = "the VM has no such disk; another command may have just moved it";
     if (device != NULL && index < 0)
         return -ENODEV;
     *why = index < 0 || target == NULL || *target != '/'
-               ? "the arguments are device, a disk's file, and target, an absolute path"
+               ? "expected the arguments device (a disk's file) and target (an absolute path)"
                : keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
         return -EINVAL;
@@ -273,7 +274,8 @@ int keeper_command(void *context, const struct qmp_request *request, struct json
     for (size_t i = 0; i < COMMANDS; i++) {
         if (strcmp(commands[i].name, request->command) != 0)
             continue;
-        *why = "the machine is moving: wait for that, or `lunvm cancel` it";
+        *why = "a migration, save or snapshot of the VM is in progress; wait for it, or run `lunvm "
+               "cancel`";
         if (must_wait(keeper, request->command))
             return -EBUSY;
         if (commands[i].run_with != NULL)
@@ -283,6 +285,6 @@ int keeper_command(void *context, const struct qmp_request *request, struct json
         *why = "the command takes no arguments";
         return -EINVAL;
     }
-    *why = "there is no such command: query-commands names them";
+    *why = "unknown command; query-commands lists the commands";
     return -ENOSYS;
 }

@@ -146,7 +146,7 @@ static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_fi
     bool is_sent =
         message_send_files(keeper->channel, &order, both, (both[0] >= 0) + (both[1] >= 0));
     if (!is_sent)
-        text_add(why, "the machine's process does not listen");
+        text_add(why, "the VM process does not respond");
     return is_sent;
 }
 
@@ -167,7 +167,8 @@ static bool add_disk(struct keeper *keeper, struct json_object *arguments, struc
     const char *drive = text_of(arguments, "drive");
     bool *is_new = &keeper->change.is_new;
     if (drive == NULL || json_object_object_length(arguments) != 2) {
-        text_add(why, "a disk is added with drive: its file, or the size of a new one");
+        text_add(why, "a disk needs exactly the arguments driver and drive (a file, or the size of "
+                      "a new disk)");
         return false;
     }
     if (!vm_add_disk(vm, drive, is_new, why))
@@ -204,7 +205,8 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
     struct card_files files;
     TEXT(ignored, PATH_MAX + 100);
     if (tap == NULL || mac == NULL || json_object_object_length(arguments) != 3) {
-        text_add(why, "a card is added with tap, a device of the host, and mac, its address");
+        text_add(why, "a NIC needs exactly the arguments driver, tap (a tap device of the host) "
+                      "and mac (its MAC address)");
         return false;
     }
     if (!value_parse_mac(mac, card.mac, why) || !vm_check_mac(card.mac, why) ||
@@ -221,9 +223,10 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
 
 const char *keeper_devices_find_hindrance(const struct keeper *keeper)
 {
-    return keeper->state == KEEPER_STARTS ? "the machine is only beginning"
-           : keeper->change.slot != 0     ? "another device is just coming or going"
-                                          : NULL;
+    return keeper->state == KEEPER_STARTS ? "the VM is still starting; try again shortly"
+           : keeper->change.slot != 0
+               ? "another device is being attached or detached; try again shortly"
+               : NULL;
 }
 
 int keeper_device_add(struct keeper *keeper, struct json_object *arguments, const char **why)
@@ -241,7 +244,7 @@ int keeper_device_add(struct keeper *keeper, struct json_object *arguments, cons
     else if (driver != NULL && strcmp(driver, "virtio-net-pci") == 0)
         is_begun = add_card(keeper, arguments, &text);
     else
-        text_add(&text, "driver is virtio-blk-pci or virtio-net-pci");
+        text_add(&text, "driver must be virtio-blk-pci or virtio-net-pci");
     if (!is_begun)
         keeper->change = (struct keeper_change){.slot = 0};
     return is_begun ? answer_of(keeper->change.slot) : -EINVAL;
@@ -265,8 +268,9 @@ static void on_no_answer(int none, short what, void *context)
     (void)none;
     (void)what;
     message_send(keeper->channel, &(struct message){ORDER_KEEP, (uint8_t)keeper->change.slot, 0});
-    end_change(keeper, "the guest has not let go of it in 30 seconds, and keeps it: is its kernel "
-                       "up? --force takes it away all the same");
+    end_change(keeper,
+               "the guest did not release the device within 30 seconds, so it is still attached; "
+               "try again when the guest has booted, or use `lunvm detach --force`");
 }
 
 static void be_patient(struct keeper *keeper)
@@ -295,13 +299,15 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
         return -EBUSY;
-    *why = "id names none of the machine's disks, by its file, or cards, by its address";
+    *why = "no such device: id must be the file of one of the VM's disks or the MAC address of one "
+           "of its NICs";
     if (slot == 0)
         return -ENODEV;
-    *why = "the machine is paused, and would not let go of it";
+    *why = "the VM is paused and cannot release the device; run `lunvm resume` first, or use "
+           "`lunvm detach --force`";
     if (keeper->state == KEEPER_PAUSED && !is_forced)
         return -EBUSY;
-    *why = "the machine's process does not listen";
+    *why = "the VM process does not respond";
     const struct message order = {is_forced ? ORDER_PULL : ORDER_EJECT, (uint8_t)slot, 0};
     if (!message_send(keeper->channel, &order))
         return -EIO;
@@ -332,7 +338,7 @@ static void on_left(struct keeper *keeper, unsigned slot)
         text_add(&id, "%s", keeper->vm->disks[index]);
     else
         card_add_mac(&id, keeper->vm->machine.cards[index].mac);
-    text_add(&why, "it is gone, but not from the machine's description: ");
+    text_add(&why, "the device was detached, but the VM's description could not be updated: ");
     bool is_forgotten = forget(keeper, slot, &why);
     announce_gone(keeper, id.bytes);
     if (keeper->change.slot == slot)
@@ -348,7 +354,8 @@ static void on_refused(struct keeper *keeper, unsigned slot)
         take_back_disk(keeper, (unsigned)find_in_slot(keeper, slot));
     else
         forget(keeper, slot, &ignored);
-    end_change(keeper, "the machine's process cannot use it: the machine's log says why");
+    end_change(keeper,
+               "the VM process cannot use the device; see the VM's log in /run/lunvm on its host");
 }
 
 // A guest that has broken out into the process cannot change its description by what it says: what

@@ -73,7 +73,8 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
     struct departure *departure = move->departure;
     bool is_done = departure->is_done;
     TEXT(why, sizeof(departure->why) + 200);
-    const char *trouble = *departure->why != '\0' ? departure->why : "the move was cut off";
+    const char *trouble =
+        *departure->why != '\0' ? departure->why : "the operation was interrupted";
     text_add(&why, "%s; %s", move->cancelled != NULL ? move->cancelled : trouble, whereabouts);
     if (!is_done)
         escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
@@ -105,7 +106,7 @@ static void run_here(struct keeper *keeper)
         return;
     vm_lock_again(keeper->vm, &keeper->runner);
     vm_remove_file(keeper->vm, VM_SPOOL);
-    end_departure(keeper, "the machine goes on where it was");
+    end_departure(keeper, "the VM continues on its current host");
 }
 
 static void end_here(struct keeper *keeper)
@@ -113,11 +114,13 @@ static void end_here(struct keeper *keeper)
     keeper->move.has_left = true;
     keeper_cut(keeper);
     if (keeper->move.departure != NULL)
-        end_departure(keeper,
-                      "but the other node has taken the machine over: `lunvm show` says how it is");
+        end_departure(
+            keeper,
+            "the other node has nevertheless taken the VM over; check its state with `lunvm show`");
     else
         end_arrival(&keeper->move,
-                    "the machine's disks have been used since: this state is of no use any more");
+                    "the VM's disks have been used since this state was captured, so it cannot be "
+                    "resumed; if the VM is off or saved, boot it with `lunvm start --force`");
 }
 
 // --- whose it is ---------------------------------------------------------------------------------
@@ -192,7 +195,7 @@ void keeper_move_hear_child(struct keeper *keeper)
 // volume.
 void keeper_move_hear_trouble(struct keeper *keeper)
 {
-    stop_mover(&keeper->move, "a disk has no space, or nobody serves it");
+    stop_mover(&keeper->move, "a disk is out of space or unavailable");
 }
 
 void keeper_move_end(struct keeper *keeper)
@@ -202,9 +205,9 @@ void keeper_move_end(struct keeper *keeper)
         waitpid(move->mover, NULL, 0);
     move->mover = 0;
     if (move->departure != NULL)
-        end_departure(keeper, "the machine has ended, or was reset");
+        end_departure(keeper, "the VM was stopped or reset");
     if (move->arrival != NULL)
-        end_arrival(move, "the machine has ended as it arrived");
+        end_arrival(move, "the VM stopped while its state was being loaded");
     lazy_load_free(move->load);
     move->load = NULL;
     shared_base_put(keeper->vm, move->base);
@@ -300,13 +303,13 @@ static pid_t start_mover(const struct keeper *keeper, struct departure *departur
 
 static int depart(struct keeper *keeper, const struct departure_wish *wish, const char **why)
 {
-    *why =
-        keeper->is_held ? "the machine waits for its disks" : keeper_devices_find_hindrance(keeper);
+    *why = keeper->is_held ? "the VM is paused because a disk is unavailable or out of space"
+                           : keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
         return -EBUSY;
     struct departure *departure =
         mmap(NULL, sizeof(*departure), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    *why = "this host has no memory, or no process, to spare for it";
+    *why = "this host is out of memory or processes";
     if (departure == MAP_FAILED)
         return -ENOMEM;
     departure->wish = *wish;
@@ -344,7 +347,7 @@ int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const c
     struct departure_wish wish = wish_of(DEPARTURE_MIGRATES, arguments);
     const char *node = json_object_get_string(json_object_object_get(arguments, "name"));
     const char *if_busy = json_object_get_string(json_object_object_get(arguments, "if_busy"));
-    *why = "it takes name, a node's; if_busy is cancel, force or lun";
+    *why = "expected the argument name (a node); if_busy must be cancel, force or lun";
     if (node == NULL || !departure_parse_busy(if_busy != NULL ? if_busy : "cancel", &wish.if_busy))
         return -EINVAL;
     text_copy(wish.name, sizeof(wish.name), node);
@@ -377,7 +380,7 @@ int keeper_measure(struct keeper *keeper, struct json_object *arguments, const c
 int keeper_cancel(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
-    *why = "the machine is not on its way anywhere";
+    *why = "no migration, save or snapshot of the VM is in progress";
     if (keeper->move.departure == NULL)
         return -ESRCH;
     stop_mover(&keeper->move, "cancelled");

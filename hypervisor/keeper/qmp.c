@@ -15,7 +15,7 @@ static const char *look_through(struct json_object *whole, struct qmp_request *r
 {
     struct json_object *command = NULL;
     if (!json_object_is_type(whole, json_type_object))
-        return "a request is an object";
+        return "a request must be a JSON object";
     json_object_object_foreach(whole, name, value)
     {
         if (strcmp(name, "execute") == 0)
@@ -25,12 +25,12 @@ static const char *look_through(struct json_object *whole, struct qmp_request *r
         else if (strcmp(name, "id") == 0)
             request->id = value;
         else
-            return "a request has execute, arguments and id, and nothing else";
+            return "a request may have only the members execute, arguments and id";
     }
     if (!json_object_is_type(command, json_type_string))
-        return "a request names a command: \"execute\"";
+        return "a request must name a command in \"execute\"";
     if (request->arguments != NULL && !json_object_is_type(request->arguments, json_type_object))
-        return "the arguments are no object";
+        return "\"arguments\" must be a JSON object";
     request->command = json_object_get_string(command);
     return NULL;
 }

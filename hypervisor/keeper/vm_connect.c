@@ -16,12 +16,12 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
     vm_find_runner(vm, &runner);
     vm_run_path(vm, name, path);
     if (runner.error != 0) {
-        text_add(why, "%s: the volume does not say whether the machine runs: %s", vm->name,
+        text_add(why, "%s: cannot determine whether the VM is running: %s", vm->name,
                  path_beneath_error_text(-runner.error));
         return -1;
     }
     if (!runner.is_running) {
-        text_add(why, "%s: the machine does not run", vm->name);
+        text_add(why, "%s: the VM is not running", vm->name);
         return -1;
     }
     // Not with a keeper of this node that waits for the machine, or has seen it off.
@@ -33,8 +33,9 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
         socket = local_socket_connect(path);
     if (socket >= 0)
         return socket;
-    text_add(why, "%s: the machine runs on %s, which %s", vm->name, runner.node,
-             socket == -EHOSTUNREACH ? "is reached through corosync, and that does not run here"
-                                     : "does not answer");
+    text_add(why, "%s: the VM is running on %s, which %s", vm->name, runner.node,
+             socket == -EHOSTUNREACH
+                 ? "cannot be reached because corosync is not running on this host"
+                 : "does not respond");
     return -1;
 }

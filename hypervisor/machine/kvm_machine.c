@@ -17,10 +17,10 @@ int kvm_machine_open(struct text *why)
     int system = open("/dev/kvm", O_RDWR | O_CLOEXEC);
     if (system >= 0 && ioctl(system, KVM_GET_API_VERSION, 0) == KVM_API_VERSION)
         return system;
-    text_add(why,
-             "this host runs no virtual machines: /dev/kvm cannot be used (is virtualisation on in "
-             "the firmware, and kvm_intel or kvm_amd loaded?): %s",
-             strerror(errno));
+    text_add(why, "cannot use /dev/kvm: %s; %s", strerror(errno),
+             errno == EACCES ? "run as root"
+                             : "check that virtualization is enabled in the firmware and that "
+                               "kvm_intel or kvm_amd is loaded");
     if (system >= 0)
         close(system);
     return -1;

@@ -76,7 +76,7 @@ void kvm_state_time(struct kvm_state *kvm, struct device_state *state)
 
 static void refuse_msr(const struct passing *p, uint32_t index)
 {
-    text_add(p->kvm->why, "KVM refuses the MSR %#x", index);
+    text_add(p->kvm->why, "KVM rejected MSR %#x", index);
     p->state->is_cut = true;
 }
 

@@ -77,8 +77,8 @@ static void on_slots_interrupt(void *context)
 
 static void on_panic(void *context, enum pvpanic_news news)
 {
-    fprintf(stderr, "lunvm: the guest's kernel has panicked%s\n",
-            news == PVPANIC_DUMPS ? ", and writes its dump" : "");
+    fprintf(stderr, "lunvm: guest kernel panic%s\n",
+            news == PVPANIC_DUMPS ? "; the guest is writing a crash dump" : "");
     machine_report(context, REPORT_PANICKED, 0, 0);
 }
 
@@ -92,7 +92,7 @@ static void on_watchdog_wait(void *context, uint64_t ns)
 
 static void on_watchdog_bite(void *context)
 {
-    fputs("lunvm: the guest has not spoken to its watchdog in time, and is reset\n", stderr);
+    fputs("lunvm: guest watchdog expired; resetting the VM\n", stderr);
     machine_report(context, REPORT_WATCHDOG, 0, 0);
     end(context, MACHINE_RESET);
 }
@@ -152,7 +152,7 @@ static bool make_machine(struct machine *machine)
     machine->file = kvm_machine_make(machine->system, &options);
     bool is_made = machine->file >= 0 &&
                    interrupts_init(&machine->interrupts, machine->file, options.has_timer) == 0;
-    return is_made || fail(machine, "KVM does not make a machine");
+    return is_made || fail(machine, "cannot create the KVM virtual machine");
 }
 
 static void on_memory_told(void *context, unsigned kind, uint64_t number)
@@ -205,11 +205,10 @@ static bool build(struct machine *machine)
                                 machine_spare_memory(machine->options), machine->options->pages);
     if (result != 0) {
         errno = -result;
-        return fail(
-            machine,
-            machine->options->pages == GUEST_PAGES_HUGETLB
-                ? "this host has too few huge pages for the machine (sysctl vm.nr_hugepages)"
-                : "there is no memory for the machine");
+        return fail(machine, machine->options->pages == GUEST_PAGES_HUGETLB
+                                 ? "this host has too few huge pages for the VM (increase the "
+                                   "sysctl vm.nr_hugepages)"
+                                 : "cannot allocate the VM's memory");
     }
     if (!load(machine, &entry))
         return false;
@@ -222,14 +221,15 @@ static bool build(struct machine *machine)
 static bool start(struct machine *machine)
 {
     machine->pci.is_running = true;
-    return vcpus_start(&machine->vcpus) || fail(machine, "a processor's thread cannot be started");
+    return vcpus_start(&machine->vcpus) || fail(machine, "cannot start a vCPU thread");
 }
 
 static bool confine(struct machine *machine)
 {
     int result = machine->options->is_unconfined ? 0 : confinement_enter();
     errno = -result;
-    return result == 0 || fail(machine, "the machine's process cannot be confined (--unconfined)");
+    return result == 0 || fail(machine, "cannot confine the VM process with seccomp (only `lunvm "
+                                        "run --unconfined` works without it)");
 }
 
 static void take_down(struct machine *machine)
@@ -327,7 +327,8 @@ static void run(struct machine *machine)
     serve(machine);
     vcpus_join(&machine->vcpus);
     if (atomic_load(&machine->end) == MACHINE_FAILED)
-        text_add(machine->why, "KVM cannot go on with the machine (exit %u)", machine->failed_exit);
+        text_add(machine->why, "KVM cannot continue running the VM (exit reason %u)",
+                 machine->failed_exit);
 }
 
 enum machine_end machine_run(const struct machine_options *options, int channel, struct text *why)

@@ -27,7 +27,7 @@ static bool give_memory(struct machine *machine)
     const int files[] = {ram->file, ram->faults};
     return section_put(mover, "memory", &memory, sizeof(memory)) &&
            (socket_files_send(mover->file, &byte, 1, files, ram->faults >= 0 ? 2 : 1, 0) ||
-            fail(machine, "the memory cannot be shared"));
+            fail(machine, "cannot share the guest's memory"));
 }
 
 static void hang_up(struct machine_move *move)
@@ -58,7 +58,7 @@ void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
     section_stream_open(&move->mover, socket, "", &move->why);
     bool logs = (dirty_pages_map(&move->dirty, dirty_pages, machine_all_memory(machine->options)) &&
                  set_log(machine, move->dirty.log) == 0) ||
-                fail(machine, "writes to the memory cannot be logged");
+                fail(machine, "cannot enable dirty page logging");
     if (!logs || !give_memory(machine) ||
         !machine_pass_model(&machine->vcpus.model, &move->mover, false))
         hang_up(move);
@@ -70,7 +70,7 @@ static bool harvest(struct machine *machine)
     bool is_done = dirty_pages_harvest(&machine->move.dirty, machine->file, &machine->ram);
     port_bus_unlock(&machine->ports);
     return is_done ? section_say(&machine->move.mover, "harvested")
-                   : fail(machine, "KVM does not say which pages were written");
+                   : fail(machine, "cannot read the dirty page log from KVM");
 }
 
 // Devices rest before the processors are read: what they finish may raise an interrupt.
@@ -80,11 +80,11 @@ static bool freeze(struct machine *machine)
     move->is_frozen = true;
     vcpus_pause(&machine->vcpus);
     if (!machine_runs(machine))
-        return section_stream_fail(&move->mover, "the guest has just ended, or reset");
+        return section_stream_fail(&move->mover, "the guest has just shut down or reset");
     virtio_devices_rest(&machine->devices);
     if (!virtio_devices_leave_disks(&machine->devices))
         return section_stream_fail(&move->mover,
-                                   "a disk has not answered all that the guest asked for");
+                                   "a disk has not completed all of the guest's requests");
     return section_say(&move->mover, "frozen");
 }
 
@@ -163,7 +163,7 @@ void machine_move_complete(struct machine *machine)
 static bool take_base(struct machine *machine, int base)
 {
     errno = base >= 0 ? -guest_ram_link(&machine->ram, base) : 0;
-    return errno == 0 || fail(machine, "the memory that it shares cannot be mapped");
+    return errno == 0 || fail(machine, "cannot map the shared memory of the linked clone");
 }
 
 // The mover gets rid of all of the state before it listens for what is wrong with it.

@@ -20,8 +20,7 @@ static bool finish(struct passing *p)
     if (p->has_failed || p->name[0] == '\0')
         return !p->has_failed;
     if (state->is_cut || (p->loads && state->length != state->capacity))
-        return section_stream_fail(p->stream, "the section \"%s\" does not fit this machine",
-                                   p->name);
+        return section_stream_fail(p->stream, "section \"%s\" does not match this VM", p->name);
     return p->loads || section_put(p->stream, p->name, state->bytes, state->length);
 }
 

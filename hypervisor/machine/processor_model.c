@@ -216,10 +216,10 @@ static bool has_features(const struct processor_model *wanted, const struct proc
                 missing &= ~amx_bits(function, index, *letter);
             if (missing == 0)
                 continue;
-            text_add(why,
-                     "this host's processors lack features that the guest was given: CPUID %#x.%u, "
-                     "e%cx, bits %#x",
-                     function, index, *letter, missing);
+            text_add(
+                why,
+                "this host's CPUs lack features that the guest uses: CPUID %#x.%u, e%cx, bits %#x",
+                function, index, *letter, missing);
             return false;
         }
     }
@@ -235,19 +235,21 @@ bool processor_model_fits(const struct processor_model *wanted, const struct pro
     while (msr < wanted->msr_count && has_msr(host, wanted->msrs[msr]))
         msr++;
     if (word_of(wanted, LEAF_VENDOR, 0, 'b') != word_of(host, LEAF_VENDOR, 0, 'b'))
-        text_add(why, "this host's processors are of another vendor than the guest's");
+        text_add(why, "this host's CPU vendor differs from the guest's");
     else if (!has_features(wanted, host, why))
         return false;
     else if (wanted_bits > host_bits)
-        text_add(why, "this host's addresses have %u bits, and the guest's %u", host_bits,
+        text_add(why, "this host has %u physical address bits, but the guest needs %u", host_bits,
                  wanted_bits);
     else if (wanted->xsave_bytes > host->xsave_bytes)
-        text_add(why, "this host's XSAVE area has %u bytes, and the guest's %u", host->xsave_bytes,
-                 wanted->xsave_bytes);
+        text_add(why, "this host's XSAVE area is %u bytes, but the guest's is %u",
+                 host->xsave_bytes, wanted->xsave_bytes);
     else if (wanted->nested_bytes > host->nested_bytes)
-        text_add(why, "the guest may have guests, and this host's KVM does not allow that");
+        text_add(
+            why,
+            "the guest has nested virtualization enabled, but this host's KVM does not allow it");
     else if (msr < wanted->msr_count)
-        text_add(why, "this host's KVM lacks the guest's MSR %#x: is its kernel older?",
+        text_add(why, "this host's KVM lacks the guest's MSR %#x; its kernel may be too old",
                  wanted->msrs[msr]);
     else
         return true;

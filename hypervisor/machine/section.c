@@ -67,9 +67,7 @@ bool section_stream_fail(struct section_stream *stream, const char *format, ...)
 
 static const char *trouble_of(ssize_t result)
 {
-    return result == 0       ? "nothing more comes"
-           : errno == EAGAIN ? "no answer in time"
-                             : strerror(errno);
+    return result == 0 ? "unexpected end of data" : errno == EAGAIN ? "timed out" : strerror(errno);
 }
 
 static uint32_t checksum_of(const struct section_head_wire *head)
@@ -89,8 +87,8 @@ static bool put(struct section_stream *stream, const struct section_head_wire *h
     while (left > 0) {
         ssize_t count = TEMP_FAILURE_RETRY(stream->write(stream, next, left));
         if (count <= 0)
-            return section_stream_fail(stream, "%s, at the section \"%s\"", trouble_of(count),
-                                       head->name);
+            return section_stream_fail(stream, "%s, while writing section \"%s\"",
+                                       trouble_of(count), head->name);
         next += count;
         left -= (size_t)count;
     }
@@ -133,8 +131,8 @@ void section_put_error(struct section_stream *stream)
 static bool refuse(struct section_stream *stream, const char *what, const char *where)
 {
     if (stream->head.name[0] == '\0')
-        return section_stream_fail(stream, "%s, at its beginning", what);
-    return section_stream_fail(stream, "%s, %s the section \"%s\"", what, where, stream->head.name);
+        return section_stream_fail(stream, "%s, before the first section", what);
+    return section_stream_fail(stream, "%s, %s section \"%s\"", what, where, stream->head.name);
 }
 
 static bool read_all(struct section_stream *stream, void *bytes, size_t length, const char *where)
@@ -152,20 +150,20 @@ static bool read_all(struct section_stream *stream, void *bytes, size_t length, 
 bool section_get(struct section_stream *stream)
 {
     struct section_head_wire head;
-    if (!read_all(stream, &head, sizeof(head), "behind"))
+    if (!read_all(stream, &head, sizeof(head), "after"))
         return false;
     if (le32_get(head.head_checksum) != checksum_of(&head) ||
         head.name[SECTION_NAME_BYTES - 1] != '\0' || le32_get(head.length) > SECTION_BYTES_MAX)
-        return refuse(stream, "it is damaged", "behind");
+        return refuse(stream, "the data is damaged", "after");
     stream->head = head;
     stream->length = le32_get(head.length);
     if (le32_get(head.version) > SECTION_VERSION)
-        return refuse(stream, "it is of a later lunvm: update this one", "for");
+        return refuse(stream, "written by a newer lunvm (upgrade lunvm on this host)", "in");
     if (!read_all(stream, stream->bytes, stream->length, "in"))
         return false;
     stream->bytes[stream->length] = '\0';
     if (le32_get(head.checksum) != crc32c(0, stream->bytes, stream->length))
-        return refuse(stream, "it is damaged", "in");
+        return refuse(stream, "the data is damaged", "in");
     return !section_is(stream, "error") ||
            section_stream_fail(stream, "%s", (const char *)stream->bytes);
 }
@@ -178,7 +176,7 @@ bool section_is(const struct section_stream *stream, const char *name)
 bool section_require(struct section_stream *stream, const char *name)
 {
     return section_is(stream, name) ||
-           section_stream_fail(stream, "the section \"%s\" stands where \"%s\" should",
+           section_stream_fail(stream, "found section \"%s\" where \"%s\" was expected",
                                stream->head.name, name);
 }
 

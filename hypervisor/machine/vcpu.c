@@ -74,7 +74,7 @@ bool vcpu_init(struct vcpu *vcpu, int system, int machine, const struct boot_ent
         set_memory_type(vcpu) == 0 && enable_fast_strings(vcpu) == 0 &&
         set_registers(vcpu, entry) == 0)
         return true;
-    text_add(why, "KVM does not make processor %u: %s", vcpu->index, strerror(errno));
+    text_add(why, "cannot create vCPU %u: %s", vcpu->index, strerror(errno));
     vcpu_deinit(vcpu);
     return false;
 }

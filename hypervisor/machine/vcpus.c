@@ -24,7 +24,7 @@ static bool fail(const char *what, struct text *why)
 bool vcpus_make(struct vcpus *vcpus, unsigned count, const struct vcpu *one, int system,
                 int machine, const struct boot_entry *entry, struct text *why)
 {
-    static const char unknown[] = "KVM does not say what its processors are";
+    static const char unknown[] = "cannot query the CPU features of KVM";
     if (processor_model_begin(&vcpus->model, system, machine) != 0)
         return fail(unknown, why);
     for (; vcpus->count < count; vcpus->count++) {
@@ -46,12 +46,12 @@ bool vcpus_remodel(struct vcpus *vcpus, const struct processor_model *model, str
     for (unsigned i = 0; i < vcpus->count; i++) {
         int file = vcpus->each[i].file;
         if (processor_model_give(model, file, i) != 0)
-            return fail("KVM refuses the guest's CPUID", why);
+            return fail("KVM rejected the guest's CPUID", why);
         if (model->tsc_khz != vcpus->model.tsc_khz &&
             ioctl(file, KVM_SET_TSC_KHZ, (unsigned long)model->tsc_khz) != 0) {
             text_add(why,
-                     "this host's TSC has %u kHz, and cannot be scaled to the guest's %u "
-                     "(kvm.tsc_tolerance_ppm allows more)",
+                     "this host's TSC runs at %u kHz and cannot be scaled to the guest's %u kHz "
+                     "(kvm.tsc_tolerance_ppm sets the allowed difference)",
                      vcpus->model.tsc_khz, model->tsc_khz);
             return false;
         }

@@ -67,8 +67,9 @@ static bool fits(uint64_t more_bytes, uint64_t pool_bytes, struct text *why)
     globfree(&found);
     if (bytes > pool_bytes)
         text_add(why,
-                 "%" PRIu64 " MiB of memory would be reserved on this node, which has %" PRIu64
-                 " for machines: move one away, or reserve less",
+                 "%" PRIu64
+                 " MiB of memory would be reserved on this node, but its pool for VMs is %" PRIu64
+                 " MiB; stop or migrate another VM, or lower --reserve",
                  bytes >> 20, pool_bytes >> 20);
     return bytes <= pool_bytes;
 }

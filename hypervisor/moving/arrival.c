@@ -37,7 +37,7 @@ static bool has_memory(struct arrival *arrival, const struct vm *vm)
         (arrival->manifest.is_linked && shared_base_is_here(arrival->manifest.id)))
         return true;
     text_add(&arrival->why,
-             "this host has %" PRIu64 " MiB of memory to spare, and the machine uses %" PRIu64,
+             "this host has %" PRIu64 " MiB of memory available, but the VM uses %" PRIu64 " MiB",
              bytes >> 20, arrival->manifest.resident_bytes >> 20);
     return false;
 }
@@ -79,7 +79,8 @@ bool arrival_find_machine(struct arrival *arrival, struct vm *vm)
         return false;
     move_step_reach(MOVE_asked);
     if (!vm_load(vm, arrival->manifest.directory, &arrival->why)) {
-        text_add(&arrival->why, " (is the volume mounted, at the same place?)");
+        text_add(&arrival->why,
+                 " (check that the volume is mounted at the same path on both hosts)");
         return false;
     }
     return vm_lock_beside(vm, arrival->manifest.group, &arrival->why) && can_run(arrival, vm);
@@ -156,8 +157,9 @@ static bool take_pages(struct receiving *r)
     // Huge ones would take again what the guest has lent.
     enum guest_pages pages =
         r->arrival->manifest.lent_bytes > 0 ? GUEST_PAGES_SMALL : r->vm->machine.pages;
-    bool goes_on = remote_ram_map(&r->arrival->ram, pages) ||
-                   section_stream_fail(&r->machine, "the guest's memory: %s", strerror(errno));
+    bool goes_on =
+        remote_ram_map(&r->arrival->ram, pages) ||
+        section_stream_fail(&r->machine, "cannot map the guest's memory: %s", strerror(errno));
     move_step_reach(MOVE_fits);
     while (goes_on && pages_receive(from, &r->arrival->ram)) {
         if (section_is(from, "spooled"))
@@ -198,7 +200,7 @@ static bool take_state(struct receiving *r)
         return false;
     // A linked clone that has lost it would pass for its original.
     if (!arrival->is_live && arrival->manifest.id != 0 && le64_get(arrival->lazy.places.state) == 0)
-        return section_stream_fail(&arrival->from, "it is damaged, in the section \"places\"");
+        return section_stream_fail(&arrival->from, "the data is damaged, in section \"places\"");
     move_step_reach(MOVE_loaded);
     if (!arrival_say(arrival, "loaded") ||
         (arrival->is_live && !section_expect(&arrival->from, "go")))

@@ -53,7 +53,8 @@ static bool meet_machine(struct mover *mover, int dirty_pages)
         !remote_ram_get(&copy->ram, &mover->machine, departure->process, length) ||
         (departure->wish.kind != DEPARTURE_MEASURES &&
          !remote_ram_find_used(&copy->ram, &copy->dirty)))
-        return section_stream_fail(&mover->machine, "the guest's memory: %s", strerror(errno));
+        return section_stream_fail(&mover->machine, "cannot access the guest's memory: %s",
+                                   strerror(errno));
     departure->manifest.resident_bytes = dirty_pages_bytes(&copy->dirty);
     return section_expect(&mover->machine, "model");
 }
@@ -123,9 +124,9 @@ static bool knock(struct mover *mover)
         return false;
     uint64_t its_ns = section_number(&mover->to), now_ns = host_clock_ns(CLOCK_REALTIME);
     if (its_ns + skew_ns_max < asked_ns || its_ns > now_ns + skew_ns_max)
-        return section_stream_fail(&mover->to,
-                                   "its clock is %+.1f s off this node's: have NTP set both",
-                                   ((double)its_ns - (double)now_ns) / 1e9);
+        return section_stream_fail(
+            &mover->to, "its clock differs from this node's by %+.1f s; synchronize both with NTP",
+            ((double)its_ns - (double)now_ns) / 1e9);
     move_step_reach(MOVE_welcomed);
     return section_pass(&mover->machine, &mover->to) && section_expect(&mover->to, "fits") &&
            (protocol < LINK_PROTOCOL_STREAMS || precopy_add_streams(&mover->copy));

@@ -26,9 +26,9 @@ bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations
             continue;
         text_add(why, "%s: %s", exports->vm->disks[i],
                  exports->is_foreign[i]
-                     ? "it is on no lunfs volume: `lunvm move-storage` brings it in"
-                 : waits ? "the guest waits for space there: make some first"
-                         : "nobody serves this disk just now");
+                     ? "the disk is not on a lunfs volume; move it to one with `lunvm move-storage`"
+                 : waits ? "the guest is waiting for space on this disk; free some space first"
+                         : "the disk is not currently exported");
         return false;
     }
     return true;
@@ -150,7 +150,7 @@ bool hand_over_offer(struct hand_over *hand_over, struct text *why)
 {
     bool is_done = ask(hand_over, 0, hand_over->count) == HAND_OVER_OURS;
     if (!is_done)
-        text_add(why, "the file system does not give the disks up: the machine's log says why");
+        text_add(why, "cannot hand the disks over; see the VM's log in /run/lunvm on its host");
     return is_done;
 }
 

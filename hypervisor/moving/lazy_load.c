@@ -95,7 +95,7 @@ static bool read_section_of(struct lazy_load *load, uint64_t page)
 
 static bool fail(struct lazy_load *load)
 {
-    return section_stream_fail(&load->from, "the guest's memory: %s", strerror(errno));
+    return section_stream_fail(&load->from, "cannot load the guest's memory: %s", strerror(errno));
 }
 
 // What is missing after its section was zeroes, or has been given back since.
@@ -145,9 +145,9 @@ static void *run(void *context)
     if (read_all(load)) {
         message_send(load->config.channel, &(struct message){ORDER_COMPLETE, 0, 0});
         eventfd_write(load->complete, 1);
-        fputs("lunvm: all of the guest's memory is read\n", stderr);
+        fputs("lunvm: all of the guest's memory is loaded\n", stderr);
     } else if (load->why.length > 0 && !load->is_unmapped) {
-        escape_fprintf(stderr, "lunvm: %s; the machine ends, as if its power had failed\n",
+        escape_fprintf(stderr, "lunvm: %s; stopping the VM as in a power failure\n",
                        load->why.bytes);
         pidfd_send_signal(load->process, SIGKILL, NULL, 0);
     }
@@ -173,8 +173,9 @@ static bool start(struct lazy_load *load)
     if (load->has_thread)
         pthread_detach(thread);
     return load->has_thread ||
-           section_stream_fail(&load->from,
-                               "this host has no thread, or no descriptor, to read it with");
+           section_stream_fail(
+               &load->from,
+               "cannot load the guest's memory: this host is out of threads or file descriptors");
 }
 
 struct lazy_load *lazy_load_start(const struct lazy_load_config *config,

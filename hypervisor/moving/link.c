@@ -47,8 +47,10 @@ static int open_socket(const struct node *node, bool listens, struct text *why)
     int file = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool is_open = file >= 0 && use_address(file, address, listens);
     if (!is_open)
-        text_add(why, "%s, port " LINK_PORT ": %s (does `lunvm listen` run there%s?)", node->name,
-                 strerror(errno == EINPROGRESS ? ETIMEDOUT : errno), listens ? " already" : "");
+        text_add(why,
+                 "%s, port " LINK_PORT ": %s (check whether `lunvm listen` is%s running there)",
+                 node->name, strerror(errno == EINPROGRESS ? ETIMEDOUT : errno),
+                 listens ? " already" : "");
     if (!is_open && file >= 0)
         close(file);
     freeaddrinfo(address);
@@ -125,10 +127,10 @@ static bool shake_hands(struct section_stream *stream, int (*shake)(SSL *tls))
     explicit_bzero(key, sizeof(key));
     if (result == 1 && SSL_session_reused(tls) == 1)
         return true;
-    return section_stream_fail(stream,
-                               SSL_get_error(tls, result) == SSL_ERROR_SSL
-                                   ? "it is no lunvm, or has another key than corosync has here"
-                                   : "it does not answer with corosync's key");
+    return section_stream_fail(stream, SSL_get_error(tls, result) == SSL_ERROR_SSL
+                                           ? "TLS handshake failed: the peer is not lunvm, or its "
+                                             "corosync key differs from this host's"
+                                           : "the peer did not authenticate with the corosync key");
 }
 
 // --- both ends -----------------------------------------------------------------------------------
@@ -150,7 +152,7 @@ bool link_connect(struct section_stream *stream, const char *node, struct text *
     section_stream_open(stream, -1, node, why);
     const struct node *found = nodes_read(&nodes, why) ? nodes_find(&nodes, node, why) : NULL;
     if (found == NULL || found == &nodes.each[nodes.own])
-        return section_stream_fail(stream, "the machine runs there already");
+        return section_stream_fail(stream, "the VM is already running on that node");
     stream->file = open_socket(found, false, why);
     return stream->file >= 0 && shake_hands(stream, SSL_connect);
 }

@@ -19,13 +19,16 @@ bool linked_original_open(struct linked_original *original, const struct vm *vm,
         return false;
     if (le64_get(original->places.state) == 0)
         return section_stream_fail(
-            state, "it is of an earlier lunvm, or damaged: restore the machine, and save it again");
+            state,
+            "the saved state is damaged or from an older lunvm; restore the VM and save it again");
     if (vm->machine.vsock_cid != 0)
-        return section_stream_fail(state,
-                                   "its guest has a --vsock address, which no second one can have");
+        return section_stream_fail(state, "a VM with a vsock device (--vsock) cannot have linked "
+                                          "clones, because its context ID must be unique");
     for (unsigned i = 0; i < vm->disk_count; i++) {
         if (disk_exports_find_claim(vm->disks[i]) != original->manifest.generations[i])
-            return section_stream_fail(state, "the machine's disks have been used since");
+            return section_stream_fail(state,
+                                       "the VM's disks have been used since it was saved; boot it "
+                                       "with `lunvm start --force` and save it again");
     }
     for (unsigned i = 0; i < vm->machine.card_count; i++)
         original->manifest.lost_slots |= 1u << original->manifest.slots.cards[i];

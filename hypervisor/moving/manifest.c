@@ -78,7 +78,7 @@ bool manifest_take(struct manifest *manifest, struct section_stream *from)
     manifest->description = json_object_get(json_object_object_get(p.object, "description"));
     json_object_put(p.object);
     return manifest->description != NULL ||
-           section_stream_fail(from, "the section \"machine\" describes none");
+           section_stream_fail(from, "the stream does not contain a valid VM description");
 }
 
 void manifest_deinit(struct manifest *manifest)
@@ -117,11 +117,12 @@ bool manifest_fits(const struct manifest *manifest, const struct vm *vm, struct 
         struct json_object *was = json_object_object_get(manifest->description, names[i]);
         fits = json_object_equal(was, json_object_object_get(now, names[i])) != 0;
         if (!fits)
-            text_add(why, "%s/vm.json: %s was %s when the machine ran", vm->directory, names[i],
-                     json_object_to_json_string(was));
+            text_add(why, "%s/vm.json: %s was %s when the VM was running, and has changed since",
+                     vm->directory, names[i], json_object_to_json_string(was));
     }
     json_object_put(now);
     if (fits && !(fits = has_devices(manifest, vm)))
-        text_add(why, "the section \"machine\" does not say where all disks and cards are");
+        text_add(why,
+                 "the VM description in the stream does not give the slots of all disks and NICs");
     return fits;
 }

@@ -9,7 +9,7 @@
 #include "base/host/corosync_map.h"
 #include "base/text.h"
 
-#define NOT_RUNNING "corosync, which knows the nodes, does not run here"
+#define NOT_RUNNING "cannot read the node list: corosync is not running on this host"
 
 // The address of the node's first link.
 static bool get_host(cmap_handle_t cmap, unsigned index, char host[NODE_TEXT_BYTES])
@@ -57,7 +57,7 @@ const struct node *nodes_find(const struct nodes *nodes, const char *name, struc
         if (strcmp(nodes->each[i].name, name) == 0)
             return &nodes->each[i];
     }
-    text_add(why, "%s: there is no such node; the cluster has", name);
+    text_add(why, "%s: no such node; the cluster has", name);
     for (unsigned i = 0; i < nodes->count; i++)
         text_add(why, " %s", nodes->each[i].name);
     return NULL;

@@ -68,7 +68,7 @@ bool page_sender_send(struct page_sender *sender, const struct page_list *list,
 {
     struct pages_wire *wire = (void *)to->bytes;
     if (!read_pages(sender, list->pages, list->count))
-        return section_stream_fail(to, "the guest's memory cannot be read: %s", strerror(errno));
+        return section_stream_fail(to, "cannot read the guest's memory: %s", strerror(errno));
     size_t bytes = list_pages(sender, list, wire);
     uint8_t *data = (uint8_t *)&wire->entries[le32_get(wire->count)];
     size_t packed = sender->compressor != NULL ? ZSTD_compressCCtx(sender->compressor, data, bytes,
@@ -87,7 +87,7 @@ bool page_sender_send(struct page_sender *sender, const struct page_list *list,
 
 static bool refuse(struct section_stream *from)
 {
-    return section_stream_fail(from, "a section \"pages\" does not fit this machine's memory");
+    return section_stream_fail(from, "a \"pages\" section does not match this VM's memory");
 }
 
 static bool put_all(struct section_stream *from, const struct page_store *store,
@@ -101,7 +101,8 @@ static bool put_all(struct section_stream *from, const struct page_store *store,
         if (page >= store->page_count || (has_data && bytes - done < PAGE))
             return refuse(from);
         if (!store->put(store->context, page, has_data ? data + done : NULL))
-            return section_stream_fail(from, "the guest's memory: %s", strerror(errno));
+            return section_stream_fail(from, "cannot write the guest's memory: %s",
+                                       strerror(errno));
         done += has_data ? PAGE : 0;
     }
     return done == bytes || refuse(from);

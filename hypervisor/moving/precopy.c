@@ -184,8 +184,8 @@ bool precopy_converge(struct precopy *copy)
     }
     return verdict == CONVERGENCE_REACHED || wish->if_busy != DEPARTURE_CANCEL ||
            section_stream_fail(copy->machine,
-                               "the guest writes to its memory faster than that is copied: allow "
-                               "more --downtime, or say --if-busy force");
+                               "the guest writes to its memory faster than it can be copied; "
+                               "increase --downtime, or use --if-busy force");
 }
 
 bool precopy_finish(struct precopy *copy)

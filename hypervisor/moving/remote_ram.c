@@ -34,7 +34,7 @@ bool remote_ram_get(struct remote_ram *ram, struct section_stream *machine, pid_
     *ram = remote_ram_of_file(-1, length);
     if (!section_expect(machine, "memory") || machine->length != sizeof(told) ||
         !socket_files_receive(machine->file, &byte, 1, files, 2, 0) || files[0] < 0)
-        return section_stream_fail(machine, "the machine's process does not share its memory");
+        return section_stream_fail(machine, "the VM process did not share its memory");
     memcpy(&told, machine->bytes, sizeof(told));
     ram->process = process;
     ram->address = told.address;
@@ -44,7 +44,7 @@ bool remote_ram_get(struct remote_ram *ram, struct section_stream *machine, pid_
         return true;
     ram->private_file = open_of_process(ram, "mem", O_RDWR);
     return ram->private_file >= 0 ||
-           section_stream_fail(machine, "the guest's memory: %s", strerror(errno));
+           section_stream_fail(machine, "cannot access the guest's memory: %s", strerror(errno));
 }
 
 void remote_ram_close(struct remote_ram *ram)

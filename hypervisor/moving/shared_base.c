@@ -63,7 +63,7 @@ static bool fill(int base, uint64_t length, struct section_stream *from)
                    pages_receive(from, &ram) && section_require(from, "state");
     remote_ram_close(&ram);
     return (is_full && fcntl(base, F_ADD_SEALS, SEALS) == 0) ||
-           section_stream_fail(from, "this host has no room for its memory");
+           section_stream_fail(from, "this host does not have enough memory for the linked clone");
 }
 
 static int load(const struct vm *vm, uint64_t id, const char *path, struct text *why)

@@ -105,8 +105,8 @@ bool state_index_get(struct state_index *index, const struct state_places *place
         for (size_t i = 0; i < from->length / sizeof(*runs); i++) {
             uint64_t first = le64_get(runs[i].first_page);
             if (first > page_count || le64_get(runs[i].page_count) > page_count - first)
-                return section_stream_fail(
-                    from, "the section \"index\" does not fit this machine's memory");
+                return section_stream_fail(from,
+                                           "section \"index\" does not match this VM's memory");
             add_run(index, runs[i]);
         }
     }
@@ -119,7 +119,7 @@ bool state_file_create(struct section_stream *to, const struct vm *vm, struct te
 {
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
     int file = folder >= 0 ? openat(folder, ".", O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600) : -1;
-    section_stream_open(to, file, "its state", why);
+    section_stream_open(to, file, "the VM's state file", why);
     return to->file >= 0 || fail(to);
 }
 

@@ -3,8 +3,6 @@
 
 #include <stdio.h>
 
-#include "hypervisor/machine/host_clock.h"
-
 const char *move_step_name(enum move_step step)
 {
     static const char *const names[] = {
@@ -17,6 +15,5 @@ const char *move_step_name(enum move_step step)
 
 void move_step_reach(enum move_step step)
 {
-    fprintf(stderr, "lunvm: moving, %.4f: %s\n", (double)host_clock_ns(CLOCK_REALTIME) / 1e9,
-            move_step_name(step));
+    fprintf(stderr, "lunvm: migration step: %s\n", move_step_name(step));
 }

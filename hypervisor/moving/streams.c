@@ -59,7 +59,7 @@ bool streams_admit(struct section_stream *first, uint64_t id, const struct remot
     for (uint64_t i = 0; i < count && is_good; i++)
         is_good = hand_out(listener, first->file, ram, pages);
     unlink(path);
-    return is_good || section_stream_fail(first, "not all of its streams have come");
+    return is_good || section_stream_fail(first, "not all migration streams connected");
 }
 
 static bool get_memory(uint64_t id, struct remote_ram *ram)
@@ -82,7 +82,7 @@ void streams_serve(struct section_stream *from)
     struct remote_ram ram = {.length = 0};
     bool goes_on = get_memory(section_number(from), &ram)
                        ? section_say(from, "welcome")
-                       : section_stream_fail(from, "no machine waits for this stream");
+                       : section_stream_fail(from, "no incoming migration expects this stream");
     while (goes_on)
         goes_on = pages_receive(from, &ram) && section_require(from, "round") &&
                   section_say(from, "round");

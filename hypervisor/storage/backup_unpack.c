@@ -43,7 +43,7 @@ static bool begin(struct unpacking *u)
     const char *next = (const char *)u->from->bytes;
     size_t length = strlen(next);
     if (length == 0 || length == u->from->length)
-        return section_stream_fail(u->from, "it names no snapshot");
+        return section_stream_fail(u->from, "it does not name a snapshot");
     const char *since = next + length + 1;
     bool is_new = *since == '\0' && path_named_mkdir(u->directory, 0755) == 0;
     CLEANUP_CLOSE int found = path_named_find(u->directory, R_OK | W_OK);
@@ -52,13 +52,14 @@ static bool begin(struct unpacking *u)
         return fail(u);
     bool goes_on = says(u, GETS, next);
     if (faccessat(u->folder, VM_LOCK, F_OK, 0) == 0)
-        return section_stream_fail(
-            u->from, "%s has been used as a machine: unpack into a new directory", u->directory);
+        return section_stream_fail(u->from, "%s has been used as a VM; unpack into a new directory",
+                                   u->directory);
     if (*since == '\0' && !is_new && !goes_on)
-        return section_stream_fail(u->from, "%s is there already", u->directory);
+        return section_stream_fail(u->from, "%s already exists", u->directory);
     if (!says(u, HAS, since) || !(goes_on || says(u, GETS, "")))
-        return section_stream_fail(u->from, "%s does not have what it builds on, the snapshot %s",
-                                   u->directory, since);
+        return section_stream_fail(
+            u->from, "%s does not hold the base of this incremental backup, snapshot %s",
+            u->directory, since);
     return ((goes_on || symlinkat(next, u->folder, GETS) == 0) &&
             (unlinkat(u->folder, VM_DESCRIPTION, 0) == 0 || errno == ENOENT) &&
             fsync(u->folder) == 0) ||
@@ -91,7 +92,7 @@ static bool take_file(const struct unpacking *u)
     struct section_stream *from = u->from;
     const char *name = (const char *)from->bytes + sizeof(le64_t);
     if (from->length <= sizeof(le64_t) || *name == '.' || strchr(name, '/') != NULL)
-        return section_stream_fail(from, "it names a file that is no machine's");
+        return section_stream_fail(from, "it contains an invalid file name");
     CLEANUP_CLOSE int file =
         path_beneath_open(u->folder, strcmp(name, VM_DESCRIPTION) == 0 ? NEXT_DESCRIPTION : name,
                           O_WRONLY | O_CREAT, 0600);

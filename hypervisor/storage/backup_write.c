@@ -89,7 +89,8 @@ static bool put_file(struct writing *w, const char *name)
     snapshot_path(w->vm, w->snapshot, name, w->path);
     CLEANUP_CLOSE int file = snapshot_open(w->vm, w->snapshot, name, O_RDONLY);
     if (file == -ENXIO)
-        return section_stream_fail(w->to, "%s is no plain file, and would be missing", w->path);
+        return section_stream_fail(w->to, "%s is not a regular file and cannot be backed up",
+                                   w->path);
     if (file < 0 || fstat(file, &found) != 0)
         return fail(w);
     bool has_before = w->since != NULL && strcmp(name, VM_DESCRIPTION) != 0 &&

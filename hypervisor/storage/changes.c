@@ -49,7 +49,7 @@ static bool read_extents(struct file_extents *extents, const char *path, struct 
         goes_on = answer == NULL || number_of(answer, "truncated") != 0;
         json_object_put(answer);
         if (goes_on && end <= from) {
-            text_add(why, "%s: lunfs does not say where its data is", path);
+            text_add(why, "%s: cannot read the file's extent map from lunfs", path);
             return false;
         }
         from = end;

@@ -200,7 +200,7 @@ static bool open_and_copy(struct round *r)
     if (source.size_bytes == target.size_bytes && source.sector_bytes == target.sector_bytes &&
         (r->map.shared == NULL || r->map.shared->disk_bytes == source.size_bytes))
         return copy(r, source.size_bytes);
-    text_add(r->mirror->why, "%s would have another size, or other sectors, than the guest knows",
+    text_add(r->mirror->why, "%s would differ from the guest's disk in size or sector size",
              r->mirror->target);
     mirror_clear(r->mirror); // it may have been resized
     return false;

@@ -178,7 +178,7 @@ static int check_layer(struct qemu_source *source, const struct run *run, unsign
     if (run_on(run, "map", "--output=json", index, NULL) != 0)
         return fail(run);
     if (!is_all_in_files(run, layer))
-        return qemu_source_damaged(source, layer, "it has data behind the end of its file");
+        return qemu_source_damaged(source, layer, "it refers to data beyond the end of its file");
     int status = run_on(run, "check", "-q", index, NULL);
     if (status == CHECK_CORRUPT)
         return qemu_source_damaged(source, layer, "qemu-img check finds errors");

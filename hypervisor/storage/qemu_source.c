@@ -221,7 +221,7 @@ static int add_layer(struct qemu_source *source, struct vhd_file *file, enum vhd
     for (unsigned i = 0; i < source->layer_count; i++) {
         if (i + 1 == VHD_CHAIN_MAX ||
             memcmp(source->layers[i].file->identity, file->identity, sizeof(file->identity)) == 0) {
-            text_add(source->why, "its backing files form a loop, or are more than %d",
+            text_add(source->why, "its backing files form a loop, or there are more than %d",
                      VHD_CHAIN_MAX - 1);
             return -ERROR_IMAGE_CHAIN;
         }

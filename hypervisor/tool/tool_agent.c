@@ -29,7 +29,8 @@ static int switch_freeze(const struct vm *vm, const char *command, const char *w
     struct json_object *count = ask(vm, command);
     if (count == NULL)
         return TOOL_EXIT_FAILURE;
-    tool_say("%s: %d file systems %s", vm->name, json_object_get_int(count), what);
+    tool_say("%s: %d file system%s %s", vm->name, json_object_get_int(count),
+             json_object_get_int(count) == 1 ? "" : "s", what);
     json_object_put(count);
     return TOOL_EXIT_OK;
 }
@@ -37,13 +38,13 @@ static int switch_freeze(const struct vm *vm, const char *command, const char *w
 static int freeze(struct vm *vm, const struct tool_options *options)
 {
     (void)options;
-    return switch_freeze(vm, "guest-fsfreeze-freeze", "are frozen, until `lunvm thaw`");
+    return switch_freeze(vm, "guest-fsfreeze-freeze", "frozen until `lunvm thaw`");
 }
 
 static int thaw(struct vm *vm, const struct tool_options *options)
 {
     (void)options;
-    return switch_freeze(vm, "guest-fsfreeze-thaw", "go on");
+    return switch_freeze(vm, "guest-fsfreeze-thaw", "thawed");
 }
 
 static const char *text_of(struct json_object *object, const char *name)

@@ -142,7 +142,7 @@ static bool attach_running(const struct vm *vm, const struct tool_options *optio
            plug_card(vm, &wanted->cards[count - options->disk_count], why))
         count++;
     if (why->length > 0 && count > 0)
-        text_add(why, " (what was named before it is attached)");
+        text_add(why, " (the devices listed before it were attached)");
     return why->length == 0;
 }
 

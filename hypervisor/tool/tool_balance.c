@@ -97,13 +97,13 @@ static int run_balance(const struct cli_call *call)
         return status;
     if (!memory_pool_set(options.pool_bytes, &why))
         return tool_fail("%s", why.bytes);
-    fprintf(stderr, "lunvm: this node has %" PRIu64 " MiB for machines\n",
+    fprintf(stderr, "lunvm: the memory pool for VMs on this node is %" PRIu64 " MiB\n",
             memory_pool_bytes() >> 20);
     for (bool was_short = false;; sleep(LOOK_EVERY_S)) {
         uint64_t missing = look();
         if (missing > 0 && !was_short)
-            tool_fail("its guests need %" PRIu64
-                      " MiB more than this node has for them, so it may swap: move one away",
+            tool_fail("the VMs need %" PRIu64
+                      " MiB more than this node's pool, so the host may swap; migrate or stop a VM",
                       missing >> 20);
         was_short = missing > 0;
     }

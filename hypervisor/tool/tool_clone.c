@@ -24,7 +24,7 @@ static bool share(const char *from, const char *to, struct text *why)
     TEXT(said, PATH_MAX); // its warning about MAC addresses does not apply: the clone gets new ones
     bool is_done = program_run_quietly(arguments, &said);
     if (!is_done)
-        text_add(why, "%s: it cannot be cloned: %s", from, said.bytes);
+        text_add(why, "%s: cannot be cloned: %s", from, said.bytes);
     return is_done;
 }
 
@@ -137,7 +137,7 @@ static int link_to(struct linked_original *original, const char *target, struct 
     bool is_made = vm_take(&clone, why) && linked_clone_make(original, &clone);
     vm_unload(&clone);
     return is_made ? TOOL_EXIT_OK
-                   : tool_fail("%s; %s is a clone of the disks alone", why->bytes, target);
+                   : tool_fail("%s; %s was created with the disks only", why->bytes, target);
 }
 
 static int clone_linked(struct vm *vm, const char *target)
@@ -145,8 +145,9 @@ static int clone_linked(struct vm *vm, const char *target)
     static struct linked_original original;
     TEXT(why, PATH_MAX + 300);
     if (!vm_is_saved(vm))
-        return tool_fail("%s: a linked clone is of a saved machine: `lunvm save` it first",
-                         vm->name);
+        return tool_fail(
+            "%s: a linked clone needs a saved VM; run `lunvm save` while the VM is running",
+            vm->name);
     int status = vm_take_in_turn(vm, &why) && linked_original_open(&original, vm, &why)
                      ? tool_make_machine(target, fill, &(struct wish){vm, true})
                      : tool_fail("%s", why.bytes);

@@ -58,7 +58,7 @@ static int open_console(struct vm *vm, const struct tool_options *options)
     if (line < 0)
         return tool_fail("%s", why.bytes);
     if (terminal_is_one())
-        fputs("lunvm: Ctrl-] leaves the console\n", stderr);
+        fputs("lunvm: press Ctrl-] to disconnect\n", stderr);
     terminal_begin();
     talk(line);
     terminal_end();

@@ -39,8 +39,8 @@ static bool choose_firmware(struct vm *vm, struct text *why)
     boot->firmware = DISK_FIRMWARE_UEFI;
     if (access(boot->firmware, F_OK) == 0)
         return true;
-    text_add(why, "%s: it starts by UEFI, for which there is no %s (package ovmf)", vm->disks[0],
-             boot->firmware);
+    text_add(why, "%s: the disk boots with UEFI, but %s is missing; install the package ovmf",
+             vm->disks[0], boot->firmware);
     return false;
 }
 
@@ -134,8 +134,8 @@ static int run_import(const struct cli_call *call)
 {
     return make(
         call, true,
-        "Its disks and cards are virtio devices. Linux has the drivers; in Windows, install "
-        "virtio-win (viostor, NetKVM) while the disk is still where it came from.");
+        "Its disks and NICs are virtio devices. Linux has the drivers; for Windows, install "
+        "virtio-win (viostor, NetKVM) while the VM still runs on its original hypervisor.");
 }
 
 // --- command line --------------------------------------------------------------------------------

@@ -30,7 +30,7 @@ static bool has_file(const struct vm *vm, const char *path, struct text *why)
     if (stat(path, &found) != 0 || stat(vm->directory, &directory) != 0)
         text_add(why, "%s: %s", path, strerror(errno));
     else if (found.st_dev != directory.st_dev && !S_ISBLK(found.st_mode))
-        text_add(why, "%s: it does not stand on the volume of %s: copy it there", path,
+        text_add(why, "%s: the file is not on the same volume as %s; copy it there", path,
                  vm->directory);
     return why->length == 0;
 }
@@ -144,7 +144,8 @@ static bool is_as_it_was(struct vm *vm, struct json_object *before, struct text 
     bool is_same = json_object_equal(before, now) == 1;
     json_object_put(now);
     if (!is_same)
-        text_add(why, "%s: somebody else has changed it meanwhile", vm->directory);
+        text_add(why, "%s: another command changed the VM while it was being edited",
+                 vm->directory);
     return is_same;
 }
 
@@ -159,13 +160,13 @@ static int edit(struct vm *vm, const struct tool_options *options)
     struct json_object *before = vm_describe(vm);
     bool is_done = run_editor(path);
     if (!is_done)
-        text_add(&why, "the editor has failed (VISUAL and EDITOR name one)");
+        text_add(&why, "the editor failed; set VISUAL or EDITOR to choose another");
     CLEANUP_CLOSE int input = is_done ? vm_open_input(path, &why) : -1;
     is_done = input >= 0 && vm_take(vm, &why) && is_as_it_was(vm, before, &why) &&
               replace(vm->directory, input, path, vm, &why);
     json_object_put(before);
     if (!is_done)
-        return tool_fail("%s\nlunvm: what you have written is still in %s", why.bytes, path);
+        return tool_fail("%s\nlunvm: your changes are kept in %s", why.bytes, path);
     unlink(path);
     return TOOL_EXIT_OK;
 }

@@ -51,8 +51,8 @@ static bool look_at(struct drain *drain, struct vm *vm, const char *directory)
         return false;
     unsigned node = find_host(&drain->nodes, runner.node);
     if (node == NODES_MAX)
-        text_add(&why, "%s runs on %s, which corosync knows by another name", vm->name,
-                 runner.node);
+        text_add(&why, "%s is running on %s, which is not a node name in corosync's configuration",
+                 vm->name, runner.node);
     if (node == NODES_MAX || !vm_load(vm, directory, &why)) {
         drain->is_unsure = true;
         tool_fail("%s", why.bytes);
@@ -118,8 +118,8 @@ static int send_all_off(struct drain *drain)
     }
     free(drain->leavers);
     if (staying > 0)
-        return tool_fail("%zu of %zu machines have not left %s", staying, drain->count,
-                         drain->options.second);
+        return tool_fail("%zu of %zu VM%s could not be migrated off %s", staying, drain->count,
+                         drain->count == 1 ? "" : "s", drain->options.second);
     return drain->is_unsure ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
 }
 

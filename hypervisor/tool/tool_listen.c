@@ -21,7 +21,7 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
 {
     static struct arrival arrival;
     static struct vm vm;
-    char peer[NI_MAXHOST] = "somebody";
+    char peer[NI_MAXHOST] = "unknown peer";
     getnameinfo(address, length, peer, sizeof(peer), NULL, 0, NI_NUMERICHOST);
     bool is_known = arrival_accept(&arrival, socket, peer);
     if (is_known && section_is(&arrival.from, "stream")) {
@@ -36,7 +36,8 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
     }
     int status = tool_launch(&vm, &arrival);
     if (status == TOOL_EXIT_OK)
-        escape_fprintf(stderr, "lunvm: %s has come from %s\n", vm.directory, peer);
+        escape_fprintf(stderr, "lunvm: %s: incoming migration from %s completed\n", vm.directory,
+                       peer);
     return status;
 }
 
@@ -74,7 +75,7 @@ static int run_listen(const struct cli_call *call)
     if (listener < 0)
         return tool_fail("%s", why.bytes);
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child}, NULL);
-    fputs("lunvm: machines may come, at port " LINK_PORT "\n", stderr);
+    fputs("lunvm: listening for incoming migrations on port " LINK_PORT "\n", stderr);
     for (unsigned count = 0;; count += accept_one(listener)) {
         while (count > 0 &&
                TEMP_FAILURE_RETRY(waitpid(-1, NULL, count < AT_ONCE_MAX ? WNOHANG : 0)) > 0)

@@ -36,7 +36,8 @@ static void draw(struct watch *watch)
     text_init(&title, watch->title, sizeof(watch->title));
     text_add(&title, "round %" PRIu64, figure(watch, "rounds") + 1);
     if (figure(watch, "rounds") > 0)
-        text_add(&title, ", dirties %" PRIu64 " MiB/s", figure(watch, "dirty_bytes_per_s") >> 20);
+        text_add(&title, ", dirty rate %" PRIu64 " MiB/s",
+                 figure(watch, "dirty_bytes_per_s") >> 20);
     progress_update(&watch->progress, host_clock_ns(CLOCK_MONOTONIC), copied >> 20,
                     (copied + figure(watch, "left_bytes")) >> 20);
 }
@@ -94,9 +95,9 @@ static struct json_object *arguments_of(const char *name, const struct tool_opti
 
 static const struct {
     const char *command, *outcome;
-} ways[] = {[TOOL_TO_NODE] = {"migrate", "is on "},
-            [TOOL_TO_STATE] = {"save", "is saved"},
-            [TOOL_TO_SNAPSHOT] = {"snapshot-save", "has the snapshot "}};
+} ways[] = {[TOOL_TO_NODE] = {"migrate", "migrated to "},
+            [TOOL_TO_STATE] = {"save", "saved"},
+            [TOOL_TO_SNAPSHOT] = {"snapshot-save", "saved to snapshot "}};
 
 int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
                  const struct tool_options *options, struct stop_request *stop)
@@ -110,9 +111,8 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
     bool is_done = follow(&watch, ways[way].command, arguments, &why);
     text_add_size(&copied, figure(&watch, "copied_bytes"));
     if (is_done && !options->json)
-        tool_say("%s %s%s: %s copied, and the guest waited %.0f ms for the last of it", vm->name,
-                 ways[way].outcome, name, copied.bytes,
-                 (double)figure(&watch, "downtime_us") / 1000);
+        tool_say("%s %s%s: %s copied, downtime %.0f ms", vm->name, ways[way].outcome, name,
+                 copied.bytes, (double)figure(&watch, "downtime_us") / 1000);
     json_object_put(watch.last);
     json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);

@@ -58,8 +58,8 @@ static bool converge(struct moving *moving, struct mirror *mirror)
     } while (mirror->copied_bytes > LITTLE_BYTES && mirror->copied_bytes < before / 10 * 9);
     if (mirror->copied_bytes <= STILL_BEARABLE_BYTES || moving->options->is_forced)
         return true;
-    text_add(mirror->why,
-             "the guest writes as fast as its disk is copied; with --force it waits for ");
+    text_add(mirror->why, "the guest writes as fast as its disk is copied; use --force to suspend "
+                          "its I/O for the remaining ");
     text_add_size(mirror->why, mirror->copied_bytes);
     return false;
 }
@@ -112,7 +112,7 @@ static int move_disk(struct moving *moving, unsigned index)
     if (strcmp(source.bytes, target.bytes) == 0)
         return TOOL_EXIT_OK;
     if (access(target.bytes, F_OK) == 0)
-        return tool_fail("%s is there already: remove it, or name another directory", target.bytes);
+        return tool_fail("%s already exists; remove it, or choose another directory", target.bytes);
     if (vm_access_check(moving->vm, source.bytes, &why) == VM_ACCESS_DENIED)
         return tool_fail("%s", why.bytes);
     if (tool_is_given(moving->options, "abandon")) {
@@ -123,15 +123,16 @@ static int move_disk(struct moving *moving, unsigned index)
         return tool_fail("%s", why.bytes);
     if (mount_type_is_foreign(source.bytes) && !prepare_foreign(moving, &mirror))
         return tool_fail(
-            "%s is on no lunfs volume: give this command on %s, where the machine runs",
+            "%s is not on a lunfs volume; run this command on %s, where the VM is running",
             source.bytes, moving->runner.node);
     if (!converge(moving, &mirror) || !switch_over(moving->vm, index, &mirror))
-        return tool_fail("%s; the same command goes on from there, or gives it up with --abandon",
-                         why.bytes);
+        return tool_fail(
+            "%s; repeat the command to continue, or add --abandon to discard the partial copy",
+            why.bytes);
     mirror_clear(&mirror);
     bool is_removed = vm_holds(moving->vm, source.bytes) && path_named_unlink(source.bytes) == 0;
-    tool_say("%s is %s now%s", source.bytes, target.bytes,
-             is_removed ? "" : "; the old file stays");
+    tool_say("%s moved to %s%s", source.bytes, target.bytes,
+             is_removed ? "" : "; the old file was kept");
     return TOOL_EXIT_OK;
 }
 
@@ -146,7 +147,8 @@ static int move_disks(struct vm *vm, const struct tool_options *options)
         (!moving.runner.is_running && !vm_take(vm, &why)))
         return tool_fail("%s", why.bytes);
     if (vm_is_saved(vm))
-        return tool_fail("%s: the machine is saved with these disks: restore it first", vm->name);
+        return tool_fail("%s: cannot move the disks of a saved VM; run `lunvm restore` first",
+                         vm->name);
     if (!moving.runner.is_running && !disk_exports_prove_idle(vm, &why))
         return tool_fail("%s", why.bytes);
     progress_init(&moving.bar);

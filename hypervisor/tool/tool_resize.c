@@ -23,7 +23,7 @@
 static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes, struct text *why)
 {
     if (disk_is_image(file)) {
-        text_add(why, "%s: an image grows while the machine is off", file);
+        text_add(why, "%s: a VHD or VHDX disk can be resized only while the VM is off", file);
         return false;
     }
     int socket = vm_connect(vm, "control", why);
@@ -47,7 +47,8 @@ static bool resize_resting(const char *file, uint64_t bytes, struct text *why)
                             : raw >= 0 && ftruncate(raw, (off_t)bytes) == 0)
         return true;
     text_add(why, "%s: %s", file,
-             disk_is_image(file) ? "it has not grown" : path_beneath_error_text(-errno));
+             disk_is_image(file) ? "the image could not be resized"
+                                 : path_beneath_error_text(-errno));
     return false;
 }
 

@@ -22,7 +22,7 @@ static int live_once(const struct machine_options *machine)
     int waited = 0;
     pid_t child = life_begin(machine, &none);
     if (child < 0)
-        return tool_fail("no process can be started: %s", strerror(errno));
+        return tool_fail("cannot start the VM process: %s", strerror(errno));
     while (waitpid(child, &waited, 0) < 0 && errno == EINTR)
         continue;
     return life_status(waited);
@@ -40,7 +40,7 @@ static int run_run(const struct cli_call *call)
     options.machine.disk_count = options.disk_count;
     options.machine.is_unconfined = cli_has(call, "unconfined");
     if (terminal_is_one())
-        fputs("lunvm: Ctrl-] ends the machine\n", stderr);
+        fputs("lunvm: press Ctrl-] to power off the VM\n", stderr);
     signal(SIGTERM, on_end);
     signal(SIGHUP, on_end);
     signal(SIGINT, on_end);

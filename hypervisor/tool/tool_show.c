@@ -19,7 +19,7 @@ static void print_disk(const char *path)
     if (result == 0)
         text_add_size(&size, bytes);
     else if (result == -ENOENT)
-        text_add(&size, "is missing");
+        text_add(&size, "missing");
     else
         text_add(&size, "capacity unknown: %s", error_text(result));
     escape_printf("disk     %s, %s\n", path, size.bytes);
@@ -61,7 +61,7 @@ static void print_memory(const struct vm *vm)
 static void print(const struct vm *vm, const struct vm_runner *runner, const char *state)
 {
     const struct machine_options *machine = &vm->machine;
-    escape_printf("machine  %s\nstate    %s%s%s\n", vm->directory, state,
+    escape_printf("vm       %s\nstate    %s%s%s\n", vm->directory, state,
                   runner->is_running ? " on " : "", runner->is_running ? runner->node : "");
     print_memory(vm);
     printf("vcpus    %u\n", machine->vcpu_count);
@@ -75,7 +75,7 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     for (unsigned i = 0; i < machine->card_count; i++) {
         TEXT(mac, 20);
         card_add_mac(&mac, machine->cards[i].mac);
-        escape_printf("card     %s, %s\n", machine->cards[i].tap, mac.bytes);
+        escape_printf("nic      %s, %s\n", machine->cards[i].tap, mac.bytes);
     }
 }
 

@@ -41,12 +41,12 @@ static int create_frozen(const struct vm *vm, const char *name)
     if (!is_made)
         tool_fail("%s", why.bytes);
     else if (is_frozen)
-        tool_say("%s has the snapshot %s, of frozen file systems", vm->name, name);
+        tool_say("%s: created snapshot %s with the guest's file systems frozen", vm->name, name);
     else
-        tool_say("%s has the snapshot %s, as after a power cut: %s", vm->name, name,
-                 of_agent.bytes);
+        tool_say("%s: created snapshot %s (crash-consistent): %s", vm->name, name, of_agent.bytes);
     if (freezes && !tell_agent(agent, "guest-fsfreeze-thaw", NULL, &of_agent))
-        return tool_fail("%s: the guest may be frozen still: try `lunvm thaw`", vm->name);
+        return tool_fail("%s: the guest's file systems may still be frozen; run `lunvm thaw`",
+                         vm->name);
     return is_made ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
@@ -65,8 +65,8 @@ static int create(struct vm *vm, const struct tool_options *options)
         return create_frozen(vm, options->second);
     if (!snapshot_create(vm, options->second, &why))
         return tool_fail("%s", why.bytes);
-    tool_say("%s has the snapshot %s%s", vm->name, options->second,
-             vm_is_saved(vm) ? ", as after a power cut" : "");
+    tool_say("%s: created snapshot %s%s", vm->name, options->second,
+             vm_is_saved(vm) ? " (crash-consistent)" : "");
     return TOOL_EXIT_OK;
 }
 

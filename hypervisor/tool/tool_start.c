@@ -54,7 +54,7 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
     fflush(NULL);
     pid_t child = fork();
     if (child < 0)
-        return tool_fail("no process can be started: %s", strerror(errno));
+        return tool_fail("cannot start the VM supervisor: %s", strerror(errno));
     if (child == 0)
         keep(vm, arrival, log, pair[1]);
     close(pair[1]);
@@ -63,7 +63,7 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
     if (read(pair[0], &byte, 1) == 1)
         return TOOL_EXIT_OK;
     show(log);
-    return tool_fail("%s: the machine has not started", vm->name);
+    return tool_fail("%s: the VM failed to start", vm->name);
 }
 
 static bool settle(struct vm *vm, struct text *why)
@@ -78,8 +78,8 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
     if (!vm_take(vm, &why) || !settle(vm, &why))
         return tool_fail("%s", why.bytes);
     if (vm_is_saved(vm) && !options->is_forced)
-        return tool_fail("%s: the machine is saved: `lunvm restore` goes on with it; --force boots "
-                         "it, as after a power cut",
+        return tool_fail("%s: the VM is saved; continue it with `lunvm restore`, or discard the "
+                         "saved state and boot it with `lunvm start --force`",
                          vm->name);
     if (!vm_remove_file(vm, VM_STATE) || !vm_remove_file(vm, VM_SPOOL))
         return tool_fail("%s: %s", vm->directory, strerror(errno));
@@ -106,7 +106,7 @@ static int take_and_restore(struct vm *vm, const struct tool_options *options)
     if (!vm_take(vm, &why))
         return tool_fail("%s", why.bytes);
     if (!vm_is_saved(vm))
-        return tool_fail("%s: the machine is not saved: `lunvm start` boots it", vm->name);
+        return tool_fail("%s: the VM has no saved state; boot it with `lunvm start`", vm->name);
     return tool_go_on(vm, NULL, options);
 }
 

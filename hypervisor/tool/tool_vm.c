@@ -18,8 +18,8 @@ int tool_on_target(const struct tool_options *options,
     if (!vm_load(&vm, options->target, &why))
         return tool_fail("%s%s", why.bytes,
                          vm_remains_exist(options->target)
-                             ? "; a command has not finished this VM, and if it was interrupted, "
-                               "`lunvm delete` removes what it left"
+                             ? "; the VM is incomplete: if the command that was creating it was "
+                               "interrupted, remove it with `lunvm delete`"
                              : "");
     int status = work(&vm, options);
     vm_unload(&vm);

@@ -147,7 +147,8 @@ static bool claim(const struct pool *pool, const struct vm *vm, const uint8_t ma
     card_add_mac(&name, mac);
     read_owner(pool, name.bytes, &owner);
     if (owner.inode != vm->inode && is_in_use(&owner, mac))
-        text_add(why, "%s: %s has a network card with this address", name.bytes, owner.path);
+        text_add(why, "%s: this MAC address is already used by a NIC of %s", name.bytes,
+                 owner.path);
     else if (!write_owner(pool, name.bytes, vm))
         text_add(why, "%s/.lunvm/cards/%s: %s", pool->volume, name.bytes,
                  path_beneath_error_text(-errno));
@@ -177,7 +178,7 @@ bool card_pool_claim(const struct vm *vm, struct text *why)
     }
     for (unsigned i = 0; i < machine->card_count && why->length == 0; i++) {
         if (is_twice(machine, i))
-            text_add(why, "%s: two of its network cards have the same address", vm->directory);
+            text_add(why, "%s: two of its NICs have the same MAC address", vm->directory);
         else
             claim(&pool, vm, machine->cards[i].mac, why);
     }

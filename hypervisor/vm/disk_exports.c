@@ -147,7 +147,7 @@ bool disk_exports_can_serve(const char *path, struct text *why)
 {
     bool can = access(path, W_OK) == 0 && !mount_type_is_foreign(path) && has_daemon(path);
     if (!can)
-        text_add(why, "%s is on no lunfs volume that this node has mounted for writing", path);
+        text_add(why, "%s is not on a lunfs volume that is mounted read-write on this node", path);
     return can;
 }
 

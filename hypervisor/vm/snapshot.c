@@ -47,7 +47,7 @@ bool snapshot_find(const struct vm *vm, const char *name, struct text *why)
 {
     bool is_there = snapshot_is_name(name) && snapshot_has(vm, name, VM_DESCRIPTION);
     if (!is_there)
-        text_add(why, "%s has no snapshot %s: `lunvm snapshot list` names those it has", vm->name,
+        text_add(why, "%s has no snapshot %s; `lunvm snapshot list` shows its snapshots", vm->name,
                  name);
     return is_there;
 }
@@ -100,15 +100,19 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
 {
     const char *outside = vm_find_outside_disk(vm);
     if (!snapshot_is_name(name))
-        text_add(why, "%s: a name has 1 to 200 bytes, no '/', and no '.' or '-' at its beginning",
+        text_add(why,
+                 "invalid snapshot name '%s': use 1 to 200 bytes without '/', not starting with "
+                 "'.' or '-'",
                  name);
     else if (snapshot_has(vm, name, ""))
-        text_add(why, "%s has a snapshot %s already", vm->name, name);
+        text_add(why, "%s already has a snapshot %s", vm->name, name);
     else if (outside != NULL && access(outside, F_OK) != 0)
-        text_add(why, "%s would be missing: %s", outside, path_beneath_error_text(-errno));
+        text_add(why, "cannot include %s in the snapshot: %s", outside,
+                 path_beneath_error_text(-errno));
     else if (outside != NULL)
         text_add(why,
-                 "%s would be missing: `lunvm move-storage` brings it into the machine's directory",
+                 "cannot include %s in the snapshot; move it into the VM's directory with `lunvm "
+                 "move-storage`",
                  outside);
     else
         return vm_access_check_all(vm, why) && disk_serials_record(vm, why) &&

@@ -217,7 +217,7 @@ static bool read_cards(struct vm *vm, struct json_object *value)
     return is_list;
 }
 
-static const char memory_rule[] = "is 64 MiB to 1 TiB in steps of 2 MiB, such as \"4G\"";
+static const char memory_rule[] = "must be 64 MiB to 1 TiB in steps of 2 MiB, such as \"4G\"";
 
 // `rule` follows the name in a sentence, if its value is none.
 static const struct member {
@@ -226,23 +226,23 @@ static const struct member {
     const char *rule;
     bool is_needed;
 } members[] = {
-    {"version", read_version, "is 1", true},
+    {"version", read_version, "must be 1", true},
     {"memory_bytes", read_memory, memory_rule, true},
     {"memory_max_bytes", read_memory_max, memory_rule, false},
     {"memory_reserved_bytes", read_reserved, memory_rule, false},
     {"memory_limit_bytes", read_limit, memory_rule, false},
-    {"memory_shares", read_shares, "is 1 to 1048576", false},
-    {"pages", read_pages, "is 4k, ksm, thp or hugetlb", false},
-    {"vcpus", read_vcpus, "is 1 to 64", true},
-    {"vsock", read_vsock, "is 3 to 4294967294", false},
-    {"kernel", read_kernel, "is a file's name", false},
-    {"firmware", read_firmware, "is a file's name", false},
-    {"initrd", read_initrd, "is a file's name", false},
-    {"command_line", read_command_line, "is a text", true},
-    {"disks", read_disks, "is a list of at most 16 files' names", false},
-    {"on_disk_loss", read_loss, "is pause, run or stop", false},
+    {"memory_shares", read_shares, "must be 1 to 1048576", false},
+    {"pages", read_pages, "must be 4k, ksm, thp or hugetlb", false},
+    {"vcpus", read_vcpus, "must be 1 to 64", true},
+    {"vsock", read_vsock, "must be 3 to 4294967294", false},
+    {"kernel", read_kernel, "must be a file name", false},
+    {"firmware", read_firmware, "must be a file name", false},
+    {"initrd", read_initrd, "must be a file name", false},
+    {"command_line", read_command_line, "must be a string", true},
+    {"disks", read_disks, "must be a list of at most 16 file names", false},
+    {"on_disk_loss", read_loss, "must be pause, run or stop", false},
     {"cards", read_cards,
-     "is a list of at most 8 objects with tap and mac, such as 02:12:34:56:78:9a", false},
+     "must be a list of at most 8 objects with tap and mac, such as 02:12:34:56:78:9a", false},
 };
 
 enum { MEMBERS = sizeof(members) / sizeof(members[0]) };
@@ -261,14 +261,14 @@ static const struct member *find_member(const char *name)
 static bool take_members(struct vm *vm, struct text *why)
 {
     if (!json_object_is_type(vm->json, json_type_object)) {
-        text_add(why, "is no object");
+        text_add(why, "not a JSON object");
         return false;
     }
     json_object_object_foreach(vm->json, name, value)
     {
         const struct member *member = find_member(name);
         if (member == NULL)
-            text_add(why, "%s: there is no such member", name);
+            text_add(why, "%s: unknown member", name);
         else if (!member->read(vm, value))
             text_add(why, "%s %s, not %.150s", name, member->rule,
                      json_object_to_json_string_ext(value, JSON_C_TO_STRING_NOSLASHESCAPE));
@@ -299,7 +299,7 @@ static bool parse(struct vm *vm, const char *bytes, size_t count, struct text *w
     for (size_t i = 0; i < end && i < count; i++)
         line += bytes[i] == '\n';
     text_add(why, "line %u: %s", line,
-             error == json_tokener_continue ? "the end is missing"
+             error == json_tokener_continue ? "unexpected end of file"
                                             : json_tokener_error_desc(error));
     return false;
 }
@@ -404,7 +404,7 @@ bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct
     vm_path(vm, name, path);
     CLEANUP_CLOSE int file = vm_open(vm, name, O_RDONLY, 0);
     if (file == -ENOENT) {
-        text_add(why, "%s: there is no machine (`lunvm create` makes one)", vm->directory);
+        text_add(why, "%s: not a VM: the directory has no vm.json", vm->directory);
         return false;
     }
     note_origin(vm, file);

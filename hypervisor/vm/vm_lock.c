@@ -58,7 +58,7 @@ static void read_runner(int file, struct vm_runner *runner)
     char *space = strchr(bytes, ' ');
     if (space != NULL)
         *space = '\0';
-    text_copy(runner->node, sizeof(runner->node), *bytes != '\0' ? bytes : "a node unknown");
+    text_copy(runner->node, sizeof(runner->node), *bytes != '\0' ? bytes : "an unknown node");
     text_copy(runner->group, sizeof(runner->group), space != NULL ? space + 1 : "");
 }
 
@@ -113,13 +113,13 @@ static bool refuse(const struct vm *vm, int error, struct text *why)
         text_add(
             why,
             is_running
-                ? "%s: the machine runs on %s"
+                ? "%s: the VM is running on %s"
                 : "%s: another command is changing this VM, on %s; try again when it has finished",
             vm->directory, holder.node);
     } else if (error == ENOENT) {
         text_add(why, "%s: another command has deleted or renamed this VM", vm->directory);
     } else {
-        text_add(why, "%s: it cannot be locked: " VM_LOCK ": %s", vm->directory,
+        text_add(why, "%s: cannot lock the VM: " VM_LOCK ": %s", vm->directory,
                  path_beneath_error_text(-error));
     }
     if (file >= 0)
@@ -204,7 +204,7 @@ bool vm_reload(struct vm *vm, struct text *why)
     vm_unload(vm);
     bool is_loaded = vm_load(vm, directory, why);
     if (is_loaded && vm->inode != inode) {
-        text_add(why, "%s: it is another machine now", directory);
+        text_add(why, "%s: another command has replaced this VM; try again", directory);
         vm_unload(vm);
         is_loaded = false;
     }
@@ -237,7 +237,10 @@ bool vm_lock_beside(struct vm *vm, const char *group, struct text *why)
     struct vm_runner runner;
     vm_find_runner(vm, &runner);
     if (!runner.is_running || strcmp(runner.group, group) != 0) {
-        text_add(why, "%s is another machine here: is it the same volume?", vm->directory);
+        text_add(why,
+                 "%s is a different VM on the destination; check that both hosts mount the same "
+                 "volume there",
+                 vm->directory);
         return false;
     }
     vm->lock = lock(vm, F_OFD_SETLK, shared_whole);
@@ -259,7 +262,8 @@ bool vm_settle_here(struct vm *vm, struct text *why)
             return true;
         usleep(SETTLE_REST_US);
     }
-    text_add(why, "%s: the machine runs on this node, though its volume was away", vm->directory);
+    text_add(why, "%s: the VM is still running on this node, although its volume was unavailable",
+             vm->directory);
     return false;
 }
 

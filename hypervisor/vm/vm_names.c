@@ -104,8 +104,8 @@ static bool place_new(const struct paths *volumes, const char *name, const char 
 {
     const char *volume = choose_volume(volumes, near);
     if (volume == NULL) {
-        text_add(why, "%s: several volumes are mounted: say where, as in %s" MACHINES "/%s", name,
-                 volumes->each[0], name);
+        text_add(why, "%s: several volumes are mounted; give a path, such as %s" MACHINES "/%s",
+                 name, volumes->each[0], name);
         return false;
     }
     text_add(directory, "%s" MACHINES, volume);
@@ -148,9 +148,10 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
     if (found.count == 0)
         find_remains(&volumes, name, &found);
     if (found.count == 0)
-        text_add(why, "%s: there is no such machine: `lunvm list` shows them", name);
+        text_add(why, "%s: no such VM; `lunvm list` shows the VMs", name);
     else if (found.count > 1)
-        text_add(why, "%s: say which one, %s or %s", name, found.each[0], found.each[1]);
+        text_add(why, "%s: the name is ambiguous; give the path, %s or %s", name, found.each[0],
+                 found.each[1]);
     else
         text_add(&out, "%s", found.each[0]);
     return found.count == 1;

@@ -48,14 +48,14 @@ int vm_select_disk(const struct vm *vm, const char *wish, struct text *why)
         return index;
     index = guest_disk_index(wish);
     if (index >= 0 && !has_certain_guest_names(vm))
-        text_add(
-            why,
-            "%s: a running or saved guest may have given this name to any disk, so name the file",
-            wish);
+        text_add(why,
+                 "%s: a running or saved guest may have given this name to any disk; give the "
+                 "disk's file name",
+                 wish);
     else if (index >= 0 && index < (int)vm->disk_count)
         return index;
     else
-        text_add(why, "%s: the machine has no such disk", wish);
+        text_add(why, "%s: the VM has no such disk", wish);
     for (unsigned i = 0; i < vm->disk_count; i++) {
         const char *name = vm_inside(vm, vm->disks[i]);
         text_add(why, "%s%s", i == 0 ? "; its disks are " : ", ",
@@ -68,9 +68,9 @@ bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why
 {
     char name[PATH_MAX];
     if (vm->disk_count == MACHINE_DISKS_MAX)
-        text_add(why, "%s: a machine has 16 disks at most", wish);
+        text_add(why, "%s: a VM can have at most 16 disks", wish);
     else if (vm_find_disk(vm, wish) >= 0)
-        text_add(why, "%s: the machine has this disk", wish);
+        text_add(why, "%s: the VM already has this disk", wish);
     else if (machine_disk_make(vm->directory, wish, name, why)) {
         *is_new = strchr(name, '/') == NULL;
         if (*is_new)
@@ -109,8 +109,8 @@ int vm_find_card(const struct vm *vm, const char *wish, struct text *why)
     if (count == 1)
         return index;
     text_add(why,
-             count == 0 ? "%s: the machine has no such card"
-                        : "%s: the machine has several such cards: name one by its address",
+             count == 0 ? "%s: the VM has no such NIC"
+                        : "%s: the VM has several such NICs; give the MAC address of one",
              wish);
     return -1;
 }
@@ -119,7 +119,7 @@ bool vm_add_card(struct vm *vm, const struct card_options *card, struct text *wh
 {
     struct machine_options *machine = &vm->machine;
     if (machine->card_count == MACHINE_CARDS_MAX) {
-        text_add(why, "%s: a machine has 8 network cards at most", vm->name);
+        text_add(why, "%s: a VM can have at most 8 NICs", vm->name);
         return false;
     }
     if (!vm_check_tap_name(card->tap, why))

@@ -17,7 +17,8 @@ int vhost_kernel_open(const char *path, const char *module, struct text *why)
 {
     int vhost = open(path, O_RDWR | O_CLOEXEC);
     if (vhost < 0)
-        text_add(why, "%s: cannot be used (is %s loaded?): %s", path, module, strerror(errno));
+        text_add(why, "%s: cannot open the device (kernel module %s): %s", path, module,
+                 strerror(errno));
     return vhost;
 }
 

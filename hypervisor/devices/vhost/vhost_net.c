@@ -79,7 +79,7 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
 
 static bool fail(struct vhost_net *net, const char *what, struct text *why)
 {
-    text_add(why, "a network card: %s: %s", what, strerror(errno));
+    text_add(why, "cannot set up a NIC: %s: %s", what, strerror(errno));
     card_close(&net->files);
     return false;
 }
@@ -93,7 +93,7 @@ bool vhost_net_init(struct vhost_net *net, const struct card_files *files,
     *net = (struct vhost_net){.files = *files, .ram = place->ram};
     net->work = (struct virtio_work){net, on_start, on_stop, NULL};
     if (!vhost_kernel_own(files->vhost, &known))
-        return fail(net, "the host's kernel does not carry its packets", why);
+        return fail(net, "vhost-net setup failed", why);
     memcpy(config.mac, mac, sizeof(config.mac));
     struct virtio_kind kind = {
         .id = VIRTIO_ID_NET,
@@ -106,7 +106,7 @@ bool vhost_net_init(struct vhost_net *net, const struct card_files *files,
     if (virtio_pci_init(&net->pci, place, &kind, &net->work))
         return true;
     virtio_pci_deinit(&net->pci);
-    return fail(net, "its queues cannot be made", why);
+    return fail(net, "cannot create its queues", why);
 }
 
 void vhost_net_deinit(struct vhost_net *net)

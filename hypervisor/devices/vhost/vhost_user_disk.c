@@ -381,7 +381,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
     if (!is_absent && disk->socket < 0)
         return fail(disk, strerror(errno), why);
     if (!is_absent && !negotiate(disk, &offer))
-        return fail(disk, "this is no disk of vhost-user-blk", why);
+        return fail(disk, "not a vhost-user-blk back end", why);
     if (offer.queue_count > QUEUES_WANTED_MAX)
         offer.queue_count = QUEUES_WANTED_MAX;
     memcpy(&config, offer.config.bytes, CONFIG_BYTES);
@@ -397,7 +397,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
     if (virtio_pci_init(&disk->pci, place, &kind, &disk->work))
         return true;
     virtio_pci_deinit(&disk->pci);
-    return fail(disk, "the disk's queues cannot be made", why);
+    return fail(disk, "cannot create the disk's queues", why);
 }
 
 // The guest has been promised features and queues: who offers less is another disk.
@@ -417,11 +417,13 @@ static bool find_again(struct vhost_user_disk *disk)
 void vhost_user_disk_resume(struct vhost_user_disk *disk)
 {
     if (disk->socket >= 0)
-        escape_fprintf(stderr, "lunvm: %s: who serves this disk is gone; the guest waits\n",
-                       disk->path);
+        escape_fprintf(
+            stderr,
+            "lunvm: %s: the disk's back end disconnected; guest I/O waits until it returns\n",
+            disk->path);
     hang_up(disk);
     if (find_again(disk))
-        escape_fprintf(stderr, "lunvm: %s: the disk is back\n", disk->path);
+        escape_fprintf(stderr, "lunvm: %s: the disk's back end reconnected\n", disk->path);
     else
         hang_up(disk);
 }

@@ -45,9 +45,12 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
 static bool fail(struct vhost_vsock *vsock, uint32_t cid, struct text *why)
 {
     if (errno == EADDRINUSE)
-        text_add(why, "%u: another machine of this host has this number for its sockets", cid);
+        text_add(
+            why,
+            "vsock context ID %u is in use by another VM on this host; choose another with --vsock",
+            cid);
     else
-        text_add(why, "the guest's sockets cannot be made: %s", strerror(errno));
+        text_add(why, "cannot create the vsock device: %s", strerror(errno));
     close(vsock->vhost);
     return false;
 }

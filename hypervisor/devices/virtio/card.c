@@ -69,15 +69,15 @@ bool card_open(struct card_files *files, const char *tap, struct text *why)
     bool is_user = strcmp(tap, CARD_USER) == 0;
     *files = (struct card_files){is_user ? open_passt() : open_tap(tap), -1};
     if (files->tap < 0 && is_user)
-        text_add(
-            why,
-            "%s: passt does not start (is its package installed, has the host a default route?)",
-            tap);
-    else if (files->tap < 0)
         text_add(why,
-                 "%s: is no tap device that can be used (`ip tuntap add dev NAME mode tap` makes "
-                 "one): %s",
-                 tap, strerror(errno));
+                 "%s: cannot start passt; check that the package passt is installed and that the "
+                 "host has a default route",
+                 tap);
+    else if (files->tap < 0)
+        text_add(why, "%s: cannot open the tap device: %s; %s", tap, strerror(errno),
+                 errno == EPERM || errno == EACCES ? "run as root"
+                 : errno == EBUSY                  ? "another VM or program is using it"
+                                  : "create one with `ip tuntap add dev NAME mode tap`");
     else if (!is_user)
         files->vhost = open("/dev/vhost-net", O_RDWR | O_CLOEXEC);
     return files->tap >= 0;
@@ -110,6 +110,7 @@ void card_announce(const struct card_files *files, const uint8_t mac[CARD_MAC_BY
     memcpy(frame + SENDER, mac, CARD_MAC_BYTES);
     memcpy(frame + TARGET, mac, CARD_MAC_BYTES);
     if (card_is_on_tap(files) && write(files->tap, bytes, sizeof(bytes)) < 0)
-        fprintf(stderr, "lunvm: a card cannot be announced, is its tap device up? %s\n",
+        fprintf(stderr,
+                "lunvm: cannot announce a NIC's MAC address: %s; check that its tap device is up\n",
                 strerror(errno));
 }

@@ -85,7 +85,7 @@ bool served_devices_init(struct served_devices *devices, const struct virtio_pla
                    (!has_spare_memory || add_memory(devices, place, wires)) &&
                    add_ports(devices, place, ports, why);
     if (!is_good && why->length == 0)
-        text_add(why, "the machine's own devices cannot be made: %s", strerror(errno));
+        text_add(why, "cannot create the VM's built-in virtio devices: %s", strerror(errno));
     return is_good;
 }
 

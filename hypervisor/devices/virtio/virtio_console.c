@@ -316,7 +316,7 @@ static bool open_ports(struct virtio_console *console, const struct virtio_conso
         CHECK(sizeof(struct virtio_console_control) + strlen(ports[i].name) <= MESSAGE_BYTES_MAX);
         int listener = open_listener(ports[i].path);
         if (listener < 0) {
-            text_add(why, "%s: no socket can be made there: %s", ports[i].path, strerror(errno));
+            text_add(why, "%s: cannot create the socket: %s", ports[i].path, strerror(errno));
             return false;
         }
         console->ports[i] =
@@ -358,7 +358,7 @@ bool virtio_console_init(struct virtio_console *console, const struct virtio_pla
                                              .context = console};
     bool is_good = open_ports(console, ports, why);
     if (is_good && !virtio_served_init(&console->served, place, &kind)) {
-        text_add(why, "the console's queues cannot be made: %s", strerror(errno));
+        text_add(why, "cannot create the console's queues: %s", strerror(errno));
         is_good = false;
     }
     if (!is_good)

@@ -181,7 +181,7 @@ bool virtio_net_init(struct virtio_net *net, const struct card_files *files,
                      virtio_served_init(&net->served, place, &kind);
     if (is_on_bus && watch_all(net))
         return true;
-    text_add(why, "a network card cannot be made: %s", strerror(errno));
+    text_add(why, "cannot create a NIC: %s", strerror(errno));
     if (is_on_bus)
         virtio_served_deinit(&net->served);
     release(net);

@@ -89,7 +89,7 @@ is_not_of() { acpi_sum | grep -v "$1"; }
 
 goes_back() {
     local generation
-    machine n3 "snapshot create" 2 frozen | grep "of frozen file systems"
+    machine n3 "snapshot create" 2 frozen | grep "with the guest's file systems frozen"
     on n3 dumpe2fs -h "$VOLUME/guest2/.snapshots/frozen/disk0.raw" | grep "^Filesystem features" | grep -v needs_recovery
     in_guest 2 'echo before | tee /in-memory > /data/on-disk'
     machine n3 "snapshot create" 2 running --memory --downtime 1000

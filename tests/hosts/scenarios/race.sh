@@ -13,7 +13,7 @@ races() {
         done
         winners=
         for host in "${HOSTS[@]}"; do
-            if wait "${starter[$host]}"; then winners+=$host; else grep -q "the machine runs on" "$RUN_DIR/$host/said"; fi
+            if wait "${starter[$host]}"; then winners+=$host; else grep -q "the VM is running on" "$RUN_DIR/$host/said"; fi
         done
         [[ $winners == n? ]] || fail "round $round has the winners '$winners'"
         machine "$winners" stop 0 --force

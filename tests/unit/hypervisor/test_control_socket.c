@@ -110,9 +110,9 @@ static void test_capabilities_come_first(void **state)
 {
     int client = greeted(*state);
     say(*state, client, "{\"execute\": \"echo\", \"id\": 3}\r\n");
-    assert_string_equal(hear(client),
-                        "{\"error\":{\"class\":\"CommandNotFound\",\"desc\":\"qmp_capabilities "
-                        "comes first\"},\"id\":3}\r\n");
+    assert_string_equal(
+        hear(client), "{\"error\":{\"class\":\"CommandNotFound\",\"desc\":\"send qmp_capabilities "
+                      "before any other command\"},\"id\":3}\r\n");
     close(client);
 }
 
@@ -130,7 +130,7 @@ static void test_requests_come_in_parts_and_together(void **state)
         "{\"error\":{\"class\":\"GenericError\",\"desc\":\"a request names a command: "
         "\\\"execute\\\"\"}}\r\n");
     say(*state, client, "{\"execute\": \"echo\", \"argument\": {}}");
-    assert_non_null(strstr(hear(client), "and nothing else"));
+    assert_non_null(strstr(hear(client), "only the members"));
     close(client);
 }
 
@@ -174,13 +174,13 @@ static void test_what_is_no_request_ends_the_talk(void **state)
     static char endless[QMP_REQUEST_BYTES_MAX + 1];
     int client = ready(world);
     say(world, client, "GET / HTTP/1.1\r\n");
-    assert_non_null(strstr(hear(client), "this is no JSON"));
+    assert_non_null(strstr(hear(client), "invalid JSON"));
     assert_string_equal(hear(client), "over");
     close(client);
     client = ready(world);
     memset(endless, '[', sizeof(endless) - 1);
     say(world, client, endless); // deeper than allowed
-    assert_non_null(strstr(hear(client), "this is no JSON"));
+    assert_non_null(strstr(hear(client), "invalid JSON"));
     close(client);
     client = ready(world);
     memset(endless, 'a', sizeof(endless) - 1);

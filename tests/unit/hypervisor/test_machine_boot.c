@@ -136,17 +136,17 @@ static void elf_files_that_are_no_kernels_are_refused(void **state)
     struct kernel kernel = make_kernel();
     (void)state;
     kernel.note.head.n_descsz = UINT32_MAX; // beyond the notes' end
-    assert_refused(&kernel, "has no entry");
+    assert_refused(&kernel, "has no PVH entry point");
     kernel = make_kernel();
     kernel.code.p_paddr = MEMORY_BYTES - 0xfff;
-    assert_refused(&kernel, "has no place");
+    assert_refused(&kernel, "does not fit into the VM's memory");
     kernel.code.p_paddr = 0x1000; // what the kernel is told stands there
-    assert_refused(&kernel, "has no place");
+    assert_refused(&kernel, "does not fit into the VM's memory");
     kernel = make_kernel();
     kernel.code.p_filesz = 0x800; // the file is shorter
-    assert_refused(&kernel, "too short");
+    assert_refused(&kernel, "truncated");
     kernel.header.e_machine = EM_386;
-    assert_refused(&kernel, "64 bits");
+    assert_refused(&kernel, "64-bit");
 }
 
 int main(void)

@@ -125,7 +125,7 @@ static void test_every_section_is_refused_by_its_name(void **state)
     for (size_t at = 0, end; at < length; at = end) {
         memcpy(&head, bytes + at, sizeof(head));
         end = at + sizeof(head) + le32_get(head.length);
-        const char *words = le32_get(head.length) > 0 ? head.name : "behind the section";
+        const char *words = le32_get(head.length) > 0 ? head.name : "after section";
         expect_refusal(bytes, end - 1, words);
         bytes[end - 1] ^= 1;
         expect_refusal(bytes, length, words);
@@ -195,7 +195,7 @@ static void test_what_a_host_lacks_is_named(void **state)
         const char *words;
     } cases[] = {{&host.leaves[0].ebx, "vendor"}, {&host.leaves[1].ebx, "CPUID"},
                  {&host.leaves[2].eax, "48"},     {&host.msr_count, "MSR 0x48"},
-                 {&host.xsave_bytes, "XSAVE"},    {&host.nested_bytes, "guests"}};
+                 {&host.xsave_bytes, "XSAVE"},    {&host.nested_bytes, "nested"}};
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         TEXT(why, 300);

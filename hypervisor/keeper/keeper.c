@@ -5,7 +5,6 @@
 #include <event2/event.h>
 #include <json-c/json.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
@@ -14,8 +13,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/escape.h"
 #include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/keeper/far_line.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
@@ -79,8 +78,7 @@ static void on_signal(int signals, short what, void *context)
     if (keeper->life > 0 && waitpid(keeper->life, &waited, WNOHANG) == keeper->life) {
         keeper->status = life_status(waited);
         if (WIFSIGNALED(waited) && !keeper->is_cut)
-            fprintf(stderr, "lunvm: the VM process was killed by a signal: %s\n",
-                    strsignal(WTERMSIG(waited)));
+            vm_log("the VM process was killed by a signal: %s", strsignal(WTERMSIG(waited)));
         keeper->life = -1;
         event_base_loopbreak(keeper->base);
     }
@@ -205,8 +203,7 @@ static bool tell_end(struct keeper *keeper)
                                                  : "host-error";
     struct json_object *data = json_object_new_object();
     if (keeper->started < 0) // else whoever starts it is shown the log
-        fprintf(stderr, "lunvm: the VM %s: %s\n", begins ? "was reset" : "stopped on this host",
-                why);
+        vm_log("the VM %s: %s", begins ? "was reset" : "stopped on this host", why);
     json_object_object_add(data, "guest", json_object_new_boolean(strncmp(why, "guest", 5) == 0));
     json_object_object_add(data, "reason", json_object_new_string(why));
     control_socket_settle(keeper->control, 0, "the VM has stopped");
@@ -219,7 +216,7 @@ static bool tell_end(struct keeper *keeper)
 static bool report_socket(const char *path, int error)
 {
     if (error != 0)
-        escape_fprintf(stderr, "lunvm: %s: %s\n", path, strerror(-error));
+        vm_log("%s: %s", path, strerror(-error));
     return error == 0;
 }
 
@@ -252,7 +249,7 @@ static void keep(struct keeper *keeper)
             live(keeper);
         } while (tell_end(keeper));
     } else {
-        escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
+        vm_log("%s", why.bytes);
     }
     event_free(again);
     disk_exports_end(&keeper->exports);

@@ -5,7 +5,6 @@
 #include <event2/event.h>
 #include <json-c/json.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -16,7 +15,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "base/escape.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/moving/arrival.h"
@@ -77,7 +76,7 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
         *departure->why != '\0' ? departure->why : "the operation was interrupted";
     text_add(&why, "%s; %s", move->cancelled != NULL ? move->cancelled : trouble, whereabouts);
     if (!is_done)
-        escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
+        vm_log("%s", why.bytes);
     announce(keeper, is_done ? "completed" : move->cancelled != NULL ? "cancelled" : "failed");
     stop_timer(move);
     munmap(departure, sizeof(*departure));
@@ -90,7 +89,7 @@ static void end_arrival(struct keeper_move *move, const char *trouble)
 {
     if (trouble != NULL) {
         section_stream_fail(&move->arrival->from, "%s", trouble);
-        escape_fprintf(stderr, "lunvm: %s\n", move->arrival->why.bytes);
+        vm_log("%s", move->arrival->why.bytes);
     }
     stop_timer(move);
     hand_over_deinit(&move->hand_over);

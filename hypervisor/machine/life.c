@@ -9,9 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/escape.h"
 #include "base/host/descriptors.h"
 #include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/machine/machine.h"
 
 enum { WHY_BYTES = 1024, DESCRIPTORS = 2048 };
@@ -57,7 +57,7 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, files->channel, &why);
     if (end == MACHINE_FAILED)
-        escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
+        vm_log("%s", why.bytes);
     _exit(statuses[end]);
 }
 

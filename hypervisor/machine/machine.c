@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/devices/legacy/vmgenid.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/machine/confinement.h"
 #include "hypervisor/machine/kvm_machine.h"
 #include "hypervisor/machine/machine_state.h"
@@ -77,8 +78,8 @@ static void on_slots_interrupt(void *context)
 
 static void on_panic(void *context, enum pvpanic_news news)
 {
-    fprintf(stderr, "lunvm: guest kernel panic%s\n",
-            news == PVPANIC_DUMPS ? "; the guest is writing a crash dump" : "");
+    vm_log("guest kernel panic%s",
+           news == PVPANIC_DUMPS ? "; the guest is writing a crash dump" : "");
     machine_report(context, REPORT_PANICKED, 0, 0);
 }
 
@@ -92,7 +93,7 @@ static void on_watchdog_wait(void *context, uint64_t ns)
 
 static void on_watchdog_bite(void *context)
 {
-    fputs("lunvm: guest watchdog expired; resetting the VM\n", stderr);
+    vm_log("guest watchdog expired; resetting the VM");
     machine_report(context, REPORT_WATCHDOG, 0, 0);
     end(context, MACHINE_RESET);
 }

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/escape.h"
 #include "base/text.h"
 #include "hypervisor/boot/acpi.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/machine/kvm_machine.h"
 #include "hypervisor/machine/machine_state.h"
 
@@ -50,7 +50,7 @@ static void plug(struct machine *machine, const struct message *order,
         pci_slots_tell(&machine->slots);
     port_bus_unlock(&machine->ports);
     if (!is_added)
-        escape_fprintf(stderr, "lunvm: %s\n", why.bytes);
+        vm_log("%s", why.bytes);
     machine_report(machine, is_added ? REPORT_PLUGGED : REPORT_REFUSED, order->index, 0);
 }
 

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/escape.h"
 #include "base/text.h"
 #include "fs/protocol/control_client.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/moving/step.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/program.h"
@@ -107,8 +107,7 @@ static enum hand_over_outcome judge(const char *file, struct json_object *result
 {
     if (result != NULL && !json_object_object_get_ex(result, "error", NULL))
         return json_object_object_get_ex(result, "taken", NULL) ? HAND_OVER_LOST : HAND_OVER_OURS;
-    escape_fprintf(stderr, "lunvm: %s: %s\n", file,
-                   result != NULL ? text_of(result, "error") : why);
+    vm_log("%s: %s", file, result != NULL ? text_of(result, "error") : why);
     return HAND_OVER_OPEN;
 }
 

@@ -8,7 +8,6 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -16,9 +15,9 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 
-#include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/orders.h"
 
@@ -145,10 +144,9 @@ static void *run(void *context)
     if (read_all(load)) {
         message_send(load->config.channel, &(struct message){ORDER_COMPLETE, 0, 0});
         eventfd_write(load->complete, 1);
-        fputs("lunvm: all of the guest's memory is loaded\n", stderr);
+        vm_log("all of the guest's memory is loaded");
     } else if (load->why.length > 0 && !load->is_unmapped) {
-        escape_fprintf(stderr, "lunvm: %s; stopping the VM as in a power failure\n",
-                       load->why.bytes);
+        vm_log("%s; stopping the VM as in a power failure", load->why.bytes);
         pidfd_send_signal(load->process, SIGKILL, NULL, 0);
     }
     close_state(load);

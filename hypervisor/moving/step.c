@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/moving/step.h"
 
-#include <stdio.h>
-
 const char *move_step_name(enum move_step step)
 {
     static const char *const names[] = {
 #define STEP(side, name) #name,
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/moving/steps.def"
 #undef STEP
     };
@@ -15,5 +14,5 @@ const char *move_step_name(enum move_step step)
 
 void move_step_reach(enum move_step step)
 {
-    fprintf(stderr, "lunvm: migration step: %s\n", move_step_name(step));
+    vm_log("migration step: %s", move_step_name(step));
 }

@@ -4,7 +4,6 @@
 #include <glob.h>
 #include <inttypes.h>
 #include <json-c/json.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 #include "base/host/local_socket.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/memory/shares.h"
@@ -97,8 +97,8 @@ static int run_balance(const struct cli_call *call)
         return status;
     if (!memory_pool_set(options.pool_bytes, &why))
         return tool_fail("%s", why.bytes);
-    fprintf(stderr, "lunvm: the memory pool for VMs on this node is %" PRIu64 " MiB\n",
-            memory_pool_bytes() >> 20);
+    vm_log_begin();
+    vm_log("the memory pool for VMs on this node is %" PRIu64 " MiB", memory_pool_bytes() >> 20);
     for (bool was_short = false;; sleep(LOOK_EVERY_S)) {
         uint64_t missing = look();
         if (missing > 0 && !was_short)

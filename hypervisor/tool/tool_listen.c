@@ -4,11 +4,10 @@
 #include <errno.h>
 #include <netdb.h>
 #include <signal.h>
-#include <stdio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/escape.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/link.h"
@@ -36,8 +35,7 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
     }
     int status = tool_launch(&vm, &arrival);
     if (status == TOOL_EXIT_OK)
-        escape_fprintf(stderr, "lunvm: %s: incoming migration from %s completed\n", vm.directory,
-                       peer);
+        vm_log("%s: incoming migration from %s completed", vm.directory, peer);
     return status;
 }
 
@@ -74,8 +72,9 @@ static int run_listen(const struct cli_call *call)
     int listener = link_listen(&why);
     if (listener < 0)
         return tool_fail("%s", why.bytes);
+    vm_log_begin();
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child}, NULL);
-    fputs("lunvm: listening for incoming migrations on port " LINK_PORT "\n", stderr);
+    vm_log("listening for incoming migrations on port " LINK_PORT);
     for (unsigned count = 0;; count += accept_one(listener)) {
         while (count > 0 &&
                TEMP_FAILURE_RETRY(waitpid(-1, NULL, count < AT_ONCE_MAX ? WNOHANG : 0)) > 0)

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/tool/tool.h"
 
 static struct json_object *outcome; // NULL: people read it
@@ -39,7 +40,9 @@ static void tell(bool is_error, const char *format, va_list arguments)
                               json_object_new_string(sentence));
     CLEANUP_FREE char *line = NULL;
     CHECK(asprintf(&line, "%s%s\n", is_error ? "lunvm: " : "", format) >= 0);
-    if (is_error || outcome == NULL)
+    if (is_error && vm_log_has_begun())
+        vm_log("%s", sentence);
+    else if (is_error || outcome == NULL)
         escape_vfprintf(is_error ? stderr : stdout, line, arguments);
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/keeper/keeper.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
@@ -30,18 +31,18 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
     if (nothing < 0 || dup2(nothing, STDIN_FILENO) < 0 || dup2(nothing, STDOUT_FILENO) < 0 ||
         dup2(log, STDERR_FILENO) < 0 || chdir("/") != 0)
         _exit(TOOL_EXIT_FAILURE);
+    vm_log_begin();
     keeper_run(vm, arrival, started);
 }
 
 static void show(int log)
 {
-    static const char ours[] = "lunvm: ";
     char bytes[4096] = "", *rest = bytes, *line;
     if (pread(log, bytes, sizeof(bytes) - 1, 0) < 0)
         return;
     while ((line = strsep(&rest, "\n")) != NULL) {
         if (*line != '\0')
-            tool_fail("%s", strncmp(line, ours, strlen(ours)) == 0 ? line + strlen(ours) : line);
+            tool_fail("%s", vm_log_text_of(line));
     }
 }
 

@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/escape.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/program.h"
@@ -24,7 +24,7 @@ static bool end_export(const char *file, const char *socket)
     TEXT(why, 500);
     bool is_done = program_run_quietly(arguments, &why);
     if (!is_done && access(socket, F_OK) == 0) // else it was handed over
-        escape_fprintf(stderr, "%s\n", why.bytes);
+        vm_log("%s", why.bytes);
     return is_done;
 }
 

@@ -15,6 +15,7 @@
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
 
 // Ours, and the request for the exact bytes of names. The caller frees the array.
 static char **environment_for_answer(void)
@@ -51,7 +52,7 @@ static pid_t begin(const char *const *arguments, int end, int its_file)
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
     if (result != 0)
-        escape_fprintf(stderr, "lunvm: %s cannot be run: %s\n", arguments[0], strerror(result));
+        vm_log("%s cannot be run: %s", arguments[0], strerror(result));
     return result == 0 ? child : -1;
 }
 

@@ -8,14 +8,12 @@
 #include <linux/virtio_ids.h>
 #include <linux/virtio_ring.h>
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/escape.h"
 #include "base/host/local_socket.h"
 #include "base/text.h"
 #include "base/virtio/vhost_user.h"
@@ -24,6 +22,7 @@
 #include "hypervisor/devices/vhost/bounce.h"
 #include "hypervisor/devices/vhost/vhost_user_call.h"
 #include "hypervisor/devices/virtio/vhost_ring.h"
+#include "hypervisor/devices/vm_log.h"
 
 enum {
     QUEUES_WANTED_MAX = 16,
@@ -417,13 +416,11 @@ static bool find_again(struct vhost_user_disk *disk)
 void vhost_user_disk_resume(struct vhost_user_disk *disk)
 {
     if (disk->socket >= 0)
-        escape_fprintf(
-            stderr,
-            "lunvm: %s: the disk's back end disconnected; guest I/O waits until it returns\n",
-            disk->path);
+        vm_log("%s: the disk's back end disconnected; guest I/O waits until it returns",
+               disk->path);
     hang_up(disk);
     if (find_again(disk))
-        escape_fprintf(stderr, "lunvm: %s: the disk's back end reconnected\n", disk->path);
+        vm_log("%s: the disk's back end reconnected", disk->path);
     else
         hang_up(disk);
 }

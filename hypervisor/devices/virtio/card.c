@@ -7,7 +7,6 @@
 #include <linux/virtio_net.h>
 #include <net/if.h>
 #include <spawn.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
 
 void card_add_mac(struct text *text, const uint8_t mac[CARD_MAC_BYTES])
 {
@@ -110,7 +110,6 @@ void card_announce(const struct card_files *files, const uint8_t mac[CARD_MAC_BY
     memcpy(frame + SENDER, mac, CARD_MAC_BYTES);
     memcpy(frame + TARGET, mac, CARD_MAC_BYTES);
     if (card_is_on_tap(files) && write(files->tap, bytes, sizeof(bytes)) < 0)
-        fprintf(stderr,
-                "lunvm: cannot announce a NIC's MAC address: %s; check that its tap device is up\n",
-                strerror(errno));
+        vm_log("cannot announce a NIC's MAC address: %s; check that its tap device is up",
+               strerror(errno));
 }

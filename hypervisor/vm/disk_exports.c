@@ -85,6 +85,34 @@ bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, st
     return ask_lunfs(exports->vm->disks[index], arguments, why);
 }
 
+static void explain_owner(const char *disk, int64_t node_id, struct text *why)
+{
+    text_add(why,
+             "%s: the disk is in use: node %lld exports it. Stop the VM that uses it, or run "
+             "`lunfs export delete FILE` on that node. If lunfsd has died there and that VM is off "
+             "for good, release the disk from this node with `lunfs export create --force FILE`, "
+             "then `lunfs export delete FILE`",
+             disk, (long long)node_id);
+}
+
+static int64_t find_owner(const char *file);
+
+// When another node owns the disk, lunfs advises its own option --force. That of lunvm does not
+// take a disk over: the other node's guest may still be waiting for its daemon.
+static bool serve(const char *disk, const char *const *arguments, struct text *why)
+{
+    TEXT(problem, PATH_MAX + 500);
+    if (ask_lunfs(disk, arguments, &problem))
+        return true;
+    int64_t owner = strstr(problem.bytes, " --force") != NULL ? find_owner(disk) : 0;
+    text_add(why, "%s", why->length > 0 ? "; " : "");
+    if (owner != 0)
+        explain_owner(disk, owner, why);
+    else
+        text_add(why, "%s", problem.bytes);
+    return false;
+}
+
 static bool serve_foreign(const struct disk_exports *exports, const char *disk, const char *socket,
                           const char *serial, struct text *why)
 {
@@ -122,7 +150,7 @@ bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct te
     exports->is_foreign[index] = access == VM_ACCESS_GRANTED && mount_type_is_foreign(disk) &&
                                  !mount_type_is_foreign(exports->vm->directory);
     return exports->is_foreign[index] ? serve_foreign(exports, disk, socket, serial, why)
-                                      : ask_lunfs(disk, arguments, why);
+                                      : serve(disk, arguments, why);
 }
 
 bool disk_exports_add(struct disk_exports *exports, struct text *why)
@@ -201,6 +229,12 @@ static struct claim_found find_claim(const char *file)
     return claim;
 }
 
+// The ID of the node that owns the disk, or 0.
+static int64_t find_owner(const char *file)
+{
+    return find_claim(file).node_id;
+}
+
 uint64_t disk_exports_find_claim(const char *file)
 {
     const struct claim_found claim = find_claim(file);
@@ -210,14 +244,11 @@ uint64_t disk_exports_find_claim(const char *file)
 // `cause` is why the disk could not be exported, which is not what the user has asked for.
 static void explain_busy(const char *disk, const char *cause, struct text *why)
 {
-    int64_t node_id = find_claim(disk).node_id;
+    int64_t node_id = find_owner(disk);
     if (node_id == 0)
         text_add(why, "%s", cause);
     else
-        text_add(why,
-                 "%s: the disk is in use: node %lld exports it. Stop the VM that uses it, or run "
-                 "`lunfs export delete` for this file on that node; nothing was changed",
-                 disk, (long long)node_id);
+        explain_owner(disk, node_id, why);
 }
 
 static bool take_and_leave(struct vm *vm, unsigned index, struct text *why)

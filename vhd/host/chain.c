@@ -152,10 +152,13 @@ static int open_parent(struct chain *chain, struct vhd_image *child)
     }
     if (error_is_check(result) && chain->why->length > 0)
         return result;
+    int error = refusal != 0 ? refusal : result;
+    // Only an import is confined to a directory, and it does not write: this EPERM is the kernel's.
+    bool is_immutable = error == -EPERM && (chain->flags & VHD_CHAIN_WRITABLE_PARENT);
     text_init(chain->why, chain->why->bytes, chain->why->capacity);
     text_add(chain->why, "the parent of %s, %s, cannot be opened: %s", child->file->name,
              child->locators[0] != NULL ? child->locators[0] : "whose name is not recorded",
-             vhd_opener_error_text(refusal != 0 ? refusal : result));
+             is_immutable ? error_text(error) : vhd_opener_error_text(error));
     return -ERROR_IMAGE_PARENT;
 }
 

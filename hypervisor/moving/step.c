@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/moving/step.h"
 
+#include "hypervisor/devices/vm_log.h"
+
 const char *move_step_name(enum move_step step)
 {
     static const char *const names[] = {
 #define STEP(side, name) #name,
-#include "hypervisor/devices/vm_log.h"
 #include "hypervisor/moving/steps.def"
 #undef STEP
     };

@@ -571,7 +571,7 @@ tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 UNIT_TESTS += tests/unit/test_vm_log
 tests/unit/test_vm_log_SOURCES   := tests/unit/hypervisor/test_vm_log.c
 tests/unit/test_vm_log_LIBRARIES := hypervisor base
-tests/unit/test_vm_log_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
+tests/unit/test_vm_log_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_moving
 tests/unit/test_moving_SOURCES   := tests/unit/hypervisor/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_access.c vm/vm_save.c)

@@ -33,6 +33,10 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
         socket = local_socket_connect(path);
     if (socket >= 0)
         return socket;
+    if (socket == -EHOSTUNREACH && geteuid() != 0) { // both its socket and corosync are root's
+        text_add(why, "%s: permission denied: run as root to control the VM", vm->name);
+        return -1;
+    }
     text_add(why, "%s: the VM is running on %s, which %s", vm->name, runner.node,
              socket == -EHOSTUNREACH
                  ? "cannot be reached because corosync is not running on this host"

@@ -11,6 +11,13 @@
 
 #define NOT_RUNNING "cannot read the node list: corosync is not running on this host"
 
+static void explain_unreachable(cs_error_t error, struct text *why)
+{
+    text_add(why, "%s",
+             error == CS_ERR_ACCESS ? "cannot ask corosync: permission denied: run as root"
+                                    : NOT_RUNNING);
+}
+
 // The address of the node's first link.
 static bool get_host(cmap_handle_t cmap, unsigned index, char host[NODE_TEXT_BYTES])
 {
@@ -40,14 +47,15 @@ bool nodes_read(struct nodes *nodes, struct text *why)
 {
     cmap_handle_t cmap;
     *nodes = (struct nodes){.own = NODES_MAX};
-    if (cmap_initialize(&cmap) == CS_OK) {
+    cs_error_t error = cmap_initialize(&cmap);
+    if (error == CS_OK) {
         cmap_get_uint32(cmap, "nodelist.local_node_pos", &nodes->own);
         while (nodes->count < NODES_MAX && get_node(cmap, nodes->count, &nodes->each[nodes->count]))
             nodes->count++;
         cmap_finalize(cmap);
     }
     if (nodes->own >= nodes->count)
-        text_add(why, NOT_RUNNING);
+        explain_unreachable(error, why);
     return nodes->own < nodes->count;
 }
 
@@ -68,8 +76,9 @@ bool nodes_derive_key(uint8_t key[NODES_KEY_BYTES], struct text *why)
     static const uint8_t purpose[] = "lunvm migration 1";
     uint8_t secret[COROSYNC_KEY_BYTES_MAX];
     cmap_handle_t cmap;
-    if (cmap_initialize(&cmap) != CS_OK) {
-        text_add(why, NOT_RUNNING);
+    cs_error_t error = cmap_initialize(&cmap);
+    if (error != CS_OK) {
+        explain_unreachable(error, why);
         return false;
     }
     size_t length = corosync_map_key(cmap, secret, why);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/disk_exports.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <json-c/json.h>
 #include <stdio.h>
@@ -173,8 +174,13 @@ static bool has_daemon(const char *path)
 
 bool disk_exports_can_serve(const char *path, struct text *why)
 {
-    bool can = access(path, W_OK) == 0 && !mount_type_is_foreign(path) && has_daemon(path);
-    if (!can)
+    bool is_writable = access(path, W_OK) == 0;
+    bool is_denied = !is_writable && errno == EACCES;
+    bool is_foreign = mount_type_is_foreign(path);
+    bool can = is_writable && !is_foreign && has_daemon(path);
+    if (is_denied || (!can && is_writable && !is_foreign && geteuid() != 0))
+        text_add(why, "%s: permission denied: run as root", path);
+    else if (!can)
         text_add(why, "%s is not on a lunfs volume that is mounted read-write on this node", path);
     return can;
 }

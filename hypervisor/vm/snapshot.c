@@ -43,10 +43,19 @@ bool snapshot_has(const struct vm *vm, const char *name, const char *file)
     return found >= 0;
 }
 
+static bool is_denied(const struct vm *vm, const char *name)
+{
+    CLEANUP_CLOSE int found = snapshot_open(vm, name, VM_DESCRIPTION, O_PATH);
+    return found == -EACCES;
+}
+
 bool snapshot_find(const struct vm *vm, const char *name, struct text *why)
 {
     bool is_there = snapshot_is_name(name) && snapshot_has(vm, name, VM_DESCRIPTION);
-    if (!is_there)
+    if (!is_there && snapshot_is_name(name) && is_denied(vm, name))
+        text_add(why, "%s: cannot read snapshot %s: permission denied: run as root", vm->name,
+                 name);
+    else if (!is_there)
         text_add(why, "%s has no snapshot %s; `lunvm snapshot list` shows its snapshots", vm->name,
                  name);
     return is_there;

@@ -37,6 +37,26 @@ static bool add_if_machine(struct paths *machines, const char *folder, const cha
     return true;
 }
 
+// True if the caller lacks the permission to see whether this is a VM.
+static bool is_denied(const char *folder, const char *name)
+{
+    TEXT(path, 2 * PATH_MAX);
+    text_add(&path, "%s/%s/" VM_DESCRIPTION, folder, name);
+    return access(path.bytes, F_OK) != 0 && errno == EACCES;
+}
+
+// A private directory in vms/ is listed as a VM that cannot be read. Elsewhere it may be anything,
+// such as lost+found.
+static void add_if_denied(struct paths *machines, const char *folder, const char *name)
+{
+    char real[PATH_MAX];
+    TEXT(path, 2 * PATH_MAX);
+    text_add(&path, "%s/%s", folder, name);
+    if (is_denied(folder, name) && realpath(folder, real) != NULL &&
+        strcmp(strrchr(real, '/'), MACHINES) == 0)
+        paths_add(machines, path.bytes);
+}
+
 static bool find_volumes(struct paths *volumes, struct text *why)
 {
     mount_type_list_volumes(volumes);
@@ -55,8 +75,10 @@ static bool list_folder(const char *folder, struct paths *machines, struct text 
     if (count < 0)
         return fail(why, folder);
     for (int i = 0; i < count; i++) {
-        if (is_whole && entries[i]->d_name[0] != '.')
+        if (is_whole && entries[i]->d_name[0] != '.') {
             is_whole = add_if_machine(machines, folder, entries[i]->d_name, why);
+            add_if_denied(machines, folder, entries[i]->d_name);
+        }
         free(entries[i]);
     }
     free(entries);
@@ -125,6 +147,19 @@ static void find_remains(const struct paths *volumes, const char *name, struct p
     }
 }
 
+static void explain_not_found(const struct paths *volumes, const char *name, struct text *why)
+{
+    for (size_t i = 0; i < volumes->count * FOLDERS; i++) {
+        TEXT(folder, PATH_MAX);
+        text_add(&folder, "%s%s", volumes->each[i / FOLDERS], folders[i % FOLDERS]);
+        if (is_denied(folder.bytes, name)) {
+            text_add(why, "%s/%s: permission denied: run as root", folder.bytes, name);
+            return;
+        }
+    }
+    text_add(why, "%s: no such VM; `lunvm list` shows the VMs", name);
+}
+
 bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX], struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
@@ -148,7 +183,7 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
     if (found.count == 0)
         find_remains(&volumes, name, &found);
     if (found.count == 0)
-        text_add(why, "%s: no such VM; `lunvm list` shows the VMs", name);
+        explain_not_found(&volumes, name, why);
     else if (found.count > 1)
         text_add(why, "%s: the name is ambiguous; give the path, %s or %s", name, found.each[0],
                  found.each[1]);

@@ -87,7 +87,7 @@ static int run_listen(const struct cli_call *call)
 const struct cli_command tool_listen_command = {
     .name = "listen",
     .summary = "Accept incoming live migrations",
-    .notes = "Runs until it is stopped. VMs that have arrived keep running without it.",
+    .notes = "Runs until it is stopped. Migrated VMs keep running without it.",
     .examples = "systemctl enable --now lunvm-listen\n",
     .run = run_listen,
 };

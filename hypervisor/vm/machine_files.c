@@ -280,7 +280,8 @@ bool machine_disk_make(const char *directory, const char *wish, char name[PATH_M
     CLEANUP_CLOSE int file = create_numbered(directory, name);
     if (file >= 0 && ftruncate(file, (off_t)bytes) == 0)
         return true;
-    text_add(why, "%s/%s of %s: %s", directory, name, wish, path_beneath_error_text(-errno));
+    text_add(why, "cannot create the disk %s/%s of size %s: %s", directory, name, wish,
+             path_beneath_error_text(-errno));
     if (file >= 0)
         machine_disk_unmake(directory, name);
     return false;

@@ -127,7 +127,7 @@ static void test_requests_come_in_parts_and_together(void **state)
         hear(client),
         "{\"return\":{\"a\":[1]},\"id\":\"x\"}\r\n"
         "{\"error\":{\"class\":\"CommandNotFound\",\"desc\":\"no such thing\"}}\r\n"
-        "{\"error\":{\"class\":\"GenericError\",\"desc\":\"a request names a command: "
+        "{\"error\":{\"class\":\"GenericError\",\"desc\":\"a request must name a command in "
         "\\\"execute\\\"\"}}\r\n");
     say(*state, client, "{\"execute\": \"echo\", \"argument\": {}}");
     assert_non_null(strstr(hear(client), "only the members"));

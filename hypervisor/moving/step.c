@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/moving/step.h"
 
-#include <stdio.h>
-
-#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/devices/vm_log.h"
 
 const char *move_step_name(enum move_step step)
 {
@@ -17,6 +15,5 @@ const char *move_step_name(enum move_step step)
 
 void move_step_reach(enum move_step step)
 {
-    fprintf(stderr, "lunvm: moving, %.4f: %s\n", (double)host_clock_ns(CLOCK_REALTIME) / 1e9,
-            move_step_name(step));
+    vm_log("migration step: %s", move_step_name(step));
 }

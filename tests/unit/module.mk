@@ -573,6 +573,11 @@ tests/unit/test_vcpu_model_SOURCES   := tests/unit/hypervisor/test_vcpu_model.c
 tests/unit/test_vcpu_model_LIBRARIES := hypervisor base
 tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
+UNIT_TESTS += tests/unit/test_vm_log
+tests/unit/test_vm_log_SOURCES   := tests/unit/hypervisor/test_vm_log.c
+tests/unit/test_vm_log_LIBRARIES := hypervisor base
+tests/unit/test_vm_log_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_moving
 tests/unit/test_moving_SOURCES   := tests/unit/hypervisor/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_access.c vm/vm_save.c)
 tests/unit/test_moving_LIBRARIES := hypervisor base
@@ -580,7 +585,7 @@ tests/unit/test_moving_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_foreign_disk
 tests/unit/test_foreign_disk_SOURCES   := tests/unit/hypervisor/test_foreign_disk.c \
-    $(addprefix hypervisor/,storage/changes.c storage/image_changes.c storage/mirror.c vm/program.c)
+    $(addprefix hypervisor/,devices/vm_log.c storage/changes.c storage/image_changes.c storage/mirror.c vm/program.c)
 tests/unit/test_foreign_disk_LIBRARIES := fs vhd base
 tests/unit/test_foreign_disk_LDLIBS    := -lcmocka
 

@@ -8,14 +8,12 @@
 #include <linux/virtio_ids.h>
 #include <linux/virtio_ring.h>
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/escape.h"
 #include "base/host/local_socket.h"
 #include "base/text.h"
 #include "base/virtio/vhost_user.h"
@@ -24,6 +22,7 @@
 #include "hypervisor/devices/vhost/bounce.h"
 #include "hypervisor/devices/vhost/vhost_user_call.h"
 #include "hypervisor/devices/virtio/vhost_ring.h"
+#include "hypervisor/devices/vm_log.h"
 
 enum {
     QUEUES_WANTED_MAX = 16,
@@ -381,7 +380,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
     if (!is_absent && disk->socket < 0)
         return fail(disk, strerror(errno), why);
     if (!is_absent && !negotiate(disk, &offer))
-        return fail(disk, "this is no disk of vhost-user-blk", why);
+        return fail(disk, "not a vhost-user-blk back end", why);
     if (offer.queue_count > QUEUES_WANTED_MAX)
         offer.queue_count = QUEUES_WANTED_MAX;
     memcpy(&config, offer.config.bytes, CONFIG_BYTES);
@@ -397,7 +396,7 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
     if (virtio_pci_init(&disk->pci, place, &kind, &disk->work))
         return true;
     virtio_pci_deinit(&disk->pci);
-    return fail(disk, "the disk's queues cannot be made", why);
+    return fail(disk, "cannot create the disk's queues", why);
 }
 
 // The guest has been promised features and queues: who offers less is another disk.
@@ -417,11 +416,11 @@ static bool find_again(struct vhost_user_disk *disk)
 void vhost_user_disk_resume(struct vhost_user_disk *disk)
 {
     if (disk->socket >= 0)
-        escape_fprintf(stderr, "lunvm: %s: who serves this disk is gone; the guest waits\n",
-                       disk->path);
+        vm_log("%s: the disk's back end disconnected; guest I/O waits until it returns",
+               disk->path);
     hang_up(disk);
     if (find_again(disk))
-        escape_fprintf(stderr, "lunvm: %s: the disk is back\n", disk->path);
+        vm_log("%s: the disk's back end reconnected", disk->path);
     else
         hang_up(disk);
 }

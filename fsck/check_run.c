@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/plural.h"
 #include "fs/check/passes/passes.h"
 #include "fsck/repair/commit.h"
 #include "fsck/repair/repair.h"
@@ -46,10 +47,10 @@ static bool reaches_outside(const struct check *check)
 static int refuse_outside(struct check *check)
 {
     check->is_beyond_repair = true;
-    return check_fail(check, -ERROR_VOLUME_SHRUNK,
-                      "files refer to blocks outside the volume that was found: the LUN has "
-                      "shrunk, or a further LUN is missing. Nothing was repaired; --shrink gives "
-                      "those blocks up");
+    return check_fail(
+        check, -ERROR_VOLUME_SHRUNK,
+        "files refer to blocks outside the volume that was found: the LUN has shrunk, or an "
+        "additional LUN is missing. Nothing was repaired; --shrink discards those blocks");
 }
 
 static int put_right(struct check *check)
@@ -64,7 +65,7 @@ static int put_right(struct check *check)
         if (result < 0 && error_is_check(result))
             check->is_beyond_repair = true;
         if (result < 0)
-            return check_fail(check, result, "this cannot be put right (%s); nothing was written",
+            return check_fail(check, result, "cannot repair the volume (%s); nothing was written",
                               error_text(result));
         result = run_round(check);
         if (result < 0)
@@ -82,7 +83,7 @@ static int check_volume(struct check *check)
         return result;
     if (check->options->is_preen && !check->options->is_forced &&
         problem_count(&check->problems) == 0) {
-        check_note(check, "left cleanly, not looked at further (-f does)");
+        check_note(check, "unmounted cleanly; check skipped (use -f to force it)");
         return 0;
     }
     result = check_run_passes(check);
@@ -96,9 +97,11 @@ static int check_volume(struct check *check)
 
 static void print_counts(struct check *check)
 {
-    check_note(check, "%llu files, %llu directories, %llu orphans, %llu blocks used",
-               (ull)check->file_count, (ull)check->directory_count, (ull)check->orphan_count,
-               (ull)check->space.used_block_count);
+    check_note(check, "%llu file%s, %llu %s, %llu orphan%s, %llu block%s used",
+               (ull)check->file_count, plural_s(check->file_count), (ull)check->directory_count,
+               plural(check->directory_count, "directory", "directories"), (ull)check->orphan_count,
+               plural_s(check->orphan_count), (ull)check->space.used_block_count,
+               plural_s(check->space.used_block_count));
 }
 
 static const char *why_nothing_was_done(const struct check *check)
@@ -107,7 +110,7 @@ static const char *why_nothing_was_done(const struct check *check)
         return "nothing was written (-n)";
     if (check->options->is_yes)
         return "nothing was repaired";
-    return "nothing was repaired; read fsck.lunfs(8) on -y before you use it";
+    return "nothing was repaired; the repair needs -y and may lose data (see fsck.lunfs(8))";
 }
 
 static int sum_up(struct check *check)
@@ -123,28 +126,29 @@ static int sum_up(struct check *check)
     problem_report_end(&check->found);
     print_counts(check);
     if (errors > 0 && !check->was_changed) {
-        fprintf(check->out, "%s: %llu problems, %s\n", path, (ull)errors,
+        fprintf(check->out, "%s: %llu problem%s, %s\n", path, (ull)errors, plural_s(errors),
                 why_nothing_was_done(check));
         return FSCK_EXIT_UNCORRECTED;
     }
     bool is_dirty = check->problems.counts[PROBLEM_JOURNAL_DIRTY] > 0 || check->orphan_count > 0;
     fprintf(check->out, "%s: clean%s\n", path,
-            check->was_changed ? " now, put right"
-            : is_dirty         ? " but for what the next mount puts right by itself"
+            check->was_changed ? " after repair"
+            : is_dirty         ? ", except for recovery that the next mount performs automatically"
                                : "");
     return check->was_changed ? FSCK_EXIT_CORRECTED : FSCK_EXIT_CLEAN;
 }
 
 static int say_cancelled(struct check *check)
 {
-    check_fail(check, -ECANCELED, "interrupted, not all was looked at");
+    check_fail(check, -ECANCELED, "interrupted; the check is incomplete");
     return FSCK_EXIT_CANCELLED;
 }
 
 static int release_claim(struct check *check, int status)
 {
     if (check->claim_error < 0) {
-        check_fail(check, check->claim_error, "the claim on the volume was lost: %s",
+        check_fail(check, check->claim_error,
+                   "lost exclusive access to the volume (multi-mount protection): %s",
                    error_text(check->claim_error));
         return FSCK_EXIT_OPERATIONAL;
     }
@@ -155,7 +159,7 @@ static int release_claim(struct check *check, int status)
         result = claim_release(&check->claim);
     if (result == 0)
         return status;
-    check_fail(check, result, "the device cannot be written: %s", error_text(result));
+    check_fail(check, result, "cannot write to the device: %s", error_text(result));
     return FSCK_EXIT_OPERATIONAL;
 }
 

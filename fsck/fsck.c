@@ -21,8 +21,8 @@
 static int refuse(const struct fsck_options *options, int error)
 {
     const char *why = error == -EBUSY     ? "the device is in use on this host"
-                      : error == -ENOTBLK ? "neither a block device nor a regular file"
-                      : error == -EINVAL  ? "its sectors are larger than 4096 bytes"
+                      : error == -ENOTBLK ? "not a block device or a regular file"
+                      : error == -EINVAL  ? "the device has sectors larger than 4096 bytes"
                                           : error_text(error);
     escape_fprintf(stderr, "fsck.lunfs: %s: %s\n", options->path, why);
     return FSCK_EXIT_OPERATIONAL;
@@ -42,7 +42,8 @@ static int open_device(const struct fsck_options *options, struct block_device *
     if (options->no_changes || flock(block_device_file_descriptor(*device), LOCK_EX | LOCK_NB) == 0)
         return -1;
     block_device_close(*device);
-    escape_fprintf(stderr, "fsck.lunfs: %s: another program holds a lock on it\n", options->path);
+    escape_fprintf(stderr, "fsck.lunfs: %s: the device is locked by another program\n",
+                   options->path);
     return FSCK_EXIT_OPERATIONAL;
 }
 
@@ -59,7 +60,7 @@ static void warn_of_signature(const struct check *check, const char *advice)
 {
     TEXT(what, 128);
     if (signatures_find(check->options->path, &what) > 0)
-        escape_fprintf(check->out, "warning: %s also holds %s: %s\n", check->options->path,
+        escape_fprintf(check->out, "warning: %s also contains %s: %s\n", check->options->path,
                        what.bytes, advice);
 }
 

@@ -71,8 +71,8 @@ int lun_labels_mend(const struct lun_labels *labels, const struct fsck_options *
         fprintf(out, "%s: LUN_LABEL: the label of LUN %016llx of the volume is damaged: %s\n", path,
                 (ull)label->lun_id,
                 result != 0 ? error_text(result)
-                : may_write ? "written again"
-                            : "left as it is");
+                : may_write ? "rewritten"
+                            : "not repaired");
         if (is_sound)
             status = result != 0 ? FSCK_EXIT_OPERATIONAL
                      : may_write ? FSCK_EXIT_CORRECTED

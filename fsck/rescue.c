@@ -133,8 +133,8 @@ static int search(struct rescue *rescue, struct check *check,
         return refuse_choice(check, found);
     if (misses_luns(chosen) && !check->options->may_shrink)
         return check_fail(check, -ERROR_LUN_MISSING,
-                          "the volume has further LUNs, and no superblock copy is left that gives "
-                          "their order; --shrink recovers what is on the first LUN alone");
+                          "the volume has additional LUNs, and no superblock copy is left that "
+                          "records their order; --shrink recovers only the data on the first LUN");
     return is_chosen_by(finding, chosen) ? 0 : adopt(rescue, check, chosen);
 }
 

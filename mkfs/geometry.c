@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/plural.h"
 
 #define MIB ((uint64_t)1 << 20)
 
@@ -91,7 +92,7 @@ static int check_request(const struct mkfs_request *request, struct text *why)
     uint64_t journal_min = (uint64_t)FORMAT_JOURNAL_BLOCKS_MIN * BLOCK_BYTES;
     uint64_t journal_max = (uint64_t)FORMAT_JOURNAL_BLOCKS_MAX * BLOCK_BYTES;
     if (request->slot_count > FORMAT_SLOT_COUNT_MAX) {
-        text_add(why, "%u node slots are too many: at most %d", request->slot_count,
+        text_add(why, "too many node slots: %u (maximum: %d)", request->slot_count,
                  FORMAT_SLOT_COUNT_MAX);
         return -EINVAL;
     }
@@ -99,13 +100,12 @@ static int check_request(const struct mkfs_request *request, struct text *why)
         (request->journal_bytes < journal_min || request->journal_bytes > journal_max)) {
         text_add(why, "a journal of ");
         text_add_size(why, request->journal_bytes);
-        text_add(why, request->journal_bytes < journal_min
-                          ? " has no room for the largest operations: at least 8 MiB"
-                          : " is too large: at most 4 GiB");
+        text_add(why, request->journal_bytes < journal_min ? " is too small (minimum: 8 MiB)"
+                                                           : " is too large (maximum: 4 GiB)");
         return -EINVAL;
     }
     if (request->device_bytes / BLOCK_BYTES > FORMAT_BLOCK_COUNT_MAX) {
-        text_add(why, "the device is larger than 1 EiB, the largest lunfs volume");
+        text_add(why, "the device is larger than 1 EiB, the maximum size of a lunfs volume");
         return -EINVAL;
     }
     return 0;
@@ -117,9 +117,9 @@ static int refuse_small(const struct geometry *g, uint64_t device_bytes, struct 
     least.block_count = FORMAT_SUPERBLOCK_COPY_BLOCK + 2;
     lay_out(&least, FORMAT_AG_BLOCK_SHIFT_MIN);
     uint64_t groups = (uint64_t)MKFS_GROUPS_MIN << FORMAT_AG_BLOCK_SHIFT_MIN;
-    text_add(why, "the device has ");
+    text_add(why, "the device is too small: it has ");
     text_add_size(why, device_bytes);
-    text_add(why, "; with %u node slots and journals of ", g->slot_count);
+    text_add(why, "; with %u node slot%s and journals of ", g->slot_count, plural_s(g->slot_count));
     text_add_size(why, (uint64_t)g->journal_block_count * BLOCK_BYTES);
     uint64_t needed = (least.ag_base_block + groups + 1) * BLOCK_BYTES;
     text_add(why, " a volume needs at least ");

@@ -9,6 +9,7 @@
 #include "base/block/block_device_file.h"
 #include "base/check.h"
 #include "base/error.h"
+#include "base/plural.h"
 #include "base/runtime/environment.h"
 #include "fs/format/boot_signature.h"
 #include "fs/probe/lun_find.h"
@@ -25,11 +26,12 @@ static const char *open_error_text(int error)
     case -EBUSY:
         return "the device is in use on this host (mounted, or part of another device)";
     case -ENOTBLK:
-        return "neither a block device nor a regular file";
+        return "not a block device or a regular file";
     case -ENOENT:
-        return "there is no such file; 'truncate -s 8G FILE' makes one to try lunfs out";
+        return "no such file or device; to try lunfs on a file, create one with 'truncate -s 8G "
+               "FILE'";
     case -EINVAL:
-        return "its sectors are larger than 4096 bytes";
+        return "the device has sectors larger than 4096 bytes";
     default:
         return error_text(error);
     }
@@ -46,7 +48,7 @@ static int open_one(struct mkfs_lun *lun, unsigned flags, struct text *why)
     }
     if (flock(block_device_file_descriptor(lun->device), LOCK_EX | LOCK_NB) == 0)
         return 0;
-    text_add(why, "another program holds a lock on it");
+    text_add(why, "the device is locked by another program");
     return -EBUSY;
 }
 
@@ -64,12 +66,12 @@ static int join(const struct mkfs_luns *luns, struct mkfs_lun *lun, unsigned fla
                 struct block_device *device, struct text *why)
 {
     if (lun->device->size_bytes < 2 * skip_bytes) {
-        text_add(why, "it is too small: a LUN has 2 MiB at least");
+        text_add(why, "the device is too small (minimum: 2 MiB)");
         return -ENOSPC;
     }
     if (!lun_is_in_reach(luns->luns[0].path, lun->path)) {
-        text_add(why, "no mount would find it: LUNs of one volume are block devices, all of them, "
-                      "or files in one folder");
+        text_add(why, "a mount would not find this LUN: the LUNs of a volume must all be block "
+                      "devices, or all be files in one directory");
         return -EXDEV;
     }
     uint64_t striped =
@@ -80,7 +82,7 @@ static int join(const struct mkfs_luns *luns, struct mkfs_lun *lun, unsigned fla
                                        lun->start_block * BLOCK_BYTES, skip_bytes);
     if (result != 0)
         text_add(why, "%s",
-                 result == -EINVAL ? "its sectors are larger than those of the first LUN"
+                 result == -EINVAL ? "the device has larger sectors than the first LUN"
                                    : open_error_text(result));
     return result;
 }
@@ -94,7 +96,7 @@ static int open_next(struct mkfs_luns *luns, const char *path, unsigned flags,
     *lun = (struct mkfs_lun){.path = path};
     text_add(why, "%s: ", path);
     if (is_named_twice) {
-        text_add(why, "it was named twice");
+        text_add(why, "the device was specified twice");
         return -EINVAL;
     }
     int result = open_one(lun, flags, why);
@@ -133,12 +135,12 @@ static int open_all(struct mkfs_luns *luns, const struct mkfs_options *options,
 
 static int refuse_first(const struct mkfs_luns *luns, const struct geometry *g, struct text *why)
 {
-    text_add(why, "%s: the first LUN has ", luns->luns[0].path);
+    text_add(why, "%s: the first LUN is too small: it has ", luns->luns[0].path);
     text_add_size(why, luns->luns[1].start_block * BLOCK_BYTES);
-    text_add(why, ", and %u node slots and their journals take ", g->slot_count);
+    text_add(why, ", and the metadata for %u node slot%s needs ", g->slot_count,
+             plural_s(g->slot_count));
     text_add_size(why, (g->ag_base_block + FORMAT_AG_BLOCKS_MIN) * BLOCK_BYTES);
-    text_add(why, " there: name a larger one first, or take fewer slots (-N) or smaller journals "
-                  "(-J)");
+    text_add(why, "; specify a larger LUN first, or use fewer slots (-N) or smaller journals (-J)");
     return -ENOSPC;
 }
 
@@ -251,8 +253,8 @@ static int keep_claims(struct mkfs_luns *luns, struct text *why)
         struct mkfs_lun *lun = &luns->luns[i];
         result = lun->occupied.has_claim ? claim_beat(&lun->occupied.claim) : 0;
         if (result != 0)
-            text_add(why, "%s: the lunfs volume on it was taken meanwhile: %s", lun->path,
-                     error_text(result));
+            text_add(why, "%s: lost exclusive access to the lunfs volume on the device: %s",
+                     lun->path, error_text(result));
     }
     return result;
 }

@@ -33,7 +33,7 @@ static int refuse(const struct text *why)
 
 static int fail_writing(const struct mkfs_options *options, const char *what, int error)
 {
-    fprintf(stderr, "mkfs.lunfs: %s: %s: %s; %s no volume now\n", options->paths[0], what,
+    fprintf(stderr, "mkfs.lunfs: %s: %s: %s; %s no usable volume now\n", options->paths[0], what,
             error_text(error), options->path_count > 1 ? "the devices hold" : "the device holds");
     return MKFS_EXIT_FAILED;
 }
@@ -109,11 +109,12 @@ static int read_back(const struct mkfs_options *options, const struct mkfs_layou
     struct format_superblock_finding finding;
     int result = format_superblock_find(layout->device, NULL, &finding);
     if (result < 0)
-        return fail_writing(options, "the new superblock does not read back", result);
+        return fail_writing(options, "cannot read back the new superblock", result);
     for (unsigned i = 0; i < FORMAT_SUPERBLOCK_COUNT; i++) {
         if (finding.places[i].verified != 0 ||
             memcmp(finding.places[i].geometry.format_id, layout->geometry.format_id, 16) != 0)
-            return fail_writing(options, "somebody else has written to it meanwhile", -EBUSY);
+            return fail_writing(
+                options, "another program or host wrote to the device during formatting", -EBUSY);
     }
     return MKFS_EXIT_DONE;
 }
@@ -123,10 +124,10 @@ static int write_volume(const struct mkfs_options *options, struct mkfs_luns *lu
 {
     int result = mkfs_luns_begin(luns, &layout->geometry);
     if (result < 0)
-        return fail_writing(options, "what stood there before cannot be removed", result);
+        return fail_writing(options, "cannot erase the previous contents", result);
     result = mkfs_layout_write(layout);
     if (result < 0)
-        return fail_writing(options, "the volume cannot be written", result);
+        return fail_writing(options, "cannot write the volume", result);
     return read_back(options, layout);
 }
 

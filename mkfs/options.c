@@ -161,9 +161,9 @@ static int take_call(const struct cli_call *call, struct mkfs_options *options)
             return cli_refuse(call, "%s", why.bytes);
     }
     if (options->is_striped && options->path_count == 1)
-        return cli_refuse(call, "--stripe takes two LUNs or more");
+        return cli_refuse(call, "--stripe needs at least two LUNs");
     if (options->path_count > 1 + FORMAT_FURTHER_LUNS_MAX)
-        return cli_refuse(call, "a volume has %d LUNs at most", 1 + FORMAT_FURTHER_LUNS_MAX);
+        return cli_refuse(call, "too many LUNs (maximum: %d)", 1 + FORMAT_FURTHER_LUNS_MAX);
     for (uint32_t i = 0; i < options->path_count; i++)
         options->paths[i] = call->operands[i];
     return CLI_CONTINUE;

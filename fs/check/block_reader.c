@@ -150,7 +150,8 @@ static void report_flipped(struct check *check, uint64_t block)
     if (is_known(&check->flipped, block))
         return;
     remember(&check->flipped, block);
-    problem_report(&check->problems, PROBLEM_FLIPPED_BIT, block, "its checksum says which");
+    problem_report(&check->problems, PROBLEM_FLIPPED_BIT, block,
+                   "the bit was located by the checksum");
 }
 
 // Blocks that do not look like ours at all are not worth the search.

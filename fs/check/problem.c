@@ -68,7 +68,7 @@ void problem_report_end(const struct problems *problems)
         return;
     for (int i = 0; i < PROBLEM_COUNT; i++) {
         if (problems->counts[i] > SHOWN_MAX)
-            fprintf(problems->out, "%s: %llu more (-v shows them)\n", rows[i].name,
+            fprintf(problems->out, "%s: %llu more (use -v to show all)\n", rows[i].name,
                     (unsigned long long)problems->counts[i] - SHOWN_MAX);
     }
 }

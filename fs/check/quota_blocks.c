@@ -68,9 +68,9 @@ static const char *entries_broken(const struct quota_ledger_disk *disk,
         format_quota_entry_decode(disk, i, &entry);
         if (!is_share(entry.block_share) || !is_share(entry.inode_share) ||
             !is_spent(entry.block_spent) || !is_spent(entry.inode_spent))
-            return "an entry counts more than a volume can hold";
+            return "a ledger entry exceeds the maximum size of a volume";
         if (entry.is_used && earlier != NULL && has_owner(earlier, &entry))
-            return "an owner has an entry in both blocks";
+            return "an owner has an entry in both ledger blocks";
     }
     return NULL;
 }

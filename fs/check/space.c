@@ -16,7 +16,7 @@ const char *space_use_name(enum space_use use)
         [SPACE_FREE] = "free",
         [SPACE_HEADER] = "header of group",
         [SPACE_RESERVE] = "reserve of group",
-        [SPACE_FREE_TREE] = "free tree of group",
+        [SPACE_FREE_TREE] = "free space tree of group",
         [SPACE_INODE] = "inode",
         [SPACE_TREE] = "tree of inode",
         [SPACE_DATA] = "data of inode",
@@ -24,7 +24,7 @@ const char *space_use_name(enum space_use use)
         [SPACE_QUOTA_TREE] = "quota bucket of slot",
         [SPACE_SLOT] = "blocks of slot",
         [SPACE_SHARED] = "shared data of inode",
-        [SPACE_ASIDE] = "room of removed LUN",
+        [SPACE_ASIDE] = "space for the data of removed LUN",
     };
     return names[use];
 }

@@ -67,7 +67,7 @@ static bool visit_child(struct tree_walk *walk, const struct place *place)
 {
     struct check *check = walk->check;
     if (!geometry_is_data_range(&check->geometry, place->block, 1)) {
-        damage(walk, place->block, "a tree points outside of the groups");
+        damage(walk, place->block, "a tree pointer is outside the allocation groups");
         return true;
     }
     CLEANUP_FREE struct tree_block_disk *disk = malloc(sizeof(*disk));
@@ -116,9 +116,9 @@ static bool visit(struct tree_walk *walk, const void *area, size_t area_bytes,
     if (format_node_open(&node, area, area_bytes, &reason) < 0)
         damage(walk, place->block, reason);
     else if (!is_root && node.level != place->level)
-        damage(walk, place->block, "a tree node stands at the wrong level");
+        damage(walk, place->block, "a tree node has the wrong level");
     else if (!keys_are_in_range(&node, &place->range))
-        damage(walk, place->block, "a tree node holds keys that belong elsewhere");
+        damage(walk, place->block, "a tree node has keys outside its range");
     else if (!is_root && walk->node != NULL && !walk->node(walk, place->block))
         return false;
     else

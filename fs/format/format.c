@@ -195,7 +195,7 @@ static const char *limits_broken(const struct geometry *g)
     if (g->block_count > FORMAT_BLOCK_COUNT_MAX)
         return "the volume is larger than 1 EiB";
     if (g->block_count <= FORMAT_SUPERBLOCK_COPY_BLOCK + 1)
-        return "the volume ends before its own superblock copy";
+        return "the volume ends before its backup superblock";
     if (g->slot_count == 0 || g->slot_count > FORMAT_SLOT_COUNT_MAX ||
         g->added_slot_count >= g->slot_count || g->added_slot_count > FORMAT_ADDED_SLOTS_MAX)
         return "the number of node slots is out of range";
@@ -207,7 +207,7 @@ static const char *limits_broken(const struct geometry *g)
         return "the size of the allocation groups is out of range";
     if (g->slot_table_block >= g->block_count || g->journal_block >= g->block_count ||
         g->ag_base_block >= g->block_count)
-        return "an area begins behind the end of the volume";
+        return "a metadata area starts beyond the end of the volume";
     if (g->ag_count == 0 || g->ag_count > (g->block_count >> FORMAT_AG_BLOCK_SHIFT_MIN) + 1)
         return "the number of allocation groups is out of range";
     return NULL;
@@ -220,19 +220,19 @@ static const char *areas_broken(const struct geometry *g)
     uint64_t slots_end = geometry_slot_table_end(g);
     uint64_t journals_end = geometry_journals_end(g);
     if (g->ag_map_block_count != geometry_ag_map_block_count(g->ag_count))
-        return "the map of initialised groups has the wrong size";
+        return "the allocation group map has the wrong size";
     if (map_end > FORMAT_SUPERBLOCK_COPY_BLOCK || map_end > g->slot_table_block)
-        return "the map of initialised groups runs into another area";
+        return "the allocation group map overlaps another area";
     if (g->slot_table_block <= FORMAT_SUPERBLOCK_COPY_BLOCK &&
         slots_end > FORMAT_SUPERBLOCK_COPY_BLOCK)
-        return "the slot table covers the superblock copy";
+        return "the slot table overlaps the backup superblock";
     if (slots_end > g->journal_block || g->journal_block <= FORMAT_SUPERBLOCK_COPY_BLOCK)
-        return "the journals begin inside another area";
+        return "the journals start inside another area";
     if (journals_end > g->ag_base_block)
-        return "the journals run into the allocation groups";
+        return "the journals overlap the allocation groups";
     uint64_t last_group = geometry_ag_first_block(g, g->ag_count - 1);
     if (last_group + FORMAT_AG_BLOCKS_MIN > g->block_count - 1)
-        return "the allocation groups run over the end of the volume";
+        return "the allocation groups extend beyond the end of the volume";
     return NULL;
 }
 
@@ -242,12 +242,12 @@ static const char *added_slots_broken(const struct geometry *g)
     for (uint32_t i = 0; i < FORMAT_ADDED_SLOTS_MAX; i++) {
         uint64_t first = g->added_slots[i];
         if (i >= g->added_slot_count && first != 0)
-            return "an added slot that is not there has a place";
+            return "an unused entry for an added slot is not 0";
         if (i < g->added_slot_count && !geometry_is_data_range(g, first, size))
-            return "an added slot stands outside of the allocation groups";
+            return "an added slot is outside the allocation groups";
         for (uint32_t j = 0; j < i && i < g->added_slot_count; j++) {
             if (first < g->added_slots[j] + size && g->added_slots[j] < first + size)
-                return "two added slots stand at one place";
+                return "two added slots overlap";
         }
     }
     return NULL;
@@ -296,22 +296,22 @@ static const char *luns_broken(const struct geometry *g)
         bool is_last = i + 1 == g->further_lun_count;
         if (lun->id == 0 || lun->start_block < least ||
             lun->start_block > g->block_count - (is_last ? 0 : 1))
-            return "a LUN begins where none can";
+            return "a LUN has an invalid start block";
         least = lun->start_block + 1;
     }
     bool has_target = geometry_used_lun_count(g) < g->further_lun_count;
     if (g->moving_lun > geometry_used_lun_count(g) || (g->moving_lun != 0 && !has_target))
-        return "a LUN moves that is none, or has nowhere to go";
+        return "the LUN being removed does not exist or has no destination";
     if ((g->moving_lun != 0 || g->lun_epoch != 0) !=
         ((g->feature_incompat & FEATURE_INCOMPAT_LUN_MOVES) != 0))
-        return "LUNs were exchanged, and no feature says so";
+        return "LUNs were replaced, but the feature flag is not set";
     if (!indirect_luns_are_sound(g))
-        return "a LUN is indirect that cannot be";
+        return "a LUN is wrongly marked as remapped";
     if (!stripes_are_sound(g))
-        return "the stripes do not fit the LUNs";
+        return "the stripe layout does not fit the LUNs";
     for (uint32_t i = 0; i < g->added_slot_count; i++) {
         if (g->added_slots[i] + geometry_added_slot_blocks(g) > geometry_head_blocks(g))
-            return "an added slot stands behind the first LUN";
+            return "an added slot is beyond the end of the first LUN";
     }
     return NULL;
 }
@@ -326,7 +326,7 @@ int geometry_check(const struct geometry *g, const char **reason)
     if (broken == NULL)
         broken = luns_broken(g);
     if (broken == NULL && !geometry_is_data_range(g, g->root_inode, 1))
-        broken = "the root directory stands outside of the allocation groups";
+        broken = "the root directory is outside the allocation groups";
     if (broken == NULL && !is_padded_text(g->label, sizeof(g->label)))
         broken = "the label is not terminated";
     if (broken == NULL && (g->state & ~(uint32_t)SUPERBLOCK_STATES) != 0)

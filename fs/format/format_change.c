@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/plural.h"
 
 // --- label -----------------------------------------------------------------------------------
 
@@ -46,12 +47,12 @@ static bool is_plain_utf8(const char *text)
 int format_label_set(char label[FORMAT_LABEL_BYTES], const char *text, struct text *why)
 {
     if (strlen(text) >= FORMAT_LABEL_BYTES) {
-        text_add(why, "the label has %zu bytes, at most %d fit", strlen(text),
+        text_add(why, "the label is too long: %zu bytes (maximum: %d)", strlen(text),
                  FORMAT_LABEL_BYTES - 1);
         return -EINVAL;
     }
     if (!is_plain_utf8(text)) {
-        text_add(why, "the label is not plain UTF-8");
+        text_add(why, "the label must be valid UTF-8 without control characters");
         return -EINVAL;
     }
     memset(label, 0, FORMAT_LABEL_BYTES);
@@ -99,16 +100,16 @@ int geometry_grow(struct geometry *geometry, uint64_t device_block_count, struct
         block_count = device_block_count;
     if (geometry->further_lun_count > 0 &&
         geometry_lun_is_indirect(geometry, geometry->further_lun_count - 1)) {
-        text_add(why, "a volume grows with its last LUN, and that one was removed: lunfs device "
-                      "add gives it more");
+        text_add(why, "the volume cannot grow because its last LUN was removed; add space with "
+                      "'lunfs device add'");
         return -EALREADY;
     }
     if (block_count <= geometry->block_count) {
-        text_add(why, "there is nothing to gain: the volume has ");
+        text_add(why, "nothing to grow: the volume size is ");
         text_add_size(why, geometry_size_bytes(geometry));
         text_add(why, device_block_count <= geometry->block_count
-                          ? ", and so has the LUN"
-                          : ", the most that its map of groups has room for");
+                          ? ", and the LUN has no additional space"
+                          : ", the maximum for its allocation group map");
         return -EALREADY;
     }
     set_size(&grown, block_count);
@@ -141,7 +142,7 @@ int geometry_shrink(struct geometry *geometry, uint64_t device_block_count, stru
         geometry_check(&cut, &reason);
     }
     if (reason != NULL) {
-        text_add(why, "the volume cannot be cut to the size of its LUN: %s", reason);
+        text_add(why, "cannot shrink the volume to the size of its LUN: %s", reason);
         return -ERROR_VOLUME_SHRUNK;
     }
     *geometry = cut;
@@ -195,8 +196,9 @@ int geometry_name_lun(struct geometry *geometry, uint64_t lun_id, struct text *w
     uint32_t next = named.further_lun_count;
     if (next == FORMAT_FURTHER_LUNS_MAX ||
         named.added_slot_count + 2 * (next + 1) > FORMAT_ADDED_WORDS) {
-        text_add(why, "the volume has %u LUNs and %u added slots: there is no room for one more",
-                 next + 1, named.added_slot_count);
+        text_add(
+            why, "cannot add another LUN: the superblock is full with %u LUN%s and %u added slot%s",
+            next + 1, plural_s(next + 1), named.added_slot_count, plural_s(named.added_slot_count));
         return -ENOSPC;
     }
     named.further_luns[next] = (struct geometry_lun){lun_id, named.block_count};
@@ -227,7 +229,7 @@ int geometry_move_lun(struct geometry *geometry, uint64_t lun_id, struct text *w
     while (i < used && geometry->further_luns[i].id != lun_id)
         i++;
     if (i == used || geometry_lun_is_indirect(geometry, i)) {
-        text_add(why, "the volume has no LUN %016llx behind its first one",
+        text_add(why, "LUN %016llx is not an additional LUN of the volume",
                  (unsigned long long)lun_id);
         return -EINVAL;
     }
@@ -241,7 +243,7 @@ int geometry_make_target_indirect(struct geometry *geometry, struct text *why)
 {
     CHECK(geometry->moving_lun != 0);
     if (geometry->moving_lun < geometry->stripe_lun_count) {
-        text_add(why, "the volume is striped over this LUN: name one that takes its place");
+        text_add(why, "the volume is striped over this LUN; specify a replacement LUN");
         return -EINVAL;
     }
     geometry->indirect_luns |= (uint64_t)1 << (geometry->further_lun_count - 1);

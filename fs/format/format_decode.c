@@ -38,9 +38,9 @@ int format_heartbeat_decode(const struct heartbeat_disk *disk, struct format_hea
                             const char **reason)
 {
     if (le32_get(disk->state) > HEARTBEAT_STOPPED)
-        return fail_content(reason, "the slot's state is unknown");
+        return fail_content(reason, "the slot state is unknown");
     if (!is_terminated(disk->node_name, sizeof(disk->node_name)))
-        return fail_content(reason, "the node's name is not terminated");
+        return fail_content(reason, "the node name is not terminated");
     if (reserved_is_set(disk, BLOCK_TYPE_HEARTBEAT))
         return fail_content(reason, reserved_is_used);
     *heartbeat = (struct format_heartbeat){
@@ -65,7 +65,7 @@ int format_mailbox_decode(const struct mailbox_disk *disk, struct format_mailbox
                           const char **reason)
 {
     if (!is_terminated(disk->reason, sizeof(disk->reason)))
-        return fail_content(reason, "the note's reason is not terminated");
+        return fail_content(reason, "the reason text is not terminated");
     if (reserved_is_set(disk, BLOCK_TYPE_MAILBOX))
         return fail_content(reason, reserved_is_used);
     *mailbox = (struct format_mailbox){
@@ -84,9 +84,9 @@ int format_claim_decode(const struct claim_disk *disk, struct format_claim *clai
                         const char **reason)
 {
     if (le32_get(disk->purpose) > CLAIM_PURPOSE_LAST)
-        return fail_content(reason, "the claim's purpose is unknown");
+        return fail_content(reason, "the holder type is unknown");
     if (!is_terminated(disk->host_name, sizeof(disk->host_name)))
-        return fail_content(reason, "the claim's host name is not terminated");
+        return fail_content(reason, "the host name is not terminated");
     if (reserved_is_set(disk, BLOCK_TYPE_CLAIM))
         return fail_content(reason, reserved_is_used);
     *claim = (struct format_claim){
@@ -107,7 +107,7 @@ int format_ag_map_check(const struct ag_map_disk *disk, const struct geometry *g
     for (uint64_t i = 0; i < AG_MAP_BITS_PER_BLOCK; i++) {
         uint64_t ag = (uint64_t)block_index * AG_MAP_BITS_PER_BLOCK + i;
         if (ag >= g->ag_count && (disk->bits[i / 8] >> (i % 8) & 1))
-            return fail_content(reason, "a group behind the last one counts as initialised");
+            return fail_content(reason, "a group beyond the last one is marked as initialised");
     }
     return 0;
 }
@@ -125,9 +125,9 @@ int format_ag_decode(const struct ag_header_disk *disk, const struct geometry *g
                         header->block_count >= FORMAT_AG_BLOCKS_MIN;
     uint64_t whole = geometry_ag_block_count(g, ag);
     if (header->block_count > whole || (header->block_count < whole && !may_be_short))
-        return fail_content(reason, "the group's size is not what the superblock says");
+        return fail_content(reason, "the group size does not match the superblock");
     if (header->free_block_count >= header->block_count)
-        return fail_content(reason, "more blocks are free than the group has");
+        return fail_content(reason, "the free block count exceeds the group size");
     if (header->reserve_count > AG_RESERVE_MAX)
         return fail_content(reason, "the group's reserve is larger than its table");
     for (uint32_t i = 0; i < AG_RESERVE_MAX; i++) {
@@ -136,7 +136,7 @@ int format_ag_decode(const struct ag_header_disk *disk, const struct geometry *g
         if (i >= header->reserve_count && block != 0)
             return fail_content(reason, "an unused reserve entry is not 0");
         if (i < header->reserve_count && (block <= first || block - first >= header->block_count))
-            return fail_content(reason, "a reserve block lies outside of the group");
+            return fail_content(reason, "a reserve block is outside the group");
     }
     if (reserved_is_set(disk, BLOCK_TYPE_AG_HEADER))
         return fail_content(reason, reserved_is_used);
@@ -203,18 +203,18 @@ static const char *inode_broken(const struct format_inode *inode, const struct g
     if (S_ISLNK(inode->mode) && (inode->size == 0 || inode->size > FORMAT_SYMLINK_BYTES_MAX))
         return "the symbolic link's length is out of range";
     if (!times_are_sound(inode))
-        return "a time stamp has more than 999,999,999 nanoseconds";
+        return "a timestamp has more than 999,999,999 nanoseconds";
     if ((inode->flags & ~flags_known(g)) != 0)
         return "the inode has unknown flags";
     if ((inode->flags & INODE_FLAGS_PROTECTING) != 0 && !S_ISREG(inode->mode) &&
         !S_ISDIR(inode->mode))
-        return "the inode has flags that only files and directories have";
+        return "the inode has flags that are valid only for files and directories";
     if ((inode->flags & INODE_FLAG_PROJECT_DOWN) != 0 && !S_ISDIR(inode->mode))
-        return "the inode has a flag that only directories have";
+        return "the inode has a flag that is valid only for directories";
     if (inode->link_count == 0 && !is_orphan)
-        return "the inode has no link and stands on no orphan list";
+        return "the inode has no links and is not on an orphan list";
     if (is_orphan && inode->orphan_slot >= g->slot_count)
-        return "the inode names an orphan list that does not exist";
+        return "the inode refers to an orphan list that does not exist";
     if (S_ISDIR(inode->mode) ? !geometry_is_data_range(g, inode->parent, 1) : inode->parent != 0)
         return "the inode's parent is out of range";
     return NULL;
@@ -282,7 +282,7 @@ int format_extent_decode(const struct format_item *item, const struct geometry *
 {
     struct extent_disk disk;
     if (item->length != sizeof(disk) || item->key.minor != 0)
-        return fail_tree(reason, "an extent's item has the wrong shape");
+        return fail_tree(reason, "malformed extent item");
     memcpy(&disk, item->value, sizeof(disk));
     *extent = (struct format_extent){
         .file_block = item->key.major,
@@ -293,11 +293,11 @@ int format_extent_decode(const struct format_item *item, const struct geometry *
     if ((extent->flags & ~(uint32_t)(EXTENT_UNWRITTEN | EXTENT_SHARED)) != 0)
         return fail_tree(reason, "an extent has unknown flags");
     if (extent->flags == (EXTENT_UNWRITTEN | EXTENT_SHARED))
-        return fail_tree(reason, "an extent is shared and was never written");
+        return fail_tree(reason, "an extent is both shared and unwritten");
     if (!geometry_is_data_range(g, extent->start_block, extent->block_count))
-        return fail_tree(reason, "an extent lies outside of the allocation groups");
+        return fail_tree(reason, "an extent is outside the allocation groups");
     if (!is_extent_in_place(extent->file_block, extent->block_count))
-        return fail_tree(reason, "an extent lies behind the largest file size");
+        return fail_tree(reason, "an extent is beyond the maximum file size");
     return 0;
 }
 
@@ -326,7 +326,7 @@ int format_dirent_decode(const struct format_item *item, struct format_dirent *d
     if (item->length != sizeof(disk) + disk.name_length)
         return fail(ERROR_CORRUPT_DIRECTORY, reason, "a directory entry's length is wrong");
     if (!name_is_sound(dirent->name, dirent->name_length))
-        return fail(ERROR_CORRUPT_DIRECTORY, reason, "a directory entry's name is not allowed");
+        return fail(ERROR_CORRUPT_DIRECTORY, reason, "a directory entry has an invalid name");
     return 0;
 }
 
@@ -363,7 +363,7 @@ int format_free_decode(const struct format_item *item, uint64_t *block_count, co
 {
     struct free_disk disk;
     if (item->length != sizeof(disk) || item->key.minor != 0)
-        return fail_tree(reason, "a free extent's item has the wrong shape");
+        return fail_tree(reason, "malformed free extent item");
     memcpy(&disk, item->value, sizeof(disk));
     *block_count = le64_get(disk.block_count);
     return *block_count > 0 ? 0 : fail_tree(reason, "a free extent is empty");
@@ -373,7 +373,7 @@ int format_orphan_decode(const struct format_item *item, uint64_t *generation, c
 {
     struct orphan_disk disk;
     if (item->length != sizeof(disk) || item->key.minor != 0)
-        return fail_tree(reason, "an orphan's item has the wrong shape");
+        return fail_tree(reason, "malformed orphan item");
     memcpy(&disk, item->value, sizeof(disk));
     *generation = le64_get(disk.generation);
     return 0;
@@ -384,11 +384,11 @@ int format_reference_decode(const struct format_item *item, uint64_t *block_coun
 {
     struct reference_disk disk;
     if (item->length != sizeof(disk) || item->key.minor != 0)
-        return fail_tree(reason, "a shared extent's item has the wrong shape");
+        return fail_tree(reason, "malformed reference count item");
     memcpy(&disk, item->value, sizeof(disk));
     *block_count = le64_get(disk.block_count);
     *count = le64_get(disk.count);
     if (*block_count == 0 || *count < 2)
-        return fail_tree(reason, "a shared extent is empty or has one owner");
+        return fail_tree(reason, "a shared extent is empty or has a reference count below 2");
     return 0;
 }

@@ -65,7 +65,7 @@ static const char *head_broken(const struct tree_node_disk *head, size_t area_by
     if (slots_end > area_bytes || heap_start < slots_end || heap_start > area_bytes)
         return "a tree node's slots and values overlap";
     if (head->level > 0 && le16_get(head->item_count) == 0)
-        return "an inner tree node is empty";
+        return "an internal tree node is empty";
     return NULL;
 }
 
@@ -78,11 +78,11 @@ static const char *slot_broken(const struct tree_slot_disk *slot, const struct f
     if (reserved[0] != 0 || reserved[1] != 0 || reserved[2] != 0 || le32_get(slot->reserved) != 0)
         return "reserved bytes of a tree item are not 0";
     if (slot->key.kind < ITEM_INLINE || slot->key.kind > ITEM_KIND_LAST)
-        return "a tree item is of unknown kind";
+        return "a tree item has an unknown type";
     if (length > TREE_VALUE_BYTES_MAX || (node->level > 0 && length != sizeof(le64_t)))
         return "a tree item's value has the wrong length";
     if (offset < heap_start || offset > node->area_bytes || length > node->area_bytes - offset)
-        return "a tree item's value lies outside of its node";
+        return "a tree item's value is outside its node";
     return NULL;
 }
 
@@ -117,12 +117,12 @@ static const char *items_broken(const struct format_node *node, const struct tre
         if (i > 0 && format_key_compare(&before, &key) >= 0)
             return "a tree node's keys are out of order";
         if (!coverage_add(&coverage, le16_get(slot.offset), le16_get(slot.length)))
-            return "two tree items share bytes";
+            return "two tree items overlap";
         used += le16_get(slot.length);
         before = key;
     }
     if (used + le16_get(head->heap_free) != node->area_bytes - heap_start)
-        return "a tree node's count of free bytes is wrong";
+        return "a tree node's free byte count is wrong";
     return NULL;
 }
 

@@ -59,14 +59,14 @@ static const char *quota_broken(const struct format_quota *quota, uint32_t slot_
 {
     if (!is_count(quota->block_hard) || !is_count(quota->block_soft) ||
         !is_count(quota->inode_hard) || !is_count(quota->inode_soft))
-        return "a quota's limit is out of range";
+        return "a quota limit is out of range";
     if (!is_sum(quota->block_used) || !is_sum(quota->inode_used) || !is_count(quota->block_lent) ||
         !is_count(quota->inode_lent))
-        return "what a quota counts is out of range";
+        return "a quota usage counter is out of range";
     if (!is_count(quota->block_since_s) || !is_count(quota->inode_since_s))
-        return "a quota's time is out of range";
+        return "a quota timestamp is out of range";
     if (slot_count < 64 && quota->holders >> slot_count != 0)
-        return "a quota names a slot that does not exist";
+        return "a quota record refers to a slot that does not exist";
     return NULL;
 }
 
@@ -75,9 +75,9 @@ int format_quota_decode(const struct format_item *item, const struct geometry *g
 {
     struct quota_disk disk;
     if (item->key.kind != ITEM_QUOTA || item->length != sizeof(disk) || item->key.minor != 0)
-        return fail(ERROR_CORRUPT_TREE, reason, "a quota's item has the wrong shape");
+        return fail(ERROR_CORRUPT_TREE, reason, "malformed quota item");
     if (item->key.major >> 32 >= QUOTA_KIND_COUNT)
-        return fail(ERROR_CORRUPT_TREE, reason, "a quota is of unknown kind");
+        return fail(ERROR_CORRUPT_TREE, reason, "a quota record has an unknown type");
     memcpy(&disk, item->value, sizeof(disk));
     quota->kind = (enum quota_kind)(item->key.major >> 32);
     quota->id = (uint32_t)item->key.major;
@@ -160,10 +160,10 @@ static const char *entry_broken(const struct quota_ledger_disk *disk, unsigned i
     if (disk->entries[index].is_used > 1 || (!entry.is_used && !is_all_zero(&disk->entries[index])))
         return "an unused entry is not 0";
     if (entry.kind >= QUOTA_KIND_COUNT)
-        return "an entry is of unknown kind";
+        return "a ledger entry has an unknown type";
     if (!is_share(entry.block_share) || !is_share(entry.inode_share) ||
         !is_sum(entry.block_spent) || !is_sum(entry.inode_spent))
-        return "what an entry counts is out of range";
+        return "a ledger counter is out of range";
     for (unsigned i = 0; entry.is_used && i < index; i++) {
         format_quota_entry_decode(disk, i, &before);
         if (before.is_used && before.kind == entry.kind && before.id == entry.id)

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/plural.h"
 #include "fs/format/format_fields.h"
 
 typedef unsigned long long ull;
@@ -207,7 +208,7 @@ static void add_value(struct text *text, const struct format_item *item)
 {
     const struct format_structure *structure = structure_of_item(item->key.kind);
     if (structure == NULL || item->length < structure->bytes) {
-        text_add(text, " %u bytes", item->length);
+        text_add(text, " %u byte%s", item->length, plural_s(item->length));
         return;
     }
     for (size_t i = 0; i < structure->field_count; i++) {
@@ -227,10 +228,10 @@ static void add_node(struct text *text, const uint8_t *area, size_t area_bytes)
     struct format_node node;
     const char *reason;
     if (format_node_open(&node, area, area_bytes, &reason) < 0) {
-        text_add(text, "bad node: %s", reason);
+        text_add(text, "invalid node: %s", reason);
         return;
     }
-    text_add(text, "level %u, %u items", node.level, node.item_count);
+    text_add(text, "level %u, %u item%s", node.level, node.item_count, plural_s(node.item_count));
     for (unsigned i = 0; i < node.item_count; i++) {
         struct format_item item = format_node_item(&node, i);
         text_add(text, "\n  ");
@@ -248,7 +249,7 @@ void format_block_header_to_text(const void *block, struct text *text)
 {
     const struct block_header_disk *header = block;
     if (le32_get(header->magic) != BLOCK_MAGIC) {
-        text_add(text, "no lunfs block");
+        text_add(text, "not a lunfs metadata block");
         return;
     }
     text_add(text, "%s %llu at %llu v%llu", format_block_type_name(le16_get(header->type)),
@@ -279,7 +280,7 @@ void geometry_to_text(const struct geometry *g, struct text *text)
     text_add(text, "node slots: %u, at block %llu\n", g->slot_count, (ull)g->slot_table_block);
     text_add(text, "journals: ");
     text_add_size(text, (uint64_t)g->journal_block_count * BLOCK_BYTES);
-    text_add(text, " a slot, at block %llu\n", (ull)g->journal_block);
+    text_add(text, " per slot, at block %llu\n", (ull)g->journal_block);
     text_add(text, "allocation groups: %u of ", g->ag_count);
     text_add_size(text, (uint64_t)BLOCK_BYTES << g->ag_block_shift);
     text_add(text, ", at block %llu\n", (ull)g->ag_base_block);
@@ -288,7 +289,7 @@ void geometry_to_text(const struct geometry *g, struct text *text)
 
 void format_heartbeat_to_text(const struct format_heartbeat *heartbeat, struct text *text)
 {
-    text_add(text, "slot %u %s incarnation %llu beat %llu", heartbeat->slot,
+    text_add(text, "slot %u %s incarnation %llu heartbeat %llu", heartbeat->slot,
              format_heartbeat_state_name(heartbeat->state), (ull)heartbeat->incarnation,
              (ull)heartbeat->beat);
     if (heartbeat->node_name[0] != '\0') {
@@ -304,5 +305,5 @@ void format_claim_to_text(const struct format_claim *claim, struct text *text)
         return;
     text_add(text, " on ");
     add_quoted(text, (const uint8_t *)claim->host_name, sizeof(claim->host_name));
-    text_add(text, " beat %llu", (ull)claim->beat);
+    text_add(text, " heartbeat %llu", (ull)claim->beat);
 }

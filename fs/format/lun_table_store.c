@@ -147,9 +147,7 @@ int lun_table_read(const struct lun_table_store *store, uint32_t number, struct 
         return 0;
     }
     free(read);
-    text_add(why,
-             "the table at block %llu, which says where the data of a removed LUN stands, cannot "
-             "be read: %s",
+    text_add(why, "cannot read the mapping table of a removed LUN at block %llu: %s",
              (unsigned long long)(id & FORMAT_LUN_TABLE_MASK), error_text(result));
     return result;
 }

@@ -115,11 +115,13 @@ static int result_of(const struct label_search *search, char path[PATH_MAX], str
     unsigned long long id = search->label->lun_id;
     const struct lun_search *found = &search->search;
     if (found->count == 0)
-        text_add(why, "no device here is LUN %016llx of the volume", id);
+        text_add(why, "LUN %016llx of the volume was not found on this host", id);
     if (found->count == 0 && found->error != 0)
-        text_add(why, "; %s cannot be read: %s", found->unreadable, error_text(found->error));
+        text_add(why, "; cannot read %s: %s", found->unreadable, error_text(found->error));
     if (found->count > 1)
-        text_add(why, "%s and %s both are LUN %016llx of the volume: hide one of them",
+        text_add(why,
+                 "both %s and %s are LUN %016llx of the volume; set up multipath if they are paths "
+                 "to one LUN, or detach the copy",
                  found->found, found->other, id);
     memcpy(path, found->found, PATH_MAX);
     return found->count == 0 ? -ENODEV : found->count == 1 ? 0 : -ENOTUNIQ;

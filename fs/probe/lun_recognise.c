@@ -115,12 +115,14 @@ int lun_recognise(struct block_device *volume, const struct geometry *geometry, 
     if (search.start_block < search.end_block)
         lun_search(&search.search, volume->name);
     if (search.search.count == 0)
-        text_add(why,
-                 "no device here is LUN %016llx of the volume, neither by its label nor by what "
-                 "stands on it",
-                 id);
+        text_add(
+            why,
+            "LUN %016llx of the volume was not found on this host, by its label or by its contents",
+            id);
     else if (search.search.count > 1)
-        text_add(why, "%s and %s both hold what LUN %016llx of the volume had: hide one of them",
+        text_add(why,
+                 "both %s and %s have the contents of LUN %016llx of the volume; set up multipath "
+                 "if they are paths to one LUN, or detach the copy",
                  search.search.found, search.search.other, id);
     memcpy(path, search.search.found, PATH_MAX);
     return search.search.count == 0 ? -ENODEV : search.search.count == 1 ? 0 : -ENOTUNIQ;

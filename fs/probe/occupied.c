@@ -23,10 +23,10 @@ static int check_signatures(const char *path, bool is_forced, struct text *why)
     TEXT(what, 128);
     int found = signatures_find(path, &what);
     if (found < 0)
-        text_add(why, "libblkid cannot look for other file systems on it");
+        text_add(why, "cannot check the device for other file systems: libblkid failed");
     if (found <= 0 || is_forced)
         return found < 0 ? found : 0;
-    text_add(why, "it holds %s; if nobody needs that any more, use -f", what.bytes);
+    text_add(why, "the device contains %s; use --force to overwrite it", what.bytes);
     return -EEXIST;
 }
 
@@ -88,9 +88,9 @@ static void make_claim_config(const struct occupied_question *question,
 
 static int refuse_users(const struct claim_users *users, struct text *why)
 {
-    text_add(why, "the lunfs volume on it is in use by ");
+    text_add(why, "the lunfs volume on the device is in use by ");
     claim_users_to_text(users, why);
-    text_add(why, "; unmount it there first (-f does not help)");
+    text_add(why, "; unmount it there first (--force does not override this)");
     return -EBUSY;
 }
 
@@ -110,7 +110,7 @@ static int take_volume(const struct occupied_question *question, struct occupied
     if (result == -ERROR_CLAIM_HELD)
         return refuse_users(&users, why);
     if (result < 0 && result != -ECANCELED) {
-        text_add(why, "whether the lunfs volume on it is in use cannot be told: %s",
+        text_add(why, "cannot determine whether the lunfs volume on the device is in use: %s",
                  error_text(result));
         return result;
     }
@@ -137,7 +137,9 @@ static int check_further_lun(const struct occupied_question *question, struct te
     int result = lun_label_read(question->device, NULL, &label);
     bool is_here = result == 0 && lun_find_volume(question->path, &label, first) == 0;
     if (is_here && !is_overwritten_too(question, first)) {
-        text_add(why, "it is a LUN of the lunfs volume that begins on %s (-f does not help)",
+        text_add(why,
+                 "the device belongs to the lunfs volume whose first LUN is %s (--force does not "
+                 "override this)",
                  first);
         return -EBUSY;
     }
@@ -145,13 +147,13 @@ static int check_further_lun(const struct occupied_question *question, struct te
         return result;
     if (is_here) {
         text_add(why,
-                 "it is a LUN of the lunfs volume that begins on %s; if nobody needs that any "
-                 "more, use -f",
+                 "the device belongs to the lunfs volume whose first LUN is %s; use --force to "
+                 "overwrite it",
                  first);
         return -EEXIST;
     }
-    text_add(why, "it is a LUN of a lunfs volume that begins on a device which is not here; if "
-                  "nobody needs that any more, use -f");
+    text_add(why, "the device belongs to a lunfs volume whose first LUN is not visible on this "
+                  "host; use --force to overwrite it");
     return -EEXIST;
 }
 
@@ -165,23 +167,24 @@ static int check_volume(const struct occupied_question *question, struct occupie
     if (finding.chosen < 0) {
         if (result == -ERROR_SUPERBLOCK_NONE)
             return 0;
-        text_add(why, "it cannot be read: %s", error_text(result));
+        text_add(why, "cannot read the device: %s", error_text(result));
         return result;
     }
     if (result == -ERROR_SUPERBLOCK_IN_PROGRESS) // nobody can have mounted it
         return 0;
     occupied->geometry = finding.places[finding.chosen].geometry;
     if (result < 0 && result != -ERROR_VOLUME_SHRUNK) {
-        text_add(why,
-                 "it holds a lunfs volume that this program cannot judge (%s); if it is not in "
-                 "use, wipe blocks 16 and 272 (of 4096 bytes) and the last one, and try again",
-                 error_text(result));
+        text_add(
+            why,
+            "the device contains a lunfs volume that this program cannot check (%s); if it is not "
+            "in use, zero the 4096-byte blocks 16 and 272 and the last block, and try again",
+            error_text(result));
         return result;
     }
     if (!question->is_forced) {
-        text_add(why, "it holds ");
+        text_add(why, "the device contains ");
         describe_volume(&occupied->geometry, why);
-        text_add(why, "; if nobody needs that any more, use -f");
+        text_add(why, "; use --force to overwrite it");
         return -EEXIST;
     }
     return take_volume(question, occupied, why);
@@ -197,7 +200,7 @@ int occupied_check(const struct occupied_question *question, struct occupied *oc
     if (result == 0 && stop_request_has_come(question->stop))
         result = -ECANCELED;
     if (result == -ECANCELED)
-        text_add(why, "interrupted, nothing was written");
+        text_add(why, "interrupted; nothing was written");
     if (result < 0 && occupied->has_claim) {
         claim_release(&occupied->claim);
         occupied->has_claim = false;

@@ -42,7 +42,7 @@ static void describe(blkid_probe probe, struct text *what)
     else if (blkid_probe_lookup_value(probe, "PTTYPE", &type, NULL) == 0)
         text_add(what, "a partition table (%s)", type);
     else
-        text_add(what, "something that libblkid knows");
+        text_add(what, "a signature that libblkid recognises");
 }
 
 static bool is_ours(blkid_probe probe)

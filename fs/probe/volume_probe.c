@@ -25,8 +25,8 @@ int volume_probe(const char *path, struct geometry *geometry)
 const char *volume_probe_error_text(int error)
 {
     if (error == -EINVAL)
-        return "its sectors are larger than 4096 bytes, or it does not support direct I/O";
+        return "the device has sectors larger than 4096 bytes or does not support direct I/O";
     if (error == -ETIMEDOUT)
-        return "it does not answer";
+        return "the device does not respond";
     return error_text(error);
 }

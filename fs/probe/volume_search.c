@@ -161,14 +161,14 @@ static void explain_two(const struct search *search, const struct candidate *one
     char first[PATH_MAX], second[PATH_MAX];
     lun_stack_path(search->directory, one->name, first);
     lun_stack_path(search->directory, two->name, second);
-    text_add(why, "several devices have %s: %s and %s ", search->what, first, second);
+    text_add(why, "several devices match %s: %s and %s ", search->what, first, second);
     if (memcmp(one->finding.uuid, two->finding.uuid, sizeof(one->finding.uuid)) != 0)
         text_add(why, "are different volumes. Mount by UUID= or by device");
     else if (lun_stack_is_same_lun(one->name, two->name))
         text_add(why, "are paths to one LUN. Set up multipath, or mount by device");
     else
-        text_add(why, "are a volume and its snapshot or copy. Mount by device, or give the copy an "
-                      "identity of its own with lunfs uuid --new and lunfs label");
+        text_add(why, "are a volume and its snapshot or copy. Mount by device, or change the copy "
+                      "with 'lunfs uuid --new' and 'lunfs label'");
 }
 
 // Nothing is wrong with a device that is absent, empty, or holds something else.
@@ -187,7 +187,7 @@ static void explain_none(const struct search *search, struct text *why)
 {
     unsigned named = 0;
     char path[PATH_MAX];
-    text_add(why, "no device holds a lunfs volume with %s", search->what);
+    text_add(why, "no lunfs volume with %s was found", search->what);
     for (uint32_t i = 0; i < search->count; i++) {
         const struct candidate *candidate = &search->candidates[i];
         if (!is_worth_naming(&candidate->finding) || named++ >= NAMED_MAX)
@@ -195,7 +195,7 @@ static void explain_none(const struct search *search, struct text *why)
         lun_stack_path(search->directory, candidate->name, path);
         text_add(why, "; %s ", path);
         if (candidate->finding.is_wanted) {
-            text_add(why, "has it, but ");
+            text_add(why, "matches, but ");
             lun_stack_is_covered(candidate->name, why);
         } else {
             text_add(why, "cannot be used: %s", volume_probe_error_text(candidate->finding.result));
@@ -214,7 +214,7 @@ static int choose(struct search *search, bool waits_for_udev, char path[PATH_MAX
         if (!candidate->finding.is_wanted)
             continue;
         if (waits_for_udev && lun_stack_is_unsettled(candidate->name)) {
-            text_add(why, "udev has not finished with %s, which has %s", candidate->name,
+            text_add(why, "udev is still processing %s, which matches %s", candidate->name,
                      search->what);
             return -ENODEV;
         }

@@ -83,7 +83,8 @@ static const struct cli_program program = {
             .notes = "MOUNT is a mount point on this node, or a file beneath it. DEVICE is a block "
                      "device, an image file, UUID=UUID or LABEL=LABEL.\n"
                      "Exit status: 0 success, 1 failure, 2 usage error, 3 no lunfs volume (probe) "
-                     "or the offer is gone (export create), 4 damage was found (scrub).",
+                     "or the offered disk is no longer available (export create), 4 damage was "
+                     "found (scrub).",
             .subcommands = subcommands,
         },
     .usage_exit_code = TOOL_EXIT_USAGE,

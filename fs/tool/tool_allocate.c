@@ -19,8 +19,8 @@ static int give_up(const struct tool_file *file, bool is_new, int error)
     if (is_new)
         path_named_unlink(file->name);
     return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", file->name,
-                     error == ENOSPC   ? "the volume has less free space than that"
-                     : error == EDQUOT ? "a quota allows less than that"
+                     error == ENOSPC   ? "not enough free space on the volume"
+                     : error == EDQUOT ? "the size exceeds a quota (see 'lunfs quota report')"
                                        : strerror(error));
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/cli/json.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/client/tool_file_job.h"
@@ -21,7 +22,7 @@ static bool look(const struct tool_file *file, struct text *text, struct json_ob
     unsigned long long count = tool_number(answer, "extent_count");
     unsigned long long mean_bytes = tool_number(answer, "mean_extent_bytes");
     json_object_put(answer);
-    text_add(text, "%llu extents of ", count);
+    text_add(text, "%llu extent%s of ", count, plural_s(count));
     text_add_size(text, mean_bytes);
     text_add(text, " on average");
     struct json_object *figures = tool_result_number("extent_count", count);

@@ -20,7 +20,7 @@
 #include "fs/tool/client/tool_lun.h"
 
 enum { LOOK_EVERY_MS = 200 };
-#define MUST_GROW "the volume does not have all of its last LUN: lunfs grow first"
+#define MUST_GROW "the volume does not fill its last LUN; run 'lunfs grow' first"
 
 // --- list ------------------------------------------------------------------------------------
 
@@ -46,9 +46,9 @@ static void add_device(struct cli_table *table, struct json_object *device)
     const char *path = tool_text(device, "device"), *id = tool_text(device, "id");
     cli_table_add_size(table, tool_number(device, "size_bytes"));
     cli_table_add(table, "%s", id[0] != '\0' ? id : "first");
-    cli_table_add(table, "%s%s", path[0] != '\0' ? path : "not here",
-                  tool_flag(device, "joins")    ? "  (is being added)"
-                  : tool_flag(device, "leaves") ? "  (is being removed)"
+    cli_table_add(table, "%s%s", path[0] != '\0' ? path : "not found",
+                  tool_flag(device, "joins")    ? "  (being added)"
+                  : tool_flag(device, "leaves") ? "  (being removed)"
                                                 : "");
 }
 
@@ -128,7 +128,8 @@ bool tool_device_format_id(const struct tool_target *target, uint8_t format_id[1
     for (unsigned byte; got < 16 && sscanf(text + 2 * (size_t)got, "%2x", &byte) == 1; got++)
         format_id[got] = (uint8_t)byte;
     json_object_put(info);
-    return got == 16 || tool_fail(0, "%s: the daemon does not tell its format_id", target->name);
+    return got == 16 ||
+           tool_fail(0, "%s: the daemon did not report the volume's format_id", target->name);
 }
 
 struct json_object *tool_device_begin(const struct tool_target *target, const struct tool_lun *lun,
@@ -171,12 +172,11 @@ static int blame(const struct tool_target *target, const struct tool_lun *lun,
 {
     const char *node = tool_text(state, "waits_for");
     if (node[0] != '\0')
-        return tool_fail(
-            TOOL_EXIT_FAILURE,
-            "%s: not added: node %s does not have %s, or cannot use it: let it look for "
-            "new LUNs, see its log, then repeat this",
-            target->name, node, lun->path);
-    return tool_fail(TOOL_EXIT_FAILURE, "%s: not added: %s", target->name,
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: LUN not added: node %s cannot find or use %s; rescan for new LUNs on "
+                         "that node, check its log, and try again",
+                         target->name, node, lun->path);
+    return tool_fail(TOOL_EXIT_FAILURE, "%s: LUN not added: %s", target->name,
                      tool_text(state, "ended_by"));
 }
 
@@ -222,7 +222,7 @@ static int add_to_mount(const struct cli_call *call, const struct tool_target *t
 static int cancel(const struct tool_target *target)
 {
     if (!target->is_mounted)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: name a mount of the volume", target->name);
+        return tool_fail(TOOL_EXIT_FAILURE, "%s is not mounted on this node", target->name);
     struct json_object *answer = tool_target_ask(target, "device-cancel", NULL);
     if (answer == NULL)
         return TOOL_EXIT_FAILURE;
@@ -254,7 +254,7 @@ static int run_device(const struct cli_call *call)
 static const struct cli_option force_options[] = {
     {.name = "force",
      .help = "Overwrite a new LUN that holds other data",
-     .details = "A LUN of a lunfs volume that this node can see is refused even so."},
+     .details = "A LUN of a lunfs volume that this node can see is always refused."},
     {0},
 };
 

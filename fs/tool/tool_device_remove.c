@@ -53,8 +53,8 @@ static struct json_object *find_lun(struct json_object *state, const char *path,
 static int refuse(const struct tool_target *target, const char *path)
 {
     return tool_fail(TOOL_EXIT_FAILURE,
-                     "%s: %s is no LUN of the volume that can leave; the first one, with the "
-                     "superblock and the nodes' journals, stays",
+                     "%s: cannot remove %s: it is not part of the volume, or it is the first LUN, "
+                     "which holds the superblock and the journals (see 'lunfs device list')",
                      target->name, path);
 }
 
@@ -93,10 +93,10 @@ static int blame(const struct tool_target *target, const char *path, const char 
     const char *node = tool_text(state, "waits_for");
     if (node[0] != '\0')
         return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s: %s stays: node %s does not have %s, or cannot write to it: see its "
-                         "log, then repeat this",
+                         "%s: %s was not removed: node %s cannot find or write to %s; check its "
+                         "log and try again",
                          target->name, path, node, onto);
-    return tool_fail(TOOL_EXIT_FAILURE, "%s: %s stays: %s", target->name, path,
+    return tool_fail(TOOL_EXIT_FAILURE, "%s: %s was not removed: %s", target->name, path,
                      tool_text(state, "ended_by"));
 }
 
@@ -115,8 +115,9 @@ static bool is_forgotten(const struct tool_target *target, struct tool_lun *lun)
         is_named = find_lun(state, lun->path, &lun->label) != NULL;
         json_object_put(state);
     }
-    return !is_named || tool_fail(0, "%s: %s has joined the volume just now: repeat this",
-                                  target->name, lun->path);
+    return !is_named ||
+           tool_fail(0, "%s: %s has just been added to the volume; run the command again",
+                     target->name, lun->path);
 }
 
 // One that was to take a LUN's place, or had just left its own, when the node that saw to it died.
@@ -150,7 +151,7 @@ static int report_removed(const struct cli_call *call, const struct tool_target 
 {
     struct json_object *result = tool_result_text("removed", path);
     cli_json_add_text(result, "replaced_by", onto);
-    return tool_report(call, result, "%s holds nothing of %s any more: its data is on %s", path,
+    return tool_report(call, result, "%s was removed from %s; its data is now on %s", path,
                        target->name, onto != NULL ? onto : "the other LUNs");
 }
 
@@ -158,7 +159,7 @@ static int report_removed(const struct cli_call *call, const struct tool_target 
 static int remove_found(const struct cli_call *call, const struct tool_target *target,
                         struct tool_lun *old, struct tool_lun *new, const char *id)
 {
-    const char *onto = new->path != NULL ? new->path : "the room on the other LUNs";
+    const char *onto = new->path != NULL ? new->path : "the other LUNs";
     struct stop_request stop;
     if (new->path != NULL && !prepare(target, new, cli_has(call, "force")))
         return TOOL_EXIT_FAILURE;
@@ -186,10 +187,10 @@ int tool_device_remove(const struct cli_call *call, const struct tool_target *ta
 {
     struct tool_lun old = {.path = path}, new = {.path = onto};
     if (!target->is_mounted)
-        return tool_fail(
-            TOOL_EXIT_FAILURE,
-            "%s: a LUN leaves a volume that is mounted: mount it, on one node at least",
-            target->name);
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: a LUN can be removed only while the volume is mounted; mount it on "
+                         "this node first",
+                         target->name);
     struct json_object *state = tool_target_ask(target, "device-list", NULL);
     if (state == NULL)
         return TOOL_EXIT_FAILURE;

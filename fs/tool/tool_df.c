@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_decode.h"
@@ -107,8 +108,9 @@ static void print_df(const struct tool_target *target, struct json_object *resul
     cli_table_add(&table, "%llu%%", size > 0 ? (size - available) * 100 / size : 0);
     cli_table_finish(&table, stdout);
     if (tool_number(result, "bad_groups") > 0)
-        printf("%llu groups could not be read: run fsck.lunfs\n",
-               tool_number(result, "bad_groups"));
+        printf("cannot read %llu allocation group%s; unmount the volume on all nodes and run "
+               "fsck.lunfs\n",
+               tool_number(result, "bad_groups"), plural_s(tool_number(result, "bad_groups")));
     tool_print_freeze(result);
     tool_print_needs_fsck(result);
 }
@@ -119,15 +121,16 @@ static void print_promised(const struct tool_target *target, struct json_object 
     TEXT(taken, 32);
     text_add_size(&promised, tool_number(result, "promised_bytes"));
     text_add_size(&taken, tool_number(result, "file_bytes"));
-    printf("%llu files of %s are promised %s and take %s%s\n", tool_number(result, "file_count"),
-           target->name, promised.bytes, taken.bytes,
+    printf("%s: provisioned %s (promised to %llu file%s), allocated %s%s\n", target->name,
+           promised.bytes, tool_number(result, "file_count"),
+           plural_s(tool_number(result, "file_count")), taken.bytes,
            tool_number(result, "promised_bytes") > tool_number(result, "size_bytes")
-               ? ": more than there is"
+               ? "; the volume is overcommitted"
                : "");
     TEXT(of_vms, 32);
     text_add_size(&of_vms, tool_number(result, "vm_promised_bytes"));
     if (tool_number(result, "vm_promised_bytes") > 0)
-        printf("of these, the files in VM directories are promised %s\n", of_vms.bytes);
+        printf("provisioned in VM directories: %s\n", of_vms.bytes);
 }
 
 static int run_df(const struct cli_call *call)
@@ -142,7 +145,7 @@ static int run_df(const struct cli_call *call)
     bool walks = cli_has(call, "all") && target.is_mounted;
     int error = walks ? tool_promised_add(result, target.name) : 0;
     if (error != 0)
-        tool_fail(0, "%s: not all files were seen: %s", target.name, error_text(error));
+        tool_fail(0, "%s: some files could not be examined: %s", target.name, error_text(error));
     if (cli_has(call, "json"))
         return tool_print_json(result);
     print_df(&target, result);

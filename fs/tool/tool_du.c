@@ -86,7 +86,7 @@ static int run_du(const struct cli_call *call)
     if (cli_has(call, "json"))
         tool_print_json(rows);
     else
-        show("in all", &total, NULL);
+        show("total", &total, NULL);
     return failed == 0 ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 

@@ -173,7 +173,8 @@ static int dump_block(struct dump *dump, const char *path, const struct cli_call
     if (exit_code >= 0)
         return exit_code;
     if (!find_block(&dump->geometry, call->operands[1], &dump->block))
-        return tool_fail(TOOL_EXIT_USAGE, "there is no block '%s' on this volume",
+        return tool_fail(TOOL_EXIT_USAGE,
+                         "invalid block '%s' for this volume (see 'lunfs dump --help')",
                          call->operands[1]);
     dump->bytes = block_buffer_new(BLOCK_BYTES);
     int result =

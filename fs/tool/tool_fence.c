@@ -17,17 +17,18 @@ static void warn(bool is_confirm, const char *node)
     if (is_confirm)
         fprintf(
             stderr,
-            "You are about to vouch that node %s is down and can write no more.\n"
-            "If it still runs, or its storage path comes back, it WILL DESTROY DATA: its files\n"
-            "are given to other nodes at once. Make sure first that its power is off or its\n"
-            "access to the LUN is cut.\n",
+            "You are about to confirm that node %s is down and can no longer write.\n"
+            "If it is still running, or its storage path comes back, it WILL DESTROY DATA: other\n"
+            "nodes take over its files immediately. First make sure that it is powered off or\n"
+            "disconnected from the LUN.\n",
             node);
     else
         fprintf(stderr,
-                "Node %s will be put out of the cluster, and its I/O stops. It rejoins by itself "
-                "unless\n"
-                "it was mounted with norejoin; files that others have locked meanwhile return EIO "
-                "there.\n",
+                "Node %s will be expelled from the cluster, and its I/O will stop. It rejoins "
+                "automatically\n"
+                "unless it was mounted with norejoin. Its open files return EIO if another node "
+                "locks them\n"
+                "before it has rejoined.\n",
                 node);
 }
 
@@ -37,10 +38,10 @@ static bool is_sure(bool is_confirm, const char *node)
     char line[256];
     warn(is_confirm, node);
     if (!isatty(STDIN_FILENO)) {
-        fputs("Not on a terminal: use --yes if you are sure.\n", stderr);
+        fputs("Standard input is not a terminal; use --yes to confirm.\n", stderr);
         return false;
     }
-    fputs("Type the node's name to go on: ", stderr);
+    fputs("Type the node's name to continue: ", stderr);
     if (fgets(line, sizeof(line), stdin) == NULL)
         return false;
     line[strcspn(line, "\n")] = '\0';
@@ -55,7 +56,8 @@ static bool find_target(const struct cli_call *call, int mount_index, struct too
     if (!tool_target_find(call->operands[mount_index], target, why))
         return false;
     if (!target->is_mounted)
-        text_add(why, "%s is not mounted on this node: fence from one that has it mounted",
+        text_add(why,
+                 "%s is not mounted on this node; run the command on a node that has it mounted",
                  target->name);
     return target->is_mounted;
 }
@@ -86,7 +88,7 @@ static bool is_known(const struct tool_target *target, const char *node)
     char name[NAME_BYTES];
     int found = find_node(target, node, name);
     if (found == 0)
-        tool_fail(0, "%s: there is no node %s (lunfs nodes shows them)", target->name, node);
+        tool_fail(0, "%s: unknown node %s (see 'lunfs nodes')", target->name, node);
     return found == 1;
 }
 
@@ -96,7 +98,7 @@ static int fence(const struct cli_call *call, const struct tool_target *target, 
     if (!is_known(target, node))
         return TOOL_EXIT_FAILURE;
     if (!cli_has(call, "yes") && !is_sure(is_confirm, node))
-        return tool_fail(TOOL_EXIT_FAILURE, "not done");
+        return tool_fail(TOOL_EXIT_FAILURE, "not confirmed; nothing was changed");
     struct json_object *arguments = tool_result_text("node", node);
     struct json_object *answer =
         tool_target_ask(target, is_confirm ? "fence-confirm" : "fence", arguments);
@@ -107,7 +109,8 @@ static int fence(const struct cli_call *call, const struct tool_target *target, 
     struct json_object *result = tool_result_text("node", node);
     status_add_text(result, "state", is_confirm ? "fenced" : "fencing");
     return tool_report(call, result,
-                       is_confirm ? "%s counts as fenced" : "%s is being fenced: see lunfs nodes",
+                       is_confirm ? "%s is now treated as fenced"
+                                  : "%s is being fenced (see 'lunfs nodes')",
                        node);
 }
 
@@ -133,7 +136,7 @@ static int run_test(const struct cli_call *call)
     if (!cli_has(call, "yes")) {
         fputs("This test really fences a node. A fence command may power it off.\n", stderr);
         if (!is_sure(false, node))
-            return tool_fail(TOOL_EXIT_FAILURE, "not done");
+            return tool_fail(TOOL_EXIT_FAILURE, "not confirmed; nothing was changed");
     }
     return tool_fence_test(call, &target, node);
 }
@@ -181,8 +184,8 @@ const struct cli_command tool_fence_command = {
     .name = "fence",
     .operands = "NODE [MOUNT]",
     .summary = "Expel a node and stop its I/O",
-    .notes = "The node rejoins by itself unless it was mounted with norejoin. MOUNT is needed only "
-             "if this node has several lunfs mounts.",
+    .notes = "The node rejoins automatically unless it was mounted with norejoin. MOUNT is needed "
+             "only if this node has several lunfs mounts.",
     .examples = "lunfs fence n2\n",
     .options = {yes_options, cli_json_options},
     .subcommands = CLI_COMMANDS(&confirm_command, &test_command),

@@ -61,7 +61,7 @@ static const char *read_nodes(struct test *test, struct json_object *answer, con
         struct json_object *row = tool_element(answer, "nodes", i);
         uint32_t node_id = (uint32_t)tool_number(row, "node_id");
         if (strcmp(tool_text(row, "state"), "running") != 0)
-            return "the cluster is not idle: not all nodes are running (see lunfs nodes)";
+            return "the cluster is not idle: not all nodes are running (see 'lunfs nodes')";
         if (tool_flag(row, "self")) {
             test->own_key = reservation_key(node_id, tool_number(row, "incarnation"));
         } else if (is_named(row, node)) {
@@ -131,7 +131,7 @@ static int wait_until_fenced(const struct test *test)
         result = may_still_write(test);
     }
     if (result == 1)
-        tool_fail(0, "the cluster has not fenced %s within %d s (see lunfs nodes)",
+        tool_fail(0, "the cluster has not fenced %s within %d s (see 'lunfs nodes')",
                   test->victim.name, PATIENCE_MS / 1000);
     return result == 0 ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
@@ -219,7 +219,8 @@ static int run_command(const struct test *test)
 static int expire_lease(const struct test *test)
 {
     if (!cli_has(test->call, "json"))
-        puts("note: a lease depends on the node itself, so this shows nothing about a frozen host");
+        puts("note: lease fencing relies on the node stopping itself, so this test does not cover "
+             "a hung host");
     return expel(test) == TOOL_EXIT_OK ? wait_until_fenced(test) : TOOL_EXIT_FAILURE;
 }
 
@@ -228,11 +229,10 @@ static int report_success(const struct test *test, const char *method)
     struct json_object *result = tool_result_text("node", test->victim.name);
     status_add_text(result, "method", method);
     status_add_number(result, "watched_ms", test->watch_ms);
-    return tool_report(
-        test->call, result,
-        "fence test passed: no write of %s's heartbeat reached the LUN in the %u ms after "
-        "the fence, and the cluster has fenced the node",
-        test->victim.name, test->watch_ms);
+    return tool_report(test->call, result,
+                       "fence test passed: no heartbeat of %s reached the LUN in the %u ms after "
+                       "the fence, and the cluster has fenced the node",
+                       test->victim.name, test->watch_ms);
 }
 
 static int run(struct test *test, const char *method, int (*fence)(const struct test *test))
@@ -243,7 +243,7 @@ static int run(struct test *test, const char *method, int (*fence)(const struct 
         return tool_fail(TOOL_EXIT_FAILURE, "cannot see the heartbeat of %s on %s: %s", name,
                          test->lun.name, result < 0 ? error_text(result) : "it does not change");
     if (!cli_has(test->call, "json"))
-        printf("%s writes to the LUN; fencing it by %s\n", name, method);
+        printf("%s is writing to the LUN; fencing it by %s\n", name, method);
     fflush(stdout);
     if (fence(test) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
@@ -255,7 +255,7 @@ static int run(struct test *test, const char *method, int (*fence)(const struct 
             expel(test);
         return tool_fail(TOOL_EXIT_FAILURE,
                          "fence test failed: a write of %s reached the LUN after the fence by %s. "
-                         "Do not run VMs on this volume until that is repaired",
+                         "Do not run VMs on this volume until fencing works",
                          name, method);
     }
     if (wait_until_fenced(test) != TOOL_EXIT_OK)
@@ -275,7 +275,7 @@ static int run_strongest(struct test *test)
             return run(test, methods[i].name, methods[i].fence);
     }
     return tool_fail(TOOL_EXIT_FAILURE,
-                     "fence test failed: no safe fence is configured (see lunfs nodes)");
+                     "fence test failed: no safe fencing method is configured (see 'lunfs nodes')");
 }
 
 int tool_fence_test(const struct cli_call *call, const struct tool_target *mount, const char *node)

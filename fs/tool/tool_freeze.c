@@ -82,9 +82,10 @@ static int run_freeze(const struct cli_call *call)
     if (!wait_out(&target, "begins", "begins", &state, &ended))
         return TOOL_EXIT_FAILURE;
     if (strcmp(state.bytes, "holds") != 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: not frozen: %s", target.name, ended.bytes);
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: cannot freeze the volume: %s", target.name,
+                         ended.bytes);
     return tool_report(call, tool_result_number("timeout_ms", timeout_ms),
-                       "%s is frozen for at most %u s: copy the LUN now, then lunfs thaw %s",
+                       "%s is frozen for at most %u s; copy the LUN now, then run 'lunfs thaw %s'",
                        target.name, (unsigned)(timeout_ms / 1000), target.name);
 }
 
@@ -94,7 +95,7 @@ static int report_held(const struct cli_call *call, const struct tool_target *ta
     struct json_object *result = tool_result_flag("held", true);
     status_add_number(result, "for_ms", for_ms);
     return tool_report(call, result,
-                       "%s was frozen for %llu.%llu s: what was copied meanwhile is whole",
+                       "%s was frozen for %llu.%llu s; a copy made in that time is consistent",
                        target->name, for_ms / 1000, for_ms % 1000 / 100);
 }
 
@@ -116,17 +117,17 @@ static int run_thaw(const struct cli_call *call)
     if (is_own && !wait_out(&target, "ends", "ends", &state, &ended))
         return TOOL_EXIT_FAILURE;
     if (is_own && ended.length > 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: the freeze may not have held: %s", target.name,
-                         ended.bytes);
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: the freeze may have ended early, so a copy may be inconsistent: %s",
+                         target.name, ended.bytes);
     if (is_own)
         return report_held(call, &target, for_ms);
     if (!wait_out(&target, "other", "other", &state, &ended))
         return TOOL_EXIT_FAILURE;
-    return tool_report(
-        call, tool_result_flag("held", false),
-        "%s is thawed. It was another node that had frozen it: a copy is whole only if\n"
-        "lunfs thaw there said so",
-        target.name);
+    return tool_report(call, tool_result_flag("held", false),
+                       "%s is thawed. Another node froze it: a copy is consistent only if\n"
+                       "'lunfs thaw' on that node reported so",
+                       target.name);
 }
 
 static const struct cli_option freeze_options[] = {
@@ -151,8 +152,7 @@ const struct cli_command tool_thaw_command = {
     .name = "thaw",
     .operands = "MOUNT",
     .summary = "End a freeze",
-    .notes =
-        "Fails if the freeze had ended earlier; a copy made meanwhile may then be inconsistent.",
+    .notes = "Fails if the freeze ended early; a copy of the LUN may then be inconsistent.",
     .examples = "lunfs thaw /vm\n",
     .options = {cli_json_options},
     .run = run_thaw,

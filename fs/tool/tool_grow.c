@@ -43,8 +43,8 @@ static int blame(const struct tool_target *target, struct json_object *result)
     const char *node = tool_text(result, "waits_for");
     text_add_size(&seen, tool_number(result, "sees_bytes"));
     return tool_fail(TOOL_EXIT_FAILURE,
-                     "%s: not grown: node %s sees only %s of the LUN: let it look again (rescan "
-                     "the SCSI device there, resize its multipath map), then repeat this",
+                     "%s: cannot grow the volume: node %s sees only %s of the LUN; rescan the SCSI "
+                     "device and resize its multipath map on that node, then try again",
                      target->name, node, seen.bytes);
 }
 

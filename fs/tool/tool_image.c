@@ -9,6 +9,7 @@
 #include "base/cli/json.h"
 #include "base/error.h"
 #include "base/host/path_beneath.h"
+#include "base/plural.h"
 #include "fs/check/dump/image.h"
 #include "fs/format/format_find.h"
 #include "fs/tool/client/tool.h"
@@ -35,11 +36,12 @@ static int save_to(const struct cli_call *call, struct image_request *request, c
     }
     if (cli_has(call, "json"))
         return print_json(&report);
-    printf("%llu blocks saved, %llu could not be\n", (unsigned long long)report.saved_count,
-           (unsigned long long)report.skipped_count);
+    printf("%llu block%s saved, %llu unreadable\n", (unsigned long long)report.saved_count,
+           plural_s(report.saved_count), (unsigned long long)report.skipped_count);
     if (report.misplaced_count > 0)
-        printf("%llu names could not be given one of the right place: fsck.lunfs will say so\n",
-               (unsigned long long)report.misplaced_count);
+        printf("%llu name%s could not be scrambled to a matching hash; fsck.lunfs will report this "
+               "on the image\n",
+               (unsigned long long)report.misplaced_count, plural_s(report.misplaced_count));
     return TOOL_EXIT_OK;
 }
 
@@ -63,11 +65,11 @@ static int run_image(const struct cli_call *call)
 static const struct cli_option image_options[] = {
     {.name = "scramble",
      .help = "Replace all names with others of the same length",
-     .details = "This covers the names of files, attributes, nodes and hosts, the label, the "
-                "targets of symbolic links and the values of attributes. The image is then that of "
-                "the volume after its journals were replayed. A check finds the same on it, and it "
-                "can be mounted. The structure, sizes, times, modes, owner IDs, access control "
-                "lists and the volume's UUID are kept."},
+     .details =
+         "This covers the names of files, attributes, nodes and hosts, the label, the targets of "
+         "symbolic links and the values of attributes. The image shows the volume after journal "
+         "replay. fsck.lunfs finds the same problems in it, and it can be mounted. The structure, "
+         "sizes, times, modes, owner IDs, access control lists and the volume's UUID are kept."},
     {0},
 };
 

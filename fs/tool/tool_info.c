@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/escape.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/client/tool.h"
@@ -28,7 +29,7 @@ static void print_volume(struct json_object *info)
     print_size("size", tool_number(info, "size_bytes"));
     printf("%-14s %llu, journals of %llu MiB\n", "node slots", tool_number(info, "slot_count"),
            tool_number(info, "journal_bytes") >> 20);
-    printf("%-14s %llu of %llu MiB\n", "groups", tool_number(info, "group_count"),
+    printf("%-14s %llu of %llu MiB\n", "alloc groups", tool_number(info, "group_count"),
            tool_number(info, "group_bytes") >> 20);
 }
 
@@ -39,18 +40,25 @@ static void print_mount(struct json_object *info)
     print_line("options", tool_text(info, "options"));
     print_line("state", tool_text(info, "state"));
     print_line("failure", tool_text(info, "failure"));
-    printf("%-14s %llu, incarnation %llu, lease for %llu ms\n", "slot", tool_number(info, "slot"),
-           tool_number(info, "incarnation"), tool_number(info, "lease_left_ms"));
+    printf("%-14s %llu, incarnation %llu, lease expires in %llu ms\n", "slot",
+           tool_number(info, "slot"), tool_number(info, "incarnation"),
+           tool_number(info, "lease_left_ms"));
     print_line("LUN cache", tool_flag(info, "has_volatile_cache") ? "volatile" : "none or durable");
     if (!json_object_object_get_ex(info, "counters", &counters))
         return;
-    printf("%-14s %llu reads, %llu writes without the core; %llu and %llu through it\n", "I/O",
-           tool_number(counters, "lane_reads"), tool_number(counters, "lane_writes"),
-           tool_number(counters, "core_reads"), tool_number(counters, "core_writes"));
-    printf("%-14s %llu served, %llu under way, %llu open files, longest slice %llu us (CPU: %llu "
-           "us)\n",
-           "core", tool_number(counters, "core_requests"), tool_number(counters, "requests_alive"),
-           tool_number(counters, "handles"), tool_number(counters, "core_slice_us_max"),
+    printf("%-14s I/O threads: %llu read%s, %llu write%s; metadata thread: %llu read%s, %llu "
+           "write%s\n",
+           "I/O", tool_number(counters, "lane_reads"),
+           plural_s(tool_number(counters, "lane_reads")), tool_number(counters, "lane_writes"),
+           plural_s(tool_number(counters, "lane_writes")), tool_number(counters, "core_reads"),
+           plural_s(tool_number(counters, "core_reads")), tool_number(counters, "core_writes"),
+           plural_s(tool_number(counters, "core_writes")));
+    printf("%-14s %llu request%s served, %llu in progress, %llu open file%s, longest busy period "
+           "%llu us (CPU: %llu us)\n",
+           "metadata", tool_number(counters, "core_requests"),
+           plural_s(tool_number(counters, "core_requests")),
+           tool_number(counters, "requests_alive"), tool_number(counters, "handles"),
+           plural_s(tool_number(counters, "handles")), tool_number(counters, "core_slice_us_max"),
            tool_number(counters, "core_slice_cpu_us_max"));
 }
 

@@ -48,7 +48,7 @@ static void print_locks(struct json_object *result)
 static void print_waiters(struct json_object *result)
 {
     if (tool_count(result, "waiters") == 0)
-        puts("nothing waits on this node");
+        puts("nothing is waiting on this node");
     for (unsigned i = 0; i < tool_count(result, "waiters"); i++) {
         struct json_object *wait = tool_element(result, "waiters", i);
         escape_printf("%7.1f s  %s waits for %s\n", (double)tool_number(wait, "waited_ms") / 1000,
@@ -63,7 +63,8 @@ static int run_locks(const struct cli_call *call)
         return TOOL_EXIT_FAILURE;
     if (!target.is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s is not mounted on this node: locks live in the daemons", target.name);
+                         "%s is not mounted on this node; locks exist only on a mounted volume",
+                         target.name);
     struct json_object *arguments = json_object_new_object();
     status_add_flag(arguments, "all", cli_has(call, "all"));
     status_add_flag(arguments, "waiters", cli_has(call, "waiters"));
@@ -78,7 +79,7 @@ static int run_locks(const struct cli_call *call)
     else
         print_locks(result);
     if (tool_flag(result, "truncated"))
-        printf("... %llu in all\n", tool_number(result, "count"));
+        printf("... %llu in total\n", tool_number(result, "count"));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }

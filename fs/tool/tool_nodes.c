@@ -162,13 +162,23 @@ static struct json_object *nodes_of_mount(const struct tool_target *target)
 
 // --- printing --------------------------------------------------------------------------------
 
+// For a slot that was read from the device, the JSON value ends in "beating" or "silent".
+static void add_state(struct cli_table *table, const char *state)
+{
+    const char *end = strrchr(state, ' ');
+    if (end != NULL && strcmp(end + 1, "beating") == 0)
+        cli_table_add(table, "%.*s heartbeat active", (int)(end - state), state);
+    else
+        cli_table_add(table, "%s", state);
+}
+
 static void add_node(struct cli_table *table, struct json_object *node)
 {
     unsigned long long age = tool_number(node, "heartbeat_age_ms");
     cli_table_add(table, "%llu", tool_number(node, "slot"));
     cli_table_add(table, "%s", tool_text(node, "name"));
     cli_table_add(table, "%llu", tool_number(node, "node_id"));
-    cli_table_add(table, "%s", tool_text(node, "state"));
+    add_state(table, tool_text(node, "state"));
     cli_table_add(table, "%llu.%llu s ago%s", age / 1000, age % 1000 / 100,
                   tool_flag(node, "self") ? "  (this node)" : "");
 }
@@ -182,10 +192,10 @@ static void print_nodes(struct json_object *result, bool is_mounted)
         add_node(&table, tool_element(result, "nodes", i));
     cli_table_finish(&table, stdout);
     if (count == 0)
-        puts(is_mounted ? "this node is joining the volume and knows no members yet"
+        puts(is_mounted ? "this node is joining the cluster and does not know any members yet"
                         : "no slot is in use");
     if (tool_text(result, "fenced_by")[0] != '\0')
-        escape_printf("a node that fails is fenced by: %s\n", tool_text(result, "fenced_by"));
+        escape_printf("failed nodes are fenced by: %s\n", tool_text(result, "fenced_by"));
     for (unsigned i = 0; i < tool_count(result, "warnings"); i++)
         escape_printf("warning: %s\n", json_object_get_string(tool_element(result, "warnings", i)));
     tool_print_needs_fsck(result);

@@ -68,7 +68,7 @@ static int report_lun(const struct cli_call *call, const char *device)
     }
     struct json_object *result = tool_result_text("device", device);
     cli_json_add_text(result, "type", "lunfs_member");
-    return tool_report(call, result, "%s: a further LUN of a lunfs volume", device);
+    return tool_report(call, result, "%s: an additional LUN of a lunfs volume", device);
 }
 
 static int run_probe(const struct cli_call *call)

@@ -23,7 +23,7 @@ static int protect(struct block_device *device, const char *path)
     result = signatures_find(path, &what);
     if (result > 0)
         return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s also holds %s: nothing was written. If that is no longer needed, "
+                         "%s also contains %s; nothing was written. If that is no longer needed, "
                          "remove it with wipefs first",
                          path, what.bytes);
     if (result == 0)

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/control_client.h"
@@ -93,7 +94,7 @@ static bool id_of(enum quota_kind kind, const char *owner, uint32_t *id)
     bool is_number = owner[0] >= '0' && owner[0] <= '9' && *end == '\0';
     if (is_number ? number < UINT32_MAX : look_up(kind, owner, id))
         return true;
-    tool_fail(0, "there is no %s %s", tool_quota_kind_word(kind), owner);
+    tool_fail(0, "unknown %s %s", tool_quota_kind_word(kind), owner);
     return false;
 }
 
@@ -271,10 +272,10 @@ static int show_state(const struct asking *asking)
         return tool_print_json(answer);
     const char *phase = tool_text(answer, "phase");
     if (strncmp(phase, "turns", 5) == 0)
-        printf("quotas of %s are being turned %s: %llu files counted\n", asking->target.name,
-               phase + 6, tool_number(answer, "counted"));
+        printf("quotas on %s are being turned %s: %llu file%s counted\n", asking->target.name,
+               phase + 6, tool_number(answer, "counted"), plural_s(tool_number(answer, "counted")));
     else
-        printf("quotas of %s are %s\n", asking->target.name, phase);
+        printf("quotas on %s are %s\n", asking->target.name, phase);
     json_object_put(answer);
     return TOOL_EXIT_OK;
 }
@@ -351,21 +352,22 @@ static int turn(const struct asking *asking, bool on)
     json_object_put(answer);
     if (error == -EALREADY)
         return tool_report(asking->call, switch_result(wanted, false, 0),
-                           "quotas of %s are %s already", asking->target.name, wanted);
+                           "quotas on %s are already %s", asking->target.name, wanted);
     answer = error == 0 ? wait_for_end(asking) : NULL;
     if (answer == NULL)
         return TOOL_EXIT_FAILURE;
     unsigned long long counted = tool_number(answer, "counted");
     bool is_done = strcmp(tool_text(answer, "phase"), wanted) == 0;
     if (!is_done)
-        tool_fail(0, "quotas of %s could not be turned %s: %s", asking->target.name, wanted,
+        tool_fail(0, "quotas on %s could not be turned %s: %s", asking->target.name, wanted,
                   tool_text(answer, "ended"));
     else if (on)
         tool_report(asking->call, switch_result(wanted, true, counted),
-                    "quotas of %s are on: %llu files counted", asking->target.name, counted);
+                    "quotas on %s are on: %llu file%s counted", asking->target.name, counted,
+                    plural_s(counted));
     else
         tool_report(asking->call, switch_result(wanted, true, 0),
-                    "quotas of %s are off; limits are kept", asking->target.name);
+                    "quotas on %s are off; limits are kept", asking->target.name);
     json_object_put(answer);
     return is_done ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }

@@ -121,10 +121,11 @@ static const char *misfit(const struct tool_quota_request *request)
     if (request->action == TOOL_QUOTA_SET && request->owner == NULL)
         return "set needs --user, --group or --project";
     if (request->action == TOOL_QUOTA_SET && !has_limits)
-        return "set needs a limit: --hard, --soft, --inodes-hard, --inodes-soft or a grace";
+        return "set needs a limit: --hard, --soft, --grace, --inodes-hard, --inodes-soft or "
+               "--inodes-grace";
     if (!pair_fits(request, TOOL_QUOTA_HARD, TOOL_QUOTA_SOFT) ||
         !pair_fits(request, TOOL_QUOTA_INODES_HARD, TOOL_QUOTA_INODES_SOFT))
-        return "a soft limit lies above its hard limit";
+        return "a soft limit cannot exceed its hard limit";
     return NULL;
 }
 
@@ -196,7 +197,7 @@ static const struct cli_command on_command = {
     .name = "on",
     .operands = "MOUNT",
     .summary = "Turn quotas on",
-    .notes = "All files are counted once; changes wait meanwhile.",
+    .notes = "Changes to the volume are blocked while all files are counted.",
     .examples = "lunfs quota on /vm\n",
     .options = {cli_json_options},
     .run = run_quota,
@@ -217,7 +218,7 @@ static const struct cli_command set_command = {
     .name = "set",
     .operands = "MOUNT",
     .summary = "Set the limits of a user, group or project",
-    .notes = "Name one owner and at least one limit. Other limits stay as they are.",
+    .notes = "Specify one owner and at least one limit. Other limits are not changed.",
     .examples = "lunfs quota set /vm --project 7 --hard 500G --soft 450G --grace 3d\n"
                 "lunfs quota set /vm --group kvm --inodes-hard 10000 --inodes-soft none\n",
     .options = {owner_options, limit_options},

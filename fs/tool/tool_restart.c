@@ -39,7 +39,7 @@ static int ask(const struct cli_call *call, const struct tool_target *target)
                 "continues if you interrupt this command\n",
                 target->name);
     if (recv(socket, answer, sizeof(answer) - 1, MSG_WAITALL) <= 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: the daemon ended without an answer (see the log)",
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: the daemon exited without a reply (see the log)",
                          target->name);
     answer[strcspn(answer, "\n")] = '\0';
     if (strcmp(answer, SUPERVISOR_RESTARTED) != 0)

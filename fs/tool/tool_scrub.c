@@ -11,6 +11,7 @@
 #include "base/escape.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
@@ -104,14 +105,16 @@ static void print_left_out(struct json_object *answer)
     unsigned long long in_use = tool_number(answer, "groups_in_use");
     unsigned long long changed = in_use - tool_number(answer, "groups_compared");
     if (!tool_flag(answer, "links_compared")) {
-        puts("names changed meanwhile: links, space and quotas are left to the next scrub");
+        puts("directories changed during the scrub: link counts, space and quotas were not "
+             "cross-checked");
         return;
     }
     if (changed > 0)
-        printf("%llu of %llu groups changed meanwhile: their space is left to the next scrub\n",
-               changed, in_use);
+        printf("%llu of %llu allocation group%s changed during the scrub: space was not "
+               "cross-checked there\n",
+               changed, in_use, plural_s(in_use));
     if (!tool_flag(answer, "quotas_compared"))
-        puts("quotas changed meanwhile: their sums are left to the next scrub");
+        puts("quotas changed during the scrub: quota usage was not cross-checked");
 }
 
 static void print_end(const struct scrubbing *scrubbing, struct json_object *answer)
@@ -120,12 +123,14 @@ static void print_end(const struct scrubbing *scrubbing, struct json_object *ans
     unsigned long long blocks = tool_number(answer, "blocks_read");
     unsigned long long ms = tool_number(answer, "elapsed_ms");
     if (problems > scrubbing->seen)
-        printf("%llu more are in the log\n", problems - scrubbing->seen);
+        printf("see the log for %llu more problem%s\n", problems - scrubbing->seen,
+               plural_s(problems - scrubbing->seen));
     escape_printf("%s: ", scrubbing->target.name);
     if (problems == 0)
-        printf("nothing wrong in %llu blocks", blocks);
+        printf("no problems in %llu block%s", blocks, plural_s(blocks));
     else
-        printf("%llu problems in %llu blocks", problems, blocks);
+        printf("%llu problem%s in %llu block%s", problems, plural_s(problems), blocks,
+               plural_s(blocks));
     printf(", %llu.%llu s\n", ms / 1000, ms % 1000 / 100);
     if (problems == 0 && tool_text(answer, "ended_by")[0] == '\0')
         print_left_out(answer);
@@ -137,7 +142,7 @@ static int end(struct scrubbing *scrubbing, struct json_object *answer)
     bool is_whole = tool_text(answer, "ended_by")[0] == '\0';
     bool has_problems = tool_number(answer, "problems") > 0;
     if (!is_whole)
-        tool_fail(0, "%s: not all was looked at: %s", scrubbing->target.name,
+        tool_fail(0, "%s: the scrub is incomplete: %s", scrubbing->target.name,
                   tool_text(answer, "ended_by"));
     if (scrubbing->is_json) {
         json_object_object_add(answer, "lines", json_object_get(scrubbing->lines));
@@ -173,10 +178,10 @@ static int run_scrub(const struct cli_call *call)
     if (!tool_find(call->operands[0], &scrubbing.target))
         return TOOL_EXIT_FAILURE;
     if (!scrubbing.target.is_mounted)
-        return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s is not mounted on this node: fsck.lunfs -n checks a volume that is "
-                         "not in use",
-                         scrubbing.target.name);
+        return tool_fail(
+            TOOL_EXIT_FAILURE,
+            "%s is not mounted on this node; use 'fsck.lunfs -n' to check an unmounted volume",
+            scrubbing.target.name);
     stop_request_init(&scrubbing.stop);
     progress_init(&scrubbing.progress);
     scrubbing.lines = json_object_new_array();

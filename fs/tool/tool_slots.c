@@ -24,7 +24,7 @@ static int add(const struct cli_call *call, const struct tool_target *target, ui
         return TOOL_EXIT_FAILURE;
     unsigned long long total = tool_number(result, "slot_count");
     json_object_put(result);
-    return tool_report(call, tool_result_number("slot_count", total), "%s has %llu node slots now",
+    return tool_report(call, tool_result_number("slot_count", total), "%s now has %llu node slots",
                        target->name, total);
 }
 
@@ -41,8 +41,8 @@ static int run_slots(const struct cli_call *call)
         return TOOL_EXIT_FAILURE;
     if (!target.is_mounted)
         return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s is not mounted on this node: slots are added to a volume in use, by "
-                         "one node (mount it with -o local if it has no cluster)",
+                         "%s is not mounted on this node; mount it to add slots (with -o local if "
+                         "there is no cluster)",
                          target.name);
     return add(call, &target, count);
 }
@@ -50,7 +50,7 @@ static int run_slots(const struct cli_call *call)
 static const struct cli_command add_command = {
     .name = "add",
     .operands = "COUNT MOUNT",
-    .summary = "Let COUNT more nodes mount the volume at once",
+    .summary = "Add slots, so that COUNT more nodes can mount the volume at once",
     .examples = "lunfs slots add 4 /vm\n",
     .options = {cli_json_options},
     .run = run_slots,

@@ -203,7 +203,7 @@ static bool create(struct snapshot *snapshot)
 static bool refuse_missing(const struct snapshot *snapshot)
 {
     return tool_tree_refuse(snapshot->why, &snapshot->directory, snapshot->only,
-                            "there is no such snapshot: %s", snapshot->name);
+                            "no such snapshot: %s", snapshot->name);
 }
 
 // Locks the snapshots and opens the one that was named.
@@ -231,9 +231,10 @@ static bool delete_one(struct snapshot *snapshot)
     if (!open_named(snapshot, &named))
         return false;
     if (snapshot->only != NULL && !holds_nothing_but(&named, snapshot->only))
-        return tool_tree_refuse(why, &named, NULL,
-                                "it holds other files than %s; to delete it, name the directory %s",
-                                snapshot->only, snapshot->directory.name);
+        return tool_tree_refuse(
+            why, &named, NULL,
+            "the snapshot contains other files than %s; to delete it, specify the directory %s",
+            snapshot->only, snapshot->directory.name);
     if (!tool_tree_check_removable(&named, why))
         return false;
     if (renameat2(snapshots->fd, snapshot->name, snapshots->fd, doomed.bytes, RENAME_NOREPLACE) !=
@@ -380,8 +381,8 @@ static int run_snapshot(const struct cli_call *call)
     snapshot.name = call->operands[1];
     if (snapshot.name != NULL && !is_name(snapshot.name))
         return tool_fail(TOOL_EXIT_USAGE,
-                         "%s: a name has no '/', does not begin with '.' and has at "
-                         "most 200 bytes",
+                         "invalid snapshot name '%s': it must not contain '/', start with '.' or "
+                         "exceed 200 bytes",
                          snapshot.name);
     return run_verb(&snapshot, actions[call->command->id]);
 }

@@ -8,6 +8,7 @@
 #include "base/cli/table.h"
 #include "base/cli/value.h"
 #include "base/escape.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/client/tool.h"
@@ -33,20 +34,22 @@ static void print_extents(struct json_object *result)
         cli_table_finish(&table, stdout);
     }
     if (tool_flag(result, "truncated"))
-        printf("... and more: name an offset behind the file\n");
+        printf("... more extents follow; give an OFFSET after the file name to list them\n");
 }
 
 static void print_stat(const char *file, struct json_object *result)
 {
-    escape_printf(
-        "%s: inode %llu generation %llu, mode %llo, %llu links, %llu bytes, %llu allocated, "
-        "%llu extents, mean %llu bytes\n",
-        file, tool_number(result, "inode"), tool_number(result, "generation"),
-        tool_number(result, "mode"), tool_number(result, "links"), tool_number(result, "size"),
-        tool_number(result, "allocated_bytes"), tool_number(result, "extent_count"),
-        tool_number(result, "mean_extent_bytes"));
+    escape_printf("%s: inode %llu generation %llu, mode %llo, %llu link%s, %llu byte%s, %llu "
+                  "allocated, %llu extent%s, mean %llu bytes\n",
+                  file, tool_number(result, "inode"), tool_number(result, "generation"),
+                  tool_number(result, "mode"), tool_number(result, "links"),
+                  plural_s(tool_number(result, "links")), tool_number(result, "size"),
+                  plural_s(tool_number(result, "size")), tool_number(result, "allocated_bytes"),
+                  tool_number(result, "extent_count"),
+                  plural_s(tool_number(result, "extent_count")),
+                  tool_number(result, "mean_extent_bytes"));
     if (tool_number(result, "disk_of_node") != 0)
-        printf("the disk of a machine on node %llu: nobody else writes to it\n",
+        printf("in use as a VM disk on node %llu; all other writes are refused\n",
                tool_number(result, "disk_of_node"));
     print_extents(result);
 }

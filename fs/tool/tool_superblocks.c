@@ -5,6 +5,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
+#include "base/plural.h"
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/client/tool_change.h"
@@ -13,14 +14,14 @@ static int print_count(const struct cli_call *call, const struct tool_target *ta
                        unsigned long long count)
 {
     return tool_report(call, tool_result_number("copy_count", count),
-                       "%s: %llu superblock copies written in allocation groups", target->name,
-                       count);
+                       "%s: %llu superblock %s written in allocation groups", target->name, count,
+                       plural(count, "copy", "copies"));
 }
 
 static int set_feature(struct tool_change *change, struct geometry *geometry, struct text *why)
 {
     if (!change->is_clean) {
-        text_add(why, "the volume was not unmounted cleanly: mount it or run fsck.lunfs first");
+        text_add(why, "the volume was not unmounted cleanly; mount it or run fsck.lunfs first");
         return -EUCLEAN;
     }
     geometry->feature_compat |= FEATURE_COMPAT_SPREAD_COPIES;

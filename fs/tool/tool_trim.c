@@ -64,12 +64,11 @@ static int run_trim(const struct cli_call *call)
     text_add_size(&size, tool_number(answer, "bytes"));
     int exit_code = tool_text(answer, "ended_by")[0] == '\0' ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
     if (exit_code != TOOL_EXIT_OK)
-        tool_fail(0, "%s: not all free space was given back: %s", target.name,
+        tool_fail(0, "%s: not all free space was discarded: %s", target.name,
                   tool_text(answer, "ended_by"));
     struct json_object *result = tool_result_number("trimmed_bytes", tool_number(answer, "bytes"));
     status_add_flag(result, "complete", exit_code == TOOL_EXIT_OK);
-    tool_report(call, result, "%s: %s of free space were given back to the LUN", target.name,
-                size.bytes);
+    tool_report(call, result, "%s: discarded %s of free space", target.name, size.bytes);
     json_object_put(answer);
     return exit_code;
 }

@@ -24,14 +24,15 @@ static bool is_sure(const char *device)
     char line[PATH_MAX];
     fprintf(
         stderr,
-        "All hosts lose their keys to %s, whatever they use it for. A machine that was cut off\n"
-        "and still runs may write again: make sure that none does.\n",
+        "This removes the reservation keys of all hosts from %s, including those of other "
+        "software.\n"
+        "A fenced host that is still running can then write again: make sure that there is none.\n",
         device);
     if (!isatty(STDIN_FILENO)) {
-        fputs("Not on a terminal: use --yes if you are sure.\n", stderr);
+        fputs("Standard input is not a terminal; use --yes to confirm.\n", stderr);
         return false;
     }
-    fputs("Type the device's name to go on: ", stderr);
+    fputs("Type the device's name to continue: ", stderr);
     if (fgets(line, sizeof(line), stdin) == NULL)
         return false;
     line[strcspn(line, "\n")] = '\0';
@@ -113,17 +114,19 @@ static int run_unreserve(const struct cli_call *call)
     if (descriptor < 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, strerror(errno));
     if (!reservation_device_is_lun(descriptor))
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: a file or a part of a LUN has no reservation",
-                         path);
+        return tool_fail(
+            TOOL_EXIT_FAILURE,
+            "%s is not a whole LUN; files and partitions have no persistent reservations", path);
     int exit_code = check_unused(path, descriptor);
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;
     if (!cli_has(call, "yes") && !is_sure(path))
-        return tool_fail(TOOL_EXIT_FAILURE, "not done");
+        return tool_fail(TOOL_EXIT_FAILURE, "not confirmed; nothing was changed");
     int result = clear(descriptor);
     if (result == -EBADE)
         return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s: reserved by other software, in a way of its own: sg_persist shows it",
+                         "%s: other software holds a reservation of a different type; inspect it "
+                         "with sg_persist",
                          path);
     if (result == -EBUSY)
         return tool_fail(TOOL_EXIT_FAILURE,
@@ -131,10 +134,9 @@ static int run_unreserve(const struct cli_call *call)
                          "registered. Try again",
                          path);
     if (result != 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: no persistent reservations: %s", path,
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: cannot use persistent reservations: %s", path,
                          error_text(result));
-    return tool_report(call, tool_result_flag("reserved", false), "%s is not reserved any more",
-                       path);
+    return tool_report(call, tool_result_flag("reserved", false), "%s is no longer reserved", path);
 }
 
 static const struct cli_option unreserve_options[] = {

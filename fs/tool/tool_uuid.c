@@ -45,10 +45,10 @@ static int run_uuid(const struct cli_call *call)
 static const struct cli_option uuid_options[] = {
     {.name = "new",
      .help = "Give the volume a new random UUID and print it",
-     .details =
-         "Use this for a snapshot or copy of a volume that this host or any other of the cluster "
-         "is to mount beside its original; until then that mount is refused. Nothing else in the "
-         "volume changes. Never use it on one path to a LUN that other nodes reach by another."},
+     .details = "Use this for a snapshot or copy of a volume that a node of the cluster must mount "
+                "beside the original; that mount is refused while the UUIDs are equal. Nothing "
+                "else in the volume changes. Never use it on one path to a LUN that other nodes "
+                "reach by another path."},
     {0},
 };
 

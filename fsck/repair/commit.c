@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/plural.h"
 #include "fs/check/check.h"
 #include "fs/format/boot_signature.h"
 #include "fs/format/format_change.h"
@@ -29,8 +30,10 @@ static int replay(struct check *check)
         return 0;
     int result = journal_replay(check->journals, check->journal_count, &report);
     if (result == 0)
-        check_note(check, "replayed %u journals: %llu records, %llu blocks written",
-                   report.dirty_count, (ull)report.record_count, (ull)report.written_count);
+        check_note(check, "replayed %u journal%s: %llu record%s, %llu block%s written",
+                   report.dirty_count, plural_s(report.dirty_count), (ull)report.record_count,
+                   plural_s(report.record_count), (ull)report.written_count,
+                   plural_s(report.written_count));
     return result;
 }
 
@@ -176,7 +179,7 @@ int commit(struct check *check)
         renew_boot_area(check);
     int result = undo_save(check);
     if (result < 0)
-        return check_fail(check, result, "the undo file %s cannot be written: %s",
+        return check_fail(check, result, "cannot write the undo file %s: %s",
                           check->options->undo_path, error_text(result));
     result = write_all(check);
     if (result < 0)
@@ -185,7 +188,7 @@ int commit(struct check *check)
     check->was_changed = true;
     result = undo_finish(check);
     if (result < 0)
-        return check_fail(check, result, "the undo file %s cannot be written: %s",
+        return check_fail(check, result, "cannot write the undo file %s: %s",
                           check->options->undo_path, error_text(result));
     return 0;
 }

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "base/plural.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/passes.h"
 #include "fs/format/spread_copies.h"
@@ -142,8 +143,7 @@ static bool is_marked(const struct check *check)
 static int refuse_block(struct check *check, uint64_t block)
 {
     return check_fail(check, -ERROR_BLOCK_CONTENT,
-                      "block %llu was written to since the repair; nothing was restored",
-                      (ull)block);
+                      "block %llu has changed since the repair; nothing was restored", (ull)block);
 }
 
 // Every block holds what the repair wrote, or what was there before it (a restore that was cut
@@ -159,7 +159,7 @@ static int compare_blocks_with_file(struct check *check, const struct undo_file 
             return refuse_block(check, block);
         int result = read_block(check, block, buffer);
         if (result < 0)
-            return check_fail(check, result, "block %llu cannot be read: %s", (ull)block,
+            return check_fail(check, result, "cannot read block %llu: %s", (ull)block,
                               error_text(result));
         uint32_t now = crc32c(0, buffer, BLOCK_BYTES);
         bool is_known = now == le32_get(entry->old_checksum) ||
@@ -192,7 +192,8 @@ static int verify_file(struct check *check, const struct undo_file *file)
     CLEANUP_FREE void *buffer = block_buffer_new(BLOCK_BYTES);
     int result = 0;
     if (memcmp(file->header.format_id, check->geometry.format_id, 16) != 0)
-        return check_fail(check, -ERROR_BLOCK_FORMAT_ID, "%s was made for another volume",
+        return check_fail(check, -ERROR_BLOCK_FORMAT_ID,
+                          "the undo file %s belongs to another volume",
                           check->options->restore_path);
     for (size_t i = 0; i < file->count && result == 0; i++)
         result = undo_file_read_block(file, i, buffer);
@@ -216,7 +217,8 @@ static int restore(struct check *check, const struct undo_file *file)
         return check_fail(check, result, "the restore failed: %s; run it again",
                           error_text(result));
     check->was_changed = true;
-    check_tell(check, "%llu blocks are as they were before the repair", (ull)file->count);
+    check_tell(check, "restored %llu block%s from the undo file", (ull)file->count,
+               plural_s(file->count));
     return 0;
 }
 

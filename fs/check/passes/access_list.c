@@ -34,15 +34,15 @@ static const char *find_fault(const struct access_list *list, uint32_t mode, str
 {
     bool is_default = strcmp(list->name, ACL_DEFAULT_NAME) == 0;
     if (list->length == TOO_LONG || acl_decode(list->value, list->length, acl) != 0)
-        return "its value is no list";
+        return "the value is not a valid ACL";
     if (acl->count == 0)
-        return "it is empty";
+        return "the ACL is empty";
     if (S_ISLNK(mode))
-        return "a symbolic link has none";
+        return "a symbolic link cannot have an ACL";
     if (is_default && !S_ISDIR(mode))
-        return "only directories have one";
+        return "only a directory can have a default ACL";
     if (!is_default && acl_is_mode(acl))
-        return "it says no more than a mode";
+        return "the ACL only repeats the file mode";
     return NULL;
 }
 
@@ -56,6 +56,6 @@ enum access_list_verdict access_list_judge(const struct access_list *list, uint3
         return ACCESS_LIST_INVALID;
     if (strcmp(list->name, ACL_ACCESS_NAME) != 0 || acl_to_mode(acl, mode) == mode)
         return ACCESS_LIST_SOUND;
-    *reason = "it and the mode grant different permissions";
+    *reason = "the ACL and the file mode grant different permissions";
     return ACCESS_LIST_OFF_MODE;
 }

@@ -73,11 +73,11 @@ void directory_promise_compare(struct problems *problems, const struct directory
 {
     if (promise->type != type)
         problem_report(problems, PROBLEM_DIRENT_TYPE, promise->block,
-                       "inode %llu is of another type than its entry in directory %llu says",
+                       "the type of inode %llu differs from its entry in directory %llu",
                        (ull)inode, (ull)promise->directory);
     if (promise->generation != generation)
         problem_report(problems, PROBLEM_DIRENT_GENERATION, promise->block,
-                       "inode %llu has generation %llu, its entry in directory %llu says %llu",
+                       "inode %llu has generation %llu, but its entry in directory %llu has %llu",
                        (ull)inode, (ull)generation, (ull)promise->directory,
                        (ull)promise->generation);
 }
@@ -115,7 +115,7 @@ static void take_target(struct inode_items *items, uint64_t block,
     }
     if (entry->type == DT_DIR && (record->links_found > 0 || record->seen & INODE_SEEN_ROOT))
         report_to(check_contradictions(check), items, PROBLEM_DIRECTORY_DOUBLE, block, entry,
-                  "it is linked elsewhere already");
+                  "the directory is already linked elsewhere");
 }
 
 void directory_entries_take(struct inode_items *items, uint64_t block,
@@ -130,11 +130,12 @@ void directory_entries_take(struct inode_items *items, uint64_t block,
         return;
     }
     if (!place_is_right(items, item, &entry))
-        report(items, PROBLEM_DIRENT_HASH, block, &entry, "its key is not its name's hash");
+        report(items, PROBLEM_DIRENT_HASH, block, &entry,
+               "the key does not match the hash of the name");
     if (!name_is_new(items, item, &entry))
-        report(items, PROBLEM_DIRENT_DOUBLE, block, &entry, "it was there already");
+        report(items, PROBLEM_DIRENT_DOUBLE, block, &entry, "an earlier entry has the same name");
     if (!geometry_is_data_range(&items->check->geometry, entry.inode, 1)) {
-        report(items, PROBLEM_DIRENT_TARGET, block, &entry, "its inode's number is out of range");
+        report(items, PROBLEM_DIRENT_TARGET, block, &entry, "the inode number is out of range");
         return;
     }
     take_target(items, block, &entry);

@@ -100,7 +100,7 @@ static void take_extent(struct inode_items *items, uint64_t block, const struct 
         report_cut(items, block, &extent, cut_count);
     if (extent.file_block < items->extents_end)
         problem_report(&items->check->problems, PROBLEM_EXTENT_OVERLAP, block,
-                       "inode %llu, at its block %llu", (ull)items->number, (ull)extent.file_block);
+                       "inode %llu, file block %llu", (ull)items->number, (ull)extent.file_block);
     items->extents_end = extent.file_block + extent.block_count;
     if (extent.file_block < FORMAT_FILE_SPARE_BLOCK)
         items->extent_blocks += (uint64_t)extent.block_count + cut_count;
@@ -120,15 +120,15 @@ static void report_inline(struct inode_items *items, uint64_t block, const char 
 static const char *inline_broken(const struct inode_items *items, const struct format_item *item)
 {
     if (item->key.major != 0 || item->key.minor != items->inline_chunks)
-        return "a chunk of the inline content is missing";
+        return "a chunk of the inline data is missing";
     if (items->inline_bytes != (uint64_t)items->inline_chunks * TREE_VALUE_BYTES_MAX)
-        return "a chunk of the inline content is too short";
+        return "a chunk of the inline data is too short";
     if (item->length == 0 || items->inline_bytes + item->length > INLINE_BYTES_MAX)
-        return "the inline content has the wrong length";
+        return "the inline data has the wrong length";
     if (S_ISREG(items->inode.mode) && items->inline_chunks > 0)
-        return "a file has more inline content than it may";
+        return "the file has too much inline data";
     if (S_ISLNK(items->inode.mode) && memchr(item->value, 0, item->length) != NULL)
-        return "the symbolic link's target holds a zero byte";
+        return "the symbolic link's target contains a NUL byte";
     return NULL;
 }
 
@@ -151,13 +151,13 @@ static void compare_inline(struct inode_items *items)
     if (items->inline_is_broken)
         return;
     if (S_ISLNK(inode->mode) && items->inline_bytes != inode->size)
-        reason = "the symbolic link's target is not as long as the inode says";
+        reason = "the length of the symbolic link's target differs from the inode size";
     else if (items->inline_bytes > inode->size)
-        reason = "the inline content is longer than the file";
+        reason = "the inline data is longer than the file";
     else if (items->inline_bytes > 0 && items->extent_blocks > 0)
-        reason = "the file has both inline content and extents";
+        reason = "the file has both inline data and extents";
     else if (S_ISREG(inode->mode) && items->inline_bytes > 0 && inode->size > TREE_VALUE_BYTES_MAX)
-        reason = "the file is too large to have inline content";
+        reason = "the file is too large to have inline data";
     if (reason != NULL)
         report_inline(items, items->number, reason);
 }
@@ -194,7 +194,7 @@ static const char *take_further_chunk(struct inode_items *items, const struct fo
 {
     if (item->key.major != items->xattr_major || item->key.minor != items->xattr_minor ||
         item->length == 0 || item->length > items->xattr_left)
-        return "a chunk of it does not belong here";
+        return "unexpected value chunk";
     items->xattr_minor++;
     items->xattr_left -= item->length;
     access_list_add(&items->access_list, item->value, item->length);
@@ -219,7 +219,7 @@ static bool take_xattr(struct inode_items *items, uint64_t block, const struct f
     bool is_first = (item->key.minor & 0xffff) == 0;
     const char *reason = NULL;
     if (is_first && items->xattr_left > 0)
-        report_xattr(items, block, "the end of the one before is missing");
+        report_xattr(items, block, "the previous attribute is truncated");
     if (is_first)
         items->xattr_left = 0;
     reason = is_first ? take_first_chunk(items, block, item) : take_further_chunk(items, item);
@@ -233,11 +233,11 @@ static bool take_xattr(struct inode_items *items, uint64_t block, const struct f
 static void compare_xattrs(const struct inode_items *items)
 {
     if (items->xattr_left > 0)
-        report_xattr(items, items->number, "the end of the last one is missing");
+        report_xattr(items, items->number, "the last attribute is truncated");
     if (items->xattr_count != items->inode.xattr_count)
         problem_report(&items->check->problems, PROBLEM_XATTR_COUNT, items->number,
-                       "inode %llu says %u, has %u", (ull)items->number, items->inode.xattr_count,
-                       items->xattr_count);
+                       "inode %llu: recorded %u, counted %u", (ull)items->number,
+                       items->inode.xattr_count, items->xattr_count);
 }
 
 // --- all kinds -------------------------------------------------------------------------------
@@ -290,10 +290,10 @@ void inode_items_end(struct inode_items *items)
     compare_xattrs(items);
     if (block_count != items->inode.block_count)
         problem_report(&items->check->problems, PROBLEM_BLOCK_COUNT, items->number,
-                       "inode %llu says %llu, has %llu", (ull)items->number,
+                       "inode %llu: recorded %llu, counted %llu", (ull)items->number,
                        (ull)items->inode.block_count, (ull)block_count);
     if (S_ISDIR(items->inode.mode) && items->entry_count != items->inode.size)
         problem_report(&items->check->problems, PROBLEM_DIRECTORY_SIZE, items->number,
-                       "inode %llu says %llu, has %llu", (ull)items->number, (ull)items->inode.size,
-                       (ull)items->entry_count);
+                       "inode %llu: recorded %llu, counted %llu", (ull)items->number,
+                       (ull)items->inode.size, (ull)items->entry_count);
 }

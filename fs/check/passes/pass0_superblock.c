@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/plural.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/passes.h"
 #include "fs/format/lun_table_store.h"
@@ -75,10 +76,10 @@ static void compare_copy(struct check *check, const struct format_superblock_pla
         return;
     else if (is_behind)
         problem_report(&check->problems, PROBLEM_SUPERBLOCK_BEHIND, place->block,
-                       "what block %llu says counts", (unsigned long long)chosen->block);
+                       "using the copy in block %llu", (unsigned long long)chosen->block);
     else
         problem_report(&check->problems, PROBLEM_SUPERBLOCK_DIFFERS, place->block,
-                       "it has version %llu, block %llu has %llu",
+                       "this copy has version %llu, block %llu has version %llu",
                        (unsigned long long)place->version, (unsigned long long)chosen->block,
                        (unsigned long long)chosen->version);
 }
@@ -91,7 +92,7 @@ void pass0_compare_copies(struct check *check)
 
 static const char *search_advice(const struct check *check)
 {
-    return check->options->is_preen ? ". Without -p the device is searched for the volume" : "";
+    return check->options->is_preen ? ". Run without -p to search the device for the volume" : "";
 }
 
 static int refuse(struct check *check, int error)
@@ -99,12 +100,12 @@ static int refuse(struct check *check, int error)
     const struct format_superblock_finding *finding = &check->finding;
     const char *reason = NULL;
     if (finding->chosen < 0)
-        return check_fail(check, error,
-                          "%s (looked at blocks %llu, %llu and %llu); if this should be a lunfs "
-                          "volume, the device may be the wrong one%s",
-                          error_text(error), (unsigned long long)finding->places[0].block,
-                          (unsigned long long)finding->places[1].block,
-                          (unsigned long long)finding->places[2].block, search_advice(check));
+        return check_fail(
+            check, error,
+            "%s (checked blocks %llu, %llu and %llu); make sure that this is the right device%s",
+            error_text(error), (unsigned long long)finding->places[0].block,
+            (unsigned long long)finding->places[1].block,
+            (unsigned long long)finding->places[2].block, search_advice(check));
     const struct format_superblock_place *chosen = &finding->places[finding->chosen];
     if (error == -ERROR_SUPERBLOCK_GEOMETRY)
         geometry_check(&chosen->geometry, &reason);
@@ -132,12 +133,11 @@ static void report_lost(struct check *check, const struct rescued_superblock *re
 {
     TEXT(source, 256);
     if (rescued->copy_block != 0) {
-        text_add(&source, "the copy in block %llu is used",
-                 (unsigned long long)rescued->copy_block);
+        text_add(&source, "using the copy in block %llu", (unsigned long long)rescued->copy_block);
     } else {
-        text_add(&source, "no copy is left, so it is rebuilt: the volume gets a new UUID and loses "
-                          "its label and any added slots, quotas are off, and all names are "
-                          "hashed again");
+        text_add(&source,
+                 "no copy is left, so it is rebuilt: the volume gets a new UUID and loses its "
+                 "label and any added slots, quotas are turned off, and all names are rehashed");
     }
     problem_report(&check->problems, PROBLEM_SUPERBLOCK_LOST, FORMAT_SUPERBLOCK_BLOCK, "%s",
                    source.bytes);
@@ -151,9 +151,10 @@ static void report_rescue(struct check *check, const struct rescued_superblock *
         report_lost(check, rescued);
     if (rescued->cut_block_count > 0)
         problem_report(&check->problems, PROBLEM_VOLUME_SHRUNK, FORMAT_SUPERBLOCK_BLOCK,
-                       "%llu blocks are missing; %llu blocks and %u node slots remain",
+                       "missing blocks: %llu; %llu blocks and %u node slot%s remain",
                        (unsigned long long)rescued->cut_block_count,
-                       (unsigned long long)check->geometry.block_count, check->geometry.slot_count);
+                       (unsigned long long)check->geometry.block_count, check->geometry.slot_count,
+                       plural_s(check->geometry.slot_count));
 }
 
 static int choose_superblock(struct check *check)
@@ -193,9 +194,9 @@ int pass0_superblock(struct check *check)
         pass0_compare_copies(check);
     if (g->state & SUPERBLOCK_STATE_NEEDS_FSCK)
         problem_report(&check->problems, PROBLEM_NEEDS_FSCK, FORMAT_SUPERBLOCK_BLOCK,
-                       "a repair was cut off");
+                       "an earlier repair was interrupted");
     if (g->state & SUPERBLOCK_STATE_DAMAGED)
         problem_report(&check->problems, PROBLEM_DAMAGE_MET, FORMAT_SUPERBLOCK_BLOCK,
-                       "its log says which block");
+                       "the log of that node names the block");
     return 0;
 }

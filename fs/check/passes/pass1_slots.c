@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/plural.h"
 #include "fs/check/block_reader.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/passes.h"
@@ -188,7 +189,7 @@ static int refuse_users(struct check *check, const struct claim_users *users)
     TEXT(text, 1024);
     claim_users_to_text(users, &text);
     return check_fail(check, -ERROR_CLAIM_HELD,
-                      "the volume is in use by %s; unmount it everywhere first", text.bytes);
+                      "the volume is in use by %s; unmount it on all nodes first", text.bytes);
 }
 
 static void forget_blocks(struct check *check)
@@ -222,7 +223,7 @@ static int make_sure_nobody_uses_it(struct check *check)
     if (!blocks_are_readable(check) && !check->options->is_yes)
         return 0;
     make_claim_config(check, &config);
-    progress_begin(&check->progress, "watched, seconds", NULL);
+    progress_begin(&check->progress, "checking for active nodes", NULL);
     check->watch_begin_ns = check_boot_ns(check);
     int result = check->options->no_changes ? claim_watch_live(&config, &users)
                                             : claim_acquire(&check->claim, &config, &users);
@@ -233,7 +234,7 @@ static int make_sure_nobody_uses_it(struct check *check)
     if (result == -ERROR_CLAIM_UNBOUNDED)
         return check_fail(check, result, "%s", error_text(result));
     if (result < 0 && result != -ECANCELED)
-        return check_fail(check, result, "whether the volume is in use cannot be told: %s",
+        return check_fail(check, result, "cannot determine whether the volume is in use: %s",
                           error_text(result));
     return result;
 }
@@ -309,7 +310,7 @@ static int serve_journals(struct check *check)
     progress_begin(&check->progress, "journals", "blocks");
     int result = journal_scan(check->journals, check->journal_count, &check->overlay);
     if (result < 0 && !error_is_check(result))
-        return check_fail(check, result, "the journals cannot be read: %s", error_text(result));
+        return check_fail(check, result, "cannot read the journals: %s", error_text(result));
     if (result < 0) {
         find_bad_journals(check, result);
         return 0;
@@ -318,8 +319,10 @@ static int serve_journals(struct check *check)
     lamport_observe(&check->clock, check->overlay.version_max);
     if (check->overlay.dirty_count > 0)
         problem_report(&check->problems, PROBLEM_JOURNAL_DIRTY, check->geometry.journal_block,
-                       "%u of them, %llu blocks", check->overlay.dirty_count,
-                       (unsigned long long)check->overlay.image_count);
+                       "%u journal%s, %llu block%s", check->overlay.dirty_count,
+                       plural_s(check->overlay.dirty_count),
+                       (unsigned long long)check->overlay.image_count,
+                       plural_s(check->overlay.image_count));
     return 0;
 }
 

@@ -68,7 +68,7 @@ static bool take_node(struct tree_walk *walk, uint64_t block)
         space_add(&walk->check->space, block, 1, SPACE_FREE_TREE, ag);
     else
         problem_report(&walk->check->problems, walk->problem, block,
-                       "a node of group %u's tree stands outside of the group", free_walk->ag);
+                       "a tree node of group %u is outside the group", free_walk->ag);
     return true;
 }
 
@@ -78,11 +78,11 @@ static const char *free_extent_broken(const struct check *check, const struct fr
     uint32_t ag;
     if (!geometry_is_data_range(&check->geometry, block, count) ||
         !geometry_ag_of_block(&check->geometry, block, &ag) || ag != walk->ag)
-        return "it lies outside of the group";
+        return "the extent is outside the group";
     if (walk->end_of_last != 0 && block < walk->end_of_last)
-        return "it overlaps the one before";
+        return "the extent overlaps the previous one";
     if (block == walk->end_of_last)
-        return "it should be one with the one before";
+        return "the extent is not merged with the previous one";
     return NULL;
 }
 
@@ -93,7 +93,7 @@ static bool take_free_item(struct tree_walk *walk, uint64_t block, const struct 
     const char *reason = NULL;
     uint64_t count = 0, first = item->key.major;
     if (item->key.kind != ITEM_FREE)
-        reason = "an item of another kind stands in the tree";
+        reason = "unexpected item type in the tree";
     else
         format_free_decode(item, &count, &reason);
     if (reason == NULL)
@@ -121,15 +121,15 @@ static const char *reference_broken(const struct check *check, uint32_t ag,
     const char *reason = NULL;
     uint32_t group;
     if (item->key.kind != ITEM_REFERENCE)
-        return "an item of another kind stands in the tree";
+        return "unexpected item type in the tree";
     if (format_reference_decode(item, count, owners, &reason) < 0)
         return reason;
     if (!geometry_is_data_range(&check->geometry, item->key.major, *count) ||
         !geometry_ag_of_block(&check->geometry, item->key.major, &group) || group != ag)
-        return "it lies outside of the group";
+        return "the extent is outside the group";
     const struct reference_run *last = before->count > 0 ? &before->runs[before->count - 1] : NULL;
     if (last != NULL && start < (uint64_t)last->start + last->count)
-        return "it overlaps the one before";
+        return "the extent overlaps the previous one";
     return NULL;
 }
 
@@ -201,7 +201,7 @@ static void compare_free_count(struct check *check, uint32_t ag)
     check->space.groups[ag].needs_rebuild = true;
     problem_report(&check->problems, PROBLEM_FREE_COUNT,
                    geometry_ag_first_block(&check->geometry, ag),
-                   "group %u says %llu, its tree has %llu", ag, (ull)group->free_block_count,
+                   "group %u: recorded %llu, counted %llu", ag, (ull)group->free_block_count,
                    (ull)group->free_found);
 }
 

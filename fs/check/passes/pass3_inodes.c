@@ -84,7 +84,7 @@ static void tell_path(struct check *check, uint64_t number)
 {
     TEXT(path, 1024);
     inode_path_to_text(check, number, &path);
-    check_tell(check, "inode %llu, whose tree is damaged, is %s", (ull)number, path.bytes);
+    check_tell(check, "inode %llu with the damaged tree is %s", (ull)number, path.bytes);
 }
 
 static void walk_tree(struct check *check, const struct inode_disk *disk,
@@ -227,15 +227,15 @@ static bool take_orphan(struct tree_walk *walk, uint64_t block, const struct for
     uint64_t generation = 0, number = item->key.major;
     const char *reason = NULL;
     if (item->key.kind != ITEM_ORPHAN)
-        reason = "an item of another kind stands in the list";
+        reason = "unexpected item type in the list";
     else if (format_orphan_decode(item, &generation, &reason) == 0 &&
              !geometry_is_data_range(&check->geometry, number, 1))
-        reason = "the inode's number is out of range";
+        reason = "the inode number is out of range";
     struct inode_record *record = reason == NULL ? inode_table_add(&check->inodes, number) : NULL;
     if (record != NULL && record->seen & INODE_SEEN_LISTED)
-        reason = "the inode stands on another list too";
+        reason = "the inode is also on another orphan list";
     else if (record != NULL && record->seen & INODE_SEEN_VALID && record->generation != generation)
-        reason = "the inode has another generation";
+        reason = "the inode has a different generation";
     if (reason != NULL) {
         struct problems *problems = record != NULL ? check_contradictions(check) : &check->problems;
         problem_report(problems, PROBLEM_ORPHAN_ITEM, block, "slot %llu, inode %llu: %s",
@@ -277,7 +277,8 @@ static void check_root(struct check *check)
 {
     const struct inode_record *root = inode_table_find(&check->inodes, check->geometry.root_inode);
     if (root->seen & INODE_SEEN_VALID && !(root->seen & INODE_SEEN_DIRECTORY))
-        problem_report(&check->problems, PROBLEM_ROOT, root->number, "it is of another type");
+        problem_report(&check->problems, PROBLEM_ROOT, root->number,
+                       "the inode has a different file type");
 }
 
 // --- what nothing points to --------------------------------------------------------------------

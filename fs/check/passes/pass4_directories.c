@@ -38,7 +38,7 @@ static void find_lost(struct check *check, struct inode_record *record)
         find_way(check, record);
     if (record->seen & INODE_SEEN_LOST)
         problem_report(&check->problems, PROBLEM_INODE_LOST, record->number,
-                       "inode %llu, with %u links", (ull)record->number, record->link_count);
+                       "inode %llu, link count %u", (ull)record->number, record->link_count);
 }
 
 // --- links and parents -------------------------------------------------------------------------
@@ -48,8 +48,8 @@ static void compare_links(struct check *check, const struct inode_record *record
     uint32_t wanted = inode_record_links_wanted(record);
     if (record->link_count != wanted && !(record->seen & INODE_SEEN_LOST))
         problem_report(&check->problems, PROBLEM_LINK_COUNT, record->number,
-                       "inode %llu says %u, has %u", (ull)record->number, record->link_count,
-                       wanted);
+                       "inode %llu: recorded %u, counted %u", (ull)record->number,
+                       record->link_count, wanted);
 }
 
 static void compare_parent(struct check *check, const struct inode_record *record)
@@ -57,8 +57,8 @@ static void compare_parent(struct check *check, const struct inode_record *recor
     uint64_t wanted = inode_record_parent_wanted(record);
     if (record->parent != wanted && !(record->seen & INODE_SEEN_LOST))
         problem_report(&check->problems, PROBLEM_DIRECTORY_PARENT, record->number,
-                       "directory %llu says %llu, stands in %llu", (ull)record->number,
-                       (ull)record->parent, (ull)wanted);
+                       "directory %llu: recorded parent %llu, actual parent %llu",
+                       (ull)record->number, (ull)record->parent, (ull)wanted);
 }
 
 static void compare_orphan(struct check *check, const struct inode_record *record)
@@ -73,8 +73,8 @@ static void compare_orphan(struct check *check, const struct inode_record *recor
                        "inode %llu, list of slot %u", (ull)record->number, record->slot);
     else if (is_listed && check->online == NULL) // else its node is at it
         problem_report(&check->problems, PROBLEM_ORPHAN, record->number,
-                       record->link_count == 0 ? "inode %llu is to be deleted"
-                                               : "inode %llu is to be truncated",
+                       record->link_count == 0 ? "inode %llu awaits deletion"
+                                               : "inode %llu awaits truncation",
                        (ull)record->number);
 }
 

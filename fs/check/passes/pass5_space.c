@@ -2,6 +2,7 @@
 // Assumes that all that uses or frees blocks was gathered. Sorts each group's runs and sweeps over
 // them: every block belongs to exactly one, or to as many files that share it as the group says.
 // Leaves the runs sorted, for the repair.
+#include "base/plural.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/passes.h"
 
@@ -31,7 +32,7 @@ static void report_overlap(const struct sweep *sweep, const struct space_run *be
     if (!is_free)
         overlaps_add(&check->overlaps, block, count, before, run);
     problem_report(&check->problems, is_free ? PROBLEM_USED_AND_FREE : PROBLEM_USED_TWICE, block,
-                   "%llu blocks: %s %llu, and %s %llu", (ull)count,
+                   "%llu block%s: %s %llu, and %s %llu", (ull)count, plural_s(count),
                    space_use_name(space_run_use(before)), (ull)space_run_owner(before),
                    space_use_name(space_run_use(run)), (ull)space_run_owner(run));
 }
@@ -54,7 +55,7 @@ static void report_leak(struct sweep *sweep, uint64_t start, uint64_t count)
 {
     sweep->check->space.groups[sweep->ag].needs_rebuild = true;
     problem_report(&sweep->check->problems, PROBLEM_LEAKED, sweep->first_block + start,
-                   "%llu blocks in group %u", (ull)count, sweep->ag);
+                   "%llu block%s in group %u", (ull)count, plural_s(count), sweep->ag);
 }
 
 // --- a group ---------------------------------------------------------------------------------
@@ -115,10 +116,10 @@ static void compare_references(struct sweep *sweep, struct space_group *group)
     for (uint64_t from = 0; reference_runs_differ(&group->references, &files, from, &found);
          from = found.end) {
         group->needs_rebuild = true;
-        problem_report(&sweep->check->problems, PROBLEM_REFERENCE_COUNT,
-                       sweep->first_block + found.start,
-                       "%llu blocks: the group says %llu owners, %llu have them",
-                       (ull)(found.end - found.start), (ull)found.owners[0], (ull)found.owners[1]);
+        problem_report(
+            &sweep->check->problems, PROBLEM_REFERENCE_COUNT, sweep->first_block + found.start,
+            "%llu block%s: recorded %llu, counted %llu", (ull)(found.end - found.start),
+            plural_s((found.end - found.start)), (ull)found.owners[0], (ull)found.owners[1]);
     }
     reference_runs_deinit(&files);
 }
@@ -154,7 +155,7 @@ void pass5_feature(struct check *check)
         if (!has_shared(&check->space.groups[ag]))
             continue;
         problem_report(&check->problems, PROBLEM_CLONES_UNSAID, FORMAT_SUPERBLOCK_BLOCK,
-                       "of group %u, for one", ag);
+                       "first found in group %u", ag);
         return;
     }
 }

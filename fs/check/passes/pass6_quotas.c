@@ -49,7 +49,7 @@ static bool take_record(struct tree_walk *walk, uint64_t block, const struct for
         keep_record(check, &record, own == slot);
         if (own == slot)
             return true;
-        reason = "it stands in another bucket than its own";
+        reason = "the record is in the wrong bucket";
         mark_wrong(check, own);
     }
     mark_wrong(check, slot);
@@ -147,8 +147,8 @@ static void compare_used(const struct comparison *c)
         return;
     mark_wrong(c->check, c->slot);
     problem_report(&c->check->problems, PROBLEM_QUOTA_USED, c->block,
-                   "%s %u says %lld blocks, %lld inodes, has %llu, %llu (%lld, %lld of them in "
-                   "ledgers)",
+                   "%s %u: recorded blocks %lld, inodes %lld; counted %llu, %llu (%lld, %lld of "
+                   "them in ledgers)",
                    kind_text(c->is.kind), c->is.id, (long long)c->is.block_used,
                    (long long)c->is.inode_used, (ull)c->sum->blocks, (ull)c->sum->inodes,
                    (long long)c->sum->block_spent, (long long)c->sum->inode_spent);
@@ -160,7 +160,7 @@ static void compare_lent(const struct comparison *c)
         return;
     mark_wrong(c->check, c->slot);
     problem_report(&c->check->problems, PROBLEM_QUOTA_LENT, c->block,
-                   "%s %u says %llu blocks, %llu inodes, the shares are %llu, %llu",
+                   "%s %u: recorded blocks %llu, inodes %llu; the ledgers hold %llu, %llu",
                    kind_text(c->is.kind), c->is.id, (ull)c->is.block_lent, (ull)c->is.inode_lent,
                    (ull)c->wanted.block_lent, (ull)c->wanted.inode_lent);
 }
@@ -171,7 +171,7 @@ static void compare_holders(const struct comparison *c)
         return;
     mark_wrong(c->check, c->slot);
     problem_report(&c->check->problems, PROBLEM_QUOTA_HOLDERS, c->block,
-                   "%s %u says %llx, a bit a slot, it is %llx", kind_text(c->is.kind), c->is.id,
+                   "%s %u: recorded slot mask %llx, actual %llx", kind_text(c->is.kind), c->is.id,
                    (ull)c->is.holders, (ull)c->wanted.holders);
 }
 

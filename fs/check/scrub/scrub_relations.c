@@ -93,7 +93,7 @@ static int validate(struct scrub *scrub, struct changes *changes)
 {
     const struct read_set *set = &scrub->online.read_set;
     int result = 0;
-    scrub_begin(scrub, "what has changed meanwhile", set->count);
+    scrub_begin(scrub, "changed objects", set->count);
     for (size_t first = 0; first < set->count && result == 0 && !changes->of_names;) {
         size_t end = read_set_object_end(set, first);
         result = validate_object(scrub, first, end, changes);

@@ -19,7 +19,7 @@
 static int refuse(const char *path, int error)
 {
     const char *why = error == -EBUSY     ? "the device is in use on this host"
-                      : error == -ENOTBLK ? "neither a block device nor a regular file"
+                      : error == -ENOTBLK ? "not a block device or a regular file"
                                           : error_text(error);
     return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, why);
 }
@@ -31,7 +31,9 @@ static void show_progress(void *context, const char *what)
     bool *was_told = context;
     (void)what;
     if (!*was_told)
-        fputs("lunfs: the volume was not left cleanly: watching whether anybody uses it\n", stderr);
+        fputs("lunfs: the volume was not unmounted cleanly; checking whether any host still uses "
+              "it\n",
+              stderr);
     *was_told = true;
 }
 
@@ -73,8 +75,8 @@ static int update_spread_copies(const char *path, struct tool_change *change)
     int count = spread_copies_update_unmounted(change->device, change->is_clean);
     if (count < 0)
         return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s: the superblock was changed, but its copies in the allocation groups "
-                         "cannot be written: %s",
+                         "%s: the superblock was changed, but writing its copies in the allocation "
+                         "groups failed: %s",
                          path, error_text(count));
     change->spread_copy_count = (unsigned)count;
     return TOOL_EXIT_OK;
@@ -130,7 +132,8 @@ int tool_change_device(const char *path, struct tool_change *change, struct geom
                               : refuse(path, result);
     int exit_code;
     if (flock(block_device_file_descriptor(change->device), LOCK_EX | LOCK_NB) != 0) {
-        exit_code = tool_fail(TOOL_EXIT_FAILURE, "%s: another program holds a lock on it", path);
+        exit_code =
+            tool_fail(TOOL_EXIT_FAILURE, "%s: the device is locked by another program", path);
     } else {
         change->environment = environment_tool_new();
         exit_code = change_opened(path, change, geometry);

@@ -36,7 +36,7 @@ bool tool_file_open(const char *name, int flags, struct tool_file *file)
     if (file->descriptor >= 0 && fstat(file->descriptor, &file->found) == 0)
         return true;
     if (errno == ENXIO)
-        tool_fail(0, "%s is no regular file", name);
+        tool_fail(0, "%s is not a regular file", name);
     else
         tool_fail(0, "%s: %s", name, path_beneath_error_text(-errno));
     if (file->descriptor >= 0)
@@ -76,7 +76,7 @@ bool tool_file_work(const struct tool_file *file, const char *verb)
     const char *reason = answer != NULL ? tool_text(answer, "ended_by") : "";
     bool is_good = answer != NULL && reason[0] == '\0' && !stop_request_has_come(&stop);
     if (reason[0] != '\0')
-        tool_fail(0, "%s: it ended before all was done: %s", file->name, reason);
+        tool_fail(0, "%s: stopped before completion: %s", file->name, reason);
     json_object_put(answer);
     return is_good;
 }

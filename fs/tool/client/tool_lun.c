@@ -25,7 +25,7 @@ static int open_lun(struct tool_lun *lun, struct text *why)
     if (result != 0 || flock(block_device_file_descriptor(lun->device), LOCK_EX | LOCK_NB) == 0)
         return result;
     block_device_close(lun->device);
-    text_add(why, "another program holds a lock on it");
+    text_add(why, "the device is locked by another program");
     return -EBUSY;
 }
 
@@ -57,7 +57,7 @@ static int write_label(struct tool_lun *lun, bool is_forced, struct text *why)
     struct occupied occupied;
     struct timespec now;
     if (lun->device->size_bytes < 2 * (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES) {
-        text_add(why, "it is too small: a LUN has 2 MiB at least");
+        text_add(why, "the device is too small (minimum: 2 MiB)");
         return -ENOSPC;
     }
     int result = occupied_check(&question, &occupied, why);
@@ -82,11 +82,11 @@ int tool_lun_prepare(struct tool_lun *lun, const uint8_t format_id[16], bool is_
     text_add(why, "%s: ", lun->path);
     size_t length = why->length;
     if (belongs_already(lun->path, format_id)) {
-        text_add(why, "it belongs to the volume already");
+        text_add(why, "the device already belongs to the volume");
         return -EEXIST;
     }
     if (access(lun->path, F_OK) == 0 && !mount_type_is_foreign(lun->path)) {
-        text_add(why, "it is a file on a lunfs volume, and no LUN");
+        text_add(why, "a file on a lunfs volume cannot be used as a LUN");
         return -EINVAL;
     }
     int result = open_lun(lun, why);

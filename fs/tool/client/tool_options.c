@@ -89,8 +89,8 @@ int tool_report_size(const struct cli_call *call, const char *volume, uint64_t b
 {
     TEXT(size, 32);
     text_add_size(&size, bytes);
-    return tool_report(call, tool_result_number("size_bytes", bytes), "%s has %s now", volume,
-                       size.bytes);
+    return tool_report(call, tool_result_number("size_bytes", bytes),
+                       "%s: the volume size is now %s", volume, size.bytes);
 }
 
 void tool_print_freeze(struct json_object *result)
@@ -101,12 +101,15 @@ void tool_print_freeze(struct json_object *result)
     const char *state = tool_text(freeze, "state");
     unsigned long long for_s = tool_number(freeze, "for_ms") / 1000;
     if (strcmp(state, "begins") == 0)
-        puts("this node is about to freeze the volume");
+        puts("this node is freezing the volume");
     else if (strcmp(state, "holds") == 0)
-        printf("frozen by this node since %llu s, for %llu s more at most: lunfs thaw ends it\n",
+        printf("frozen by this node for %llu s, at most %llu s left; run 'lunfs thaw' to end the "
+               "freeze\n",
                for_s, tool_number(freeze, "left_ms") / 1000);
     else if (strcmp(state, "other") == 0)
-        printf("frozen by another node since %llu s: changes wait; lunfs thaw ends it\n", for_s);
+        printf("frozen by another node for %llu s; changes are blocked; run 'lunfs thaw' to end "
+               "the freeze\n",
+               for_s);
 }
 
 const char *tool_text(struct json_object *object, const char *name)
@@ -132,7 +135,7 @@ bool tool_flag(struct json_object *object, const char *name)
 void tool_print_needs_fsck(struct json_object *result)
 {
     if (tool_flag(result, "needs_fsck"))
-        puts("this volume is damaged: run fsck.lunfs when it is mounted nowhere");
+        puts("this volume is damaged: unmount it on all nodes and run fsck.lunfs");
 }
 
 unsigned tool_count(struct json_object *object, const char *name)

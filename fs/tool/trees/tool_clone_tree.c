@@ -68,7 +68,7 @@ const char *tool_clone_error_text(void)
     case ENFILE:
         return "too many files are being cloned on this node; try again later";
     case EINVAL:
-        return "the daemon was restarted meanwhile; try again";
+        return "the daemon was restarted during the clone; try again";
     default:
         return strerror(errno);
     }
@@ -90,7 +90,7 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
     TOOL_DIRECTORY(directory);
     if (tool_clone_is_left_out(name)) {
         if (type != DT_DIR && !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK))
-            tool_tree_warn(parent, name, "left out, because its name is reserved");
+            tool_tree_warn(parent, name, "skipped, because its name is reserved");
         return true;
     }
     if (type == DT_REG && ++survey->file_count > LUNFS_CLONE_FILES_MAX)
@@ -255,7 +255,7 @@ static bool add_special(const struct level *level, struct tool_clone_entry *entr
         return fail_unless_gone(level, entry);
     errno = EAGAIN;
     if (S_ISREG(status->st_mode) || S_ISDIR(status->st_mode))
-        return fail(level, entry, "it was replaced meanwhile");
+        return fail(level, entry, "it was replaced during the clone");
     int result = S_ISLNK(status->st_mode)
                      ? copy_link(from, level->to->fd, entry->name)
                      : mknodat(level->to->fd, entry->name, (status->st_mode & S_IFMT) | 0600,

@@ -46,9 +46,9 @@ static bool check_file(const struct level *level, const char *name)
     bool is_in_use = file == -EBUSY ||
                      (file >= 0 && fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK);
     return !is_in_use ||
-           tool_tree_refuse(level->why, level->to, name,
-                            "it is the disk of a running VM (`lunfs stat` says where); stop that "
-                            "first");
+           tool_tree_refuse(
+               level->why, level->to, name,
+               "it is the disk of a running VM (`lunfs stat` shows the node); stop the VM first");
 }
 
 static bool check_writable(struct level *level)
@@ -107,7 +107,8 @@ static bool check_entry(void *context, const struct tool_directory *parent, cons
     if (type == DT_DIR)
         return descend(level, parent, name, check_directory);
     if (has_changed(level, &present))
-        return tool_tree_refuse(level->why, level->to, name, "it has changed since");
+        return tool_tree_refuse(level->why, level->to, name,
+                                "it has changed since the revert was interrupted");
     errno = EPERM;
     if (is_sticky_for_caller(&level->to->status, &present))
         return tool_tree_fail(level->why, level->to, name, "cannot replace it");

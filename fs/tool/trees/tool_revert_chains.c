@@ -150,8 +150,8 @@ static bool check_pair(const struct chains *chains, const struct vhd_image *chil
                                 parent);
     if (!replaces_parent)
         return tool_tree_refuse(chains->why, directory, name,
-                                "its parent %s has changed or gone, and is not reverted with it; "
-                                "revert both, or use --force",
+                                "its parent %s has changed or is missing, and is not reverted with "
+                                "it; revert both, or use --force",
                                 parent);
     tool_tree_warn(directory, name,
                    "it does not match its parent in the snapshot; see `lunvhd rebase --relink`");

@@ -98,9 +98,10 @@ static bool check_origin(const struct tool_revert *revert, const struct tool_clo
     bool is_doubtful = is_foreign(&entry->directory->status, &entry->replaced->status) ||
                        (present->file >= 0 && is_foreign(&entry->status, &present->status));
     return !is_doubtful || is_immutable(entry) ||
-           tool_tree_refuse(revert->why, entry->directory, entry->name,
-                            "a user could have put this into the snapshot, and it would go where "
-                            "another owns the file or directory; check it, then use --force");
+           tool_tree_refuse(
+               revert->why, entry->directory, entry->name,
+               "a user may have added this file to the snapshot, and another user owns the file or "
+               "directory at its destination; check it, then use --force");
 }
 
 // --- files ---------------------------------------------------------------------------------------

@@ -120,7 +120,8 @@ bool tool_tree_refresh(struct tool_directory *directory, struct text *why)
     if (!tool_tree_open(directory->name, false, &now, why))
         return false;
     if (now.status.st_ino != directory->status.st_ino)
-        return tool_tree_refuse(why, directory, NULL, "it was replaced meanwhile; try again");
+        return tool_tree_refuse(why, directory, NULL,
+                                "it was replaced while the command ran; try again");
     directory->status = now.status;
     return true;
 }

@@ -115,9 +115,9 @@ static void test_numbers_out_of_range_are_refused(void **state)
     struct geometry g;
     char why[256];
     assert_int_equal(plan(GIB, 65, 0, &g, why), -EINVAL);
-    assert_non_null(strstr(why, "at most 64"));
+    assert_non_null(strstr(why, "maximum: 64"));
     assert_int_equal(plan(GIB, 1, 8 * MIB - 1, &g, why), -EINVAL);
-    assert_non_null(strstr(why, "at least 8 MiB"));
+    assert_non_null(strstr(why, "minimum: 8 MiB"));
     assert_int_equal(plan(GIB, 1, 8 * MIB, &g, why), 0);
     assert_int_equal(plan(64 * TIB, 1, 4 * GIB + 1, &g, why), -EINVAL);
     assert_int_equal(plan((uint64_t)1 << 61, 1, 0, &g, why), -EINVAL);

@@ -36,7 +36,7 @@ static void test_label(void **state)
     memset(longest, 'y', sizeof(longest));
     longest[FORMAT_LABEL_BYTES] = '\0';
     assert_int_equal(format_label_set(label, longest, &why), -EINVAL);
-    assert_string_equal(why.bytes, "the label has 64 bytes, at most 63 fit");
+    assert_string_equal(why.bytes, "the label is too long: 64 bytes (maximum: 63)");
     assert_string_equal(label, "Ställ 1"); // as it was
     longest[FORMAT_LABEL_BYTES - 1] = '\0';
     assert_int_equal(format_label_set(label, longest, &why), 0);
@@ -97,7 +97,7 @@ static void test_nothing_to_gain(void **state)
     assert_int_equal(geometry_grow(&g, g.block_count, &why), -EALREADY);
     assert_int_equal(geometry_grow(&g, g.block_count - 1, &why), -EALREADY);
     assert_memory_equal(&g, &before, sizeof(g));
-    assert_non_null(strstr(why.bytes, "and so has the LUN"));
+    assert_non_null(strstr(why.bytes, "the LUN has no additional space"));
 }
 
 // The map of groups stands between other things: the largest LUN is taken as far as it has room.
@@ -110,7 +110,7 @@ static void test_grows_as_far_as_the_map(void **state)
     check_grown(&before, &after);
     assert_int_equal(after.ag_count, AG_MAP_BITS_PER_BLOCK);
     assert_int_equal(geometry_grow(&after, UINT64_C(1) << 47, &why), -EALREADY);
-    assert_non_null(strstr(why.bytes, "map of groups"));
+    assert_non_null(strstr(why.bytes, "allocation group map"));
     before = after = geometry_of(UINT64_C(64) << 40, 32);
     assert_int_equal(geometry_grow(&after, FORMAT_BLOCK_COUNT_MAX * 2, &why), 0);
     check_grown(&before, &after);

@@ -320,7 +320,7 @@ static void test_worker_has_a_lun_found(void **state)
     char path[80];
     (void)state;
     assert_int_equal(guard_lun_find(world.luns, 77, &found), -ERROR_LUN_MISSING);
-    assert_non_null(strstr(found.why, "no device here is LUN"));
+    assert_non_null(strstr(found.why, "of the volume was not found"));
     snprintf(path, sizeof(path), "%s-other", world.lun);
     write_script(path, "");
     assert_int_equal(truncate(path, 2 << 20), 0);

@@ -132,8 +132,8 @@ static void test_what_is_wrong_is_named(void **state)
         {"set /vm --user alice --grace 99999999w", "invalid --grace"},
         {"set /vm --user alice --grace 500ms", "invalid --grace"},
         {"set /vm --user= --hard 5G", "--user needs"},
-        {"set /vm --user alice --hard 5G --soft 6G", "soft limit lies above"},
-        {"set /vm --user alice --inodes-hard 5 --inodes-soft 6", "soft limit lies above"},
+        {"set /vm --user alice --hard 5G --soft 6G", "soft limit cannot exceed"},
+        {"set /vm --user alice --inodes-hard 5 --inodes-soft 6", "soft limit cannot exceed"},
     };
     (void)state;
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {

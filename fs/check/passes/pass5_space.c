@@ -119,7 +119,7 @@ static void compare_references(struct sweep *sweep, struct space_group *group)
         problem_report(
             &sweep->check->problems, PROBLEM_REFERENCE_COUNT, sweep->first_block + found.start,
             "%llu block%s: recorded %llu, counted %llu", (ull)(found.end - found.start),
-            plural_s((found.end - found.start)), (ull)found.owners[0], (ull)found.owners[1]);
+            plural_s(found.end - found.start), (ull)found.owners[0], (ull)found.owners[1]);
     }
     reference_runs_deinit(&files);
 }

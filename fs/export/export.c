@@ -135,6 +135,20 @@ static int export_free(struct export *export)
     return result;
 }
 
+static void make_queue(struct export_disk *disk, unsigned index)
+{
+    struct export *export = (struct export *)disk;
+    unsigned lane = (export->first_lane + index) % export->lane_count;
+    struct export_queue *queue = export_queue_new(disk, export->exports->lanes[lane]);
+    __atomic_store_n(&export->queues[index], queue, __ATOMIC_RELEASE);
+}
+
+// NULL if no front end has started it yet.
+static struct export_queue *queue_at(const struct export *export, unsigned index)
+{
+    return __atomic_load_n(&export->queues[index], __ATOMIC_ACQUIRE);
+}
+
 static void make_disk(struct export *export)
 {
     struct exports *exports = export->exports;
@@ -158,9 +172,9 @@ static void make_disk(struct export *export)
     disk->limit.bytes_per_s = export->options.bytes_per_s;
     disk->limit.burst_ns =
         (export->options.burst_ms != 0 ? export->options.burst_ms : BURST_MS_DEFAULT) * 1000000;
-    for (unsigned i = 0; i < export->options.queues; i++)
-        export->queues[i] =
-            export_queue_new(disk, exports->lanes[exports->next_lane++ % exports->lane_count]);
+    disk->make_queue = make_queue;
+    export->first_lane = exports->next_lane++;
+    export->lane_count = exports->lane_count;
 }
 
 static struct vhost_handover *find_inherited(const struct exports *exports, uint64_t inode)
@@ -242,7 +256,10 @@ static void status_of(const struct export *export, struct export_status *status)
     if (status->waiting_count > 0)
         status->waiting_since_s = atomic_load(&export->served.disk.space.waiting_since_s);
     for (unsigned i = 0; i < export->options.queues; i++) {
-        const struct lane_counters *counters = export_queue_counters(export->queues[i]);
+        const struct export_queue *queue = queue_at(export, i);
+        if (queue == NULL)
+            continue;
+        const struct lane_counters *counters = export_queue_counters(queue);
         status->lane_reads += atomic_load(&counters->reads);
         status->lane_writes += atomic_load(&counters->writes);
         status->lane_read_bytes += atomic_load(&counters->read_bytes);
@@ -262,7 +279,7 @@ static int check_options(const struct exports *exports, const struct export_opti
                          const char **why)
 {
     if (options->queues == 0 || options->queues > EXPORT_QUEUES_MAX) {
-        *why = "a disk has 1 to 64 queues";
+        *why = "invalid number of queues: use 1 to 256";
         return -EINVAL;
     }
     if (export_is_device(options) && options->format != EXPORT_RAW) {
@@ -564,8 +581,9 @@ void exports_visit_waits(const struct exports *exports, request_wait_visit *visi
     LIST_FOREACH (export, &exports->all, link) {
         struct wait_visit self = {export, visit, context};
         for (unsigned i = 0; i < export->options.queues; i++) {
-            if (export->queues[i] != NULL)
-                export_queue_visit_waits(export->queues[i], boot_ns, add_disk_to_wait, &self);
+            struct export_queue *queue = queue_at(export, i);
+            if (queue != NULL)
+                export_queue_visit_waits(queue, boot_ns, add_disk_to_wait, &self);
         }
     }
 }

@@ -27,7 +27,10 @@ struct volume;
 // In the place of an inode, with the number of a block device: it is the disk, and no file.
 #define EXPORT_DEVICE (UINT64_C(1) << 62)
 
-enum { EXPORT_QUEUES_DEFAULT = 16, EXPORT_QUEUES_MAX = 64, EXPORT_PATH_BYTES = 108 };
+// QEMU asks for a queue per vCPU, and vhost-user numbers rings with 8 bits. A queue costs memory
+// only once a front end has started it.
+enum { EXPORT_QUEUES_MAX = 256, EXPORT_QUEUES_DEFAULT = EXPORT_QUEUES_MAX };
+enum { EXPORT_PATH_BYTES = 108 };
 
 struct exports_config {
     struct volume *volume;

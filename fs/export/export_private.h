@@ -20,9 +20,10 @@ struct export
     struct exports *exports;
     struct export_options options;
     struct vhost_server *server;
-    struct export_queue *queues[EXPORT_QUEUES_MAX];
-    struct disk_claim claim;   // of node 0: a read-only disk has none
-    struct receipts *receipts; // nor these
+    struct export_queue *queues[EXPORT_QUEUES_MAX]; // made by the server's thread, when needed
+    unsigned first_lane, lane_count;                // the queues take the lanes in turn
+    struct disk_claim claim;                        // of node 0: a read-only disk has none
+    struct receipts *receipts;                      // nor these
     struct environment_post ended_post;
     bool is_noted; // its file, as open
     bool has_ended, is_ending;

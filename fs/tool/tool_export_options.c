@@ -58,8 +58,9 @@ const struct cli_option tool_export_create_options[] = {
     {.name = "read-only", .help = "Refuse writes from the guest", .id = ID_READ_ONLY},
     {.name = "queues",
      .value = "N",
-     .help = "Maximum number of queues, up to 64 (default: 16)",
-     .details = "The disk has as many as the hypervisor asks for.",
+     .help = "Maximum number of queues, 1 to 256 (default: 256)",
+     .details = "The hypervisor chooses how many it uses. QEMU uses one per vCPU unless the device "
+                "has num-queues=N.",
      .id = ID_QUEUES},
     {.name = "serial",
      .value = "TEXT",

@@ -42,6 +42,8 @@ struct export_disk {
     // Any thread. Whether what lanes wrote would be found by the next daemon, if this one died now.
     // NULL: always.
     bool (*is_settled)(const struct export_disk *disk);
+    // On the server's thread: the queue with this index is started for the first time.
+    void (*make_queue)(struct export_disk *disk, unsigned index);
     // The guest must be cut off, for a constant reason: nothing more of this queue is served.
     void (*broken)(struct export_disk *disk, const char *why);
 };

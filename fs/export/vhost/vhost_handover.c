@@ -100,8 +100,10 @@ static void put_ring(struct writer *writer, const struct vhost_ring *ring, unsig
         .avail_user_addr = ring->place.available,
         .log_guest_addr = ring->place.log_address,
     };
-    put_state(writer, VHOST_USER_SET_VRING_NUM, index, ring->place.size);
-    put_state(writer, VHOST_USER_SET_VRING_BASE, index, ring->place.next_available);
+    if (ring->place.size != 0)
+        put_state(writer, VHOST_USER_SET_VRING_NUM, index, ring->place.size);
+    if (ring->place.next_available != 0)
+        put_state(writer, VHOST_USER_SET_VRING_BASE, index, ring->place.next_available);
     if (ring->has_address)
         put(writer, VHOST_USER_SET_VRING_ADDR, &address, sizeof(address), -1);
     if (ring->call >= 0)

@@ -279,7 +279,7 @@ static const char *set_vring_call(struct vhost_session *session, struct vhost_me
         return no_ring;
     int before = ring->call;
     ring->call = keep_descriptor(message);
-    if (export_queue_is_started(session->queues[index]))
+    if (vhost_session_is_served(session, index))
         export_queue_set_call(session->queues[index], ring->call);
     if (before >= 0)
         close(before);

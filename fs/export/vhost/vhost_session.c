@@ -25,9 +25,14 @@ static bool is_ready(const struct vhost_session *session, const struct vhost_rin
            session->memory.guest.count > 0;
 }
 
+bool vhost_session_is_served(const struct vhost_session *session, unsigned index)
+{
+    return session->queues[index] != NULL && export_queue_is_started(session->queues[index]);
+}
+
 static void stop(struct vhost_session *session, unsigned index, enum export_stop how)
 {
-    if (export_queue_is_started(session->queues[index]))
+    if (vhost_session_is_served(session, index))
         session->rings[index].place.next_available = export_queue_stop(session->queues[index], how);
 }
 
@@ -59,13 +64,15 @@ const char *vhost_session_resume(struct vhost_session *session, unsigned index)
 {
     struct vhost_ring *ring = &session->rings[index];
     struct virtio_ring_place place = ring->place;
-    if (export_queue_is_started(session->queues[index]) || !is_ready(session, ring))
+    if (vhost_session_is_served(session, index) || !is_ready(session, ring))
         return NULL;
     place.has_event_index = (session->features & VHOST_BIT(VIRTIO_RING_F_EVENT_IDX)) != 0;
     place.has_indirect = (session->features & VHOST_BIT(VIRTIO_RING_F_INDIRECT_DESC)) != 0;
     place.inflight = inflight_of(session, index);
     if (place.inflight != NULL && place.size > session->inflight_size)
         return "a ring is larger than its inflight region";
+    if (session->queues[index] == NULL)
+        session->disk->make_queue(session->disk, index);
     const char *why = export_queue_start(session->queues[index], &session->memory.guest, &place,
                                          ring->kick, ring->call);
     if (why == NULL)

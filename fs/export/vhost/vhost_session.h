@@ -13,7 +13,7 @@
 #include "fs/export/queue/export_queue.h"
 #include "fs/export/vhost/vhost_memory.h"
 
-enum { VHOST_QUEUES_MAX = 64, VHOST_DESCRIPTORS_MAX = 8 };
+enum { VHOST_QUEUES_MAX = VHOST_USER_RING_MASK + 1, VHOST_DESCRIPTORS_MAX = 8 };
 
 // A message, and then its answer in the same place.
 struct vhost_message {
@@ -44,7 +44,7 @@ struct vhost_ring {
 
 struct vhost_session {
     struct export_disk *disk;
-    struct export_queue *const *queues;
+    struct export_queue *const *queues; // NULL until disk->make_queue has been called for it
     unsigned queue_count;
     uint64_t features, protocol_features;
     struct vhost_mappings memory;
@@ -72,6 +72,7 @@ void vhost_session_tell_change(struct vhost_session *session);
 
 #define VHOST_BIT(number) (UINT64_C(1) << (number))
 
+bool vhost_session_is_served(const struct vhost_session *session, unsigned index);
 // Stops the ring, if it is served, while something of it changes.
 void vhost_session_pause(struct vhost_session *session, unsigned index);
 // The front end takes it back.

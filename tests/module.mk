@@ -49,7 +49,8 @@ tests/visibility_handles_LDLIBS  := -lcmocka
 tests/exerciser_SOURCES   := tests/cluster/programs/exerciser.c tests/cluster/programs/fight.c
 tests/exerciser_LIBRARIES := base
 
-TEST_PROGRAMS += tests/vhost_load tests/vhost_witness tests/vhost_mirror
+TEST_PROGRAMS += tests/vhost_load tests/vhost_witness tests/vhost_mirror tests/vhost_vm
+tests/vhost_vm_SOURCES        := tests/vhost/vm.c tests/vhost/front.c
 tests/vhost_load_SOURCES      := tests/vhost/load.c tests/vhost/front.c
 tests/vhost_witness_SOURCES   := tests/vhost/witness.c tests/vhost/front.c
 tests/vhost_witness_LIBRARIES := base

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "vhd/image_headers.h"
 #include "vhd/image_private.h"
 
 // --- opening ---------------------------------------------------------------------------------
@@ -79,17 +80,26 @@ int vhd_image_open(struct vhd_file *file, enum vhd_format format, struct vhd_ima
     return 0;
 }
 
-int vhd_image_measure(struct vhd_file *file, enum vhd_format format, uint64_t *bytes)
+int vhd_image_read_headers(struct vhd_file *file, enum vhd_format format, uint64_t *size_bytes,
+                           uint32_t *sector_bytes, struct text *why)
 {
-    TEXT(ignored, 256);
     struct vhd_image *image = memory_new(sizeof(*image));
     image->file = file;
     image->format = format;
+    image->sector_bytes = VHD_FILE_SECTOR_BYTES;
     image->skips_table = true;
-    int result = open_format(image, &ignored);
-    *bytes = image->map.size_bytes;
+    int result = open_format(image, why);
+    *size_bytes = image->map.size_bytes;
+    *sector_bytes = image->sector_bytes;
     vhd_image_close(image);
     return result;
+}
+
+int vhd_image_measure(struct vhd_file *file, enum vhd_format format, uint64_t *bytes)
+{
+    TEXT(ignored, 256);
+    uint32_t sector_bytes;
+    return vhd_image_read_headers(file, format, bytes, &sector_bytes, &ignored);
 }
 
 static void forget(struct vhd_image *image)

@@ -12,7 +12,12 @@
 
 static void add_export(struct json_object *row, const struct export_status *status)
 {
+    static const char *const ownerships[] = {
+        [EXPORT_UNOWNED] = "none",    [EXPORT_OWNER] = "owner",     [EXPORT_STANDBY] = "standby",
+        [EXPORT_WAITING] = "waiting", [EXPORT_REFUSED] = "refused",
+    };
     status_export_add_options(row, status->options);
+    status_add_text(row, "ownership", ownerships[status->ownership]);
     status_add_number(row, "size_bytes", status->size_bytes);
     status_add_number(row, "generation", status->generation);
     status_add_flag(row, "connected", status->is_connected);
@@ -96,6 +101,9 @@ int status_export_resize(struct exports *exports, struct json_object *arguments,
         *why = "the file is not exported by this node";
     else if (error == -EINVAL)
         *why = "a machine's disk does not get smaller";
+    else if (error == -EBUSY)
+        *why = "no VM is running on this export: resize the disk on the node where the VM runs, or "
+               "with truncate if the VM is off";
     else if (error == -EOPNOTSUPP)
         *why = "the disk is an image, or on other storage: lunvhd resize, while no machine has it";
     else if (error == -ENOSPC && (inode & EXPORT_DEVICE) != 0)

@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_device.h"
+#include "fs/export/export_migration.h"
 #include "fs/export/export_state.h"
 #include "fs/export/queue/export_queue.h"
 #include "fs/export/vhost/guest_fault.h"
@@ -128,7 +129,7 @@ static int export_free(struct export *export)
         if (export->queues[i] != NULL)
             export_queue_free(export->queues[i]);
     }
-    int result = export_close(export);
+    int result = export->migration != NULL ? export_migration_close(export) : export_close(export);
     LIST_REMOVE(export, link);
     free(export);
     wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
@@ -158,7 +159,8 @@ static void make_disk(struct export *export)
     if (export->served.device != NULL) {
         export_device_serve(export->served.device, disk);
     } else {
-        disk->pass = open_file_pass(export->served.core.file);
+        if (export->migration == NULL)
+            disk->pass = open_file_pass(export->served.core.file);
         disk->forward = export_core_forward;
         disk->is_settled = export_core_is_settled;
     }
@@ -220,6 +222,7 @@ static int start_server(struct export *export, bool resumes)
         .log = export->exports->volume->log,
         .inherited = resumes ? find_inherited(export->exports, export->options.inode) : NULL,
         .ended = server_ended,
+        .handle_event = export->migration != NULL ? export_migration_handle : NULL,
         .context = export,
     };
     return vhost_server_start(&config, &export->server);
@@ -243,12 +246,20 @@ static struct export *export_new(struct exports *exports, const struct export_op
     return export;
 }
 
+static enum export_ownership ownership_of(const struct export *export)
+{
+    if (export->migration != NULL)
+        return export_migration_state(export);
+    return export->claim.node_id != 0 ? EXPORT_OWNER : EXPORT_UNOWNED;
+}
+
 static void status_of(const struct export *export, struct export_status *status)
 {
     *status = (struct export_status){
         .options = &export->options,
         .size_bytes = export->served.disk.block.size_bytes,
-        .generation = export->claim.generation,
+        .generation = atomic_load(&export->served.disk.is_standby) ? 0 : export->claim.generation,
+        .ownership = ownership_of(export),
         .is_connected = vhost_server_is_connected(export->server),
         .core_requests = atomic_load(&export->served.core.requests),
         .waiting_count = atomic_load(&export->served.disk.space.waiting_count),
@@ -292,6 +303,11 @@ static int check_options(const struct exports *exports, const struct export_opti
         *why = "this takes a claim, which only a file has that is written";
         return -EINVAL;
     }
+    if (options->is_migratable &&
+        (export_is_device(options) || export_is_foreign(options) || options->after != 0)) {
+        *why = "--migratable cannot be combined with --device, --foreign or --generation";
+        return -EINVAL;
+    }
     if (find(exports, options->inode) != NULL) {
         *why = "the file is exported already: `lunfs export list` shows where";
         return -EEXIST;
@@ -323,7 +339,9 @@ static int create(struct exports *exports, const struct export_options *options,
         adopt_access(&export->options, false);
     }
     LIST_INSERT_HEAD(&exports->all, export, link); // nobody else begins with the file meanwhile
-    result = export_open(export, resumed != NULL, why);
+    result = options->is_migratable && !options->is_read_only
+                 ? export_migration_open(export, resumed != NULL, why)
+                 : export_open(export, resumed != NULL, why);
     if (result == 0) {
         make_disk(export);
         result = export_state_save(exports->run_id, &export->options, &export->claim);
@@ -421,7 +439,8 @@ static int end(struct export *export)
 int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation)
 {
     struct export *export = find_served(exports, inode);
-    if (export == NULL || export->claim.node_id == 0 || export->claim.generation != generation)
+    if (export == NULL || export->migration != NULL || export->claim.node_id == 0 ||
+        export->claim.generation != generation)
         return -ENOENT;
     export->offers = true;
     return end(export);
@@ -479,8 +498,10 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
     struct attributes wanted = {.stat = {.st_size = (off_t)size_bytes}}, out;
     if (export == NULL)
         return -ENOENT;
-    if (export->served.core.image != NULL || export_is_foreign(&export->options))
+    if (export->options.format != EXPORT_RAW || export_is_foreign(&export->options))
         return -EOPNOTSUPP;
+    if (atomic_load(&export->served.disk.is_standby)) // its size may be out of date
+        return -EBUSY;
     struct virtio_block_disk *disk = &export->served.disk.block;
     if (size_bytes < disk->size_bytes)
         return -EINVAL;

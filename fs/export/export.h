@@ -56,6 +56,8 @@ struct export_options {
     char changes[EXPORT_PATH_BYTES];
     unsigned queues; // at most; the front end chooses
     bool is_read_only;
+    bool is_migratable;        // it owns the disk only while rings run (export_migration.h)
+    uint64_t inode_generation; // of a migratable export's file, once it is known; else 0
     uint64_t requests_per_s, bytes_per_s; // 0: no limit
     uint64_t burst_ms;                    // of time that was not used; 0: a second
     bool is_forced;       // take the disk over from a node whose claim has not ended
@@ -65,10 +67,19 @@ struct export_options {
     char serial[VIRTIO_BLOCK_SERIAL_BYTES + 1]; // "": made from the inode
 };
 
+enum export_ownership {
+    EXPORT_UNOWNED, // read-only, or a device
+    EXPORT_OWNER,
+    EXPORT_STANDBY, // migratable, and no ring runs
+    EXPORT_WAITING, // its rings wait for the disk
+    EXPORT_REFUSED, // its guest will not get the disk
+};
+
 struct export_status {
     const struct export_options *options; // with all that was left to us
     uint64_t size_bytes;
-    uint64_t generation; // of its claim
+    uint64_t generation; // of its claim; 0 in standby
+    enum export_ownership ownership;
     bool is_connected;
     uint64_t lane_reads, lane_writes, lane_read_bytes, lane_write_bytes, lane_errors;
     uint64_t core_requests;
@@ -96,7 +107,8 @@ int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation);
 // Its offer is about to be taken here. Does not wait.
 void exports_expect(struct exports *exports, uint64_t inode);
 // The file and the disk grow to `size_bytes`; a guest that is connected hears of it. -ENOENT;
-// -EINVAL: a disk does not get smaller; -ENOSPC: its device is not so large. Waits.
+// -EINVAL: a disk does not get smaller; -ENOSPC: its device is not so large; -EBUSY: the export is
+// in standby. Waits.
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes);
 // Goes on with what an earlier process of this node served, if the claims are still ours: guests
 // that have waited come back to their sockets. What is not ours any more is gone for good, and

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "fs/export/queue/export_queue.h"
 #include "fs/volume/volume.h"
+#include "vhd/image_headers.h"
 
 struct export_image {
     struct export_opener opener;
@@ -156,6 +157,11 @@ int64_t export_image_run(struct export_image *image, const struct export_request
 
 // --- opening and closing -------------------------------------------------------------------------
 
+static enum vhd_format format_of(const struct export_image_config *config)
+{
+    return config->format == EXPORT_VHDX ? VHD_FORMAT_VHDX : VHD_FORMAT_VHD;
+}
+
 static int open_chain(struct export_image *image, const struct export_image_config *config,
                       struct text *why)
 {
@@ -163,8 +169,7 @@ static int open_chain(struct export_image *image, const struct export_image_conf
     int result = export_file_new(&image->opener, &config->opened, &file);
     if (result != 0)
         return result;
-    result = vhd_image_open(file, config->format == EXPORT_VHDX ? VHD_FORMAT_VHDX : VHD_FORMAT_VHD,
-                            &image->image, why);
+    result = vhd_image_open(file, format_of(config), &image->image, why);
     return result < 0 ? result
                       : vhd_chain_open_parents(&image->opener.opener, image->image, 0, why);
 }
@@ -189,6 +194,37 @@ int export_image_open(const struct export_image_config *config, struct export_im
     config->disk->block.sector_bytes = information.sector_bytes;
     *out = image;
     return 0;
+}
+
+static int measure_headers(const struct export_image_config *config, struct text *why)
+{
+    struct export_opener opener;
+    struct vhd_file *file;
+    uint64_t size_bytes;
+    uint32_t sector_bytes;
+    export_opener_init(&opener, config->volume, NULL, config->buffers);
+    int result = export_file_new(&opener, &config->opened, &file);
+    if (result == 0)
+        result = vhd_image_read_headers(file, format_of(config), &size_bytes, &sector_bytes, why);
+    if (result != 0)
+        return result;
+    config->disk->block.size_bytes = size_bytes;
+    config->disk->block.sector_bytes = sector_bytes;
+    return 0;
+}
+
+int export_image_measure(const struct export_image_config *config, enum export_image_use use,
+                         struct text *why)
+{
+    struct export_image_config reading = *config;
+    struct export_image *image;
+    reading.range_locks = NULL;
+    reading.opened.is_writable = false;
+    if (use == EXPORT_IMAGE_HEADERS)
+        return measure_headers(&reading, why);
+    int result = export_image_open(&reading, &image, why);
+    config->disk->map = NULL;
+    return result != 0 ? result : export_image_close(image);
 }
 
 int export_image_close(struct export_image *image)

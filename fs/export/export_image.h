@@ -32,6 +32,15 @@ struct export_image_config {
 // 0 with the size of the guest's disk in config->disk; or an error, with a sentence in `why`.
 int export_image_open(const struct export_image_config *config, struct export_image **image,
                       struct text *why);
+enum export_image_use {
+    EXPORT_IMAGE_SERVED,
+    EXPORT_IMAGE_CHAIN,   // measured, and checked with its parents
+    EXPORT_IMAGE_HEADERS, // measured while another node may be writing to it
+};
+// Only puts the size and sector size into config->disk. Takes no lock and writes nothing. Errors as
+// export_image_open.
+int export_image_measure(const struct export_image_config *config, enum export_image_use use,
+                         struct text *why);
 // No request is under way. What the guest wrote last is in the file as after a flush; its error.
 // NULL is fine.
 int export_image_close(struct export_image *image);

@@ -29,6 +29,7 @@ void status_export_add_options(struct json_object *object, const struct export_o
         status_add_text(object, "while_locked", options->lock);
     status_add_number(object, "queues", options->queues);
     status_add_flag(object, "read_only", options->is_read_only);
+    status_add_flag(object, "migratable", options->is_migratable);
     status_add_text(object, "serial", options->serial);
     status_add_number(object, "requests_per_s", options->requests_per_s);
     status_add_number(object, "bytes_per_s", options->bytes_per_s);
@@ -121,6 +122,9 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
         options->queues = (unsigned)json_object_get_int(member);
     if (json_object_object_get_ex(arguments, "read_only", &member))
         options->is_read_only = json_object_get_boolean(member);
+    if (json_object_object_get_ex(arguments, "migratable", &member))
+        options->is_migratable = json_object_get_boolean(member);
+    options->inode_generation = status_export_take_number(arguments, "inode_generation");
     options->folder = status_export_take_number(arguments, "folder");
     options->requests_per_s = status_export_take_number(arguments, "requests_per_s");
     options->bytes_per_s = status_export_take_number(arguments, "bytes_per_s");

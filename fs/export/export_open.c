@@ -28,7 +28,14 @@ void export_choose_id(const struct exports *exports, const struct export_options
     memcpy(id, words, sizeof(words));
 }
 
-static int claim(struct export *export, bool resumes, const char **why)
+void export_choose_serial(struct export_options *options, const struct attributes *file)
+{
+    if (options->serial[0] == '\0')
+        snprintf(options->serial, sizeof(options->serial), "%llx.%llx",
+                 (unsigned long long)file->inode, (unsigned long long)file->generation & 0xffffff);
+}
+
+int export_claim(struct export *export, bool resumes, const char **why)
 {
     const struct exports_config *config = &export->exports->config;
     struct claim_wish wish = {
@@ -61,7 +68,7 @@ static int claim(struct export *export, bool resumes, const char **why)
     return result;
 }
 
-static int open_image(struct export *export, const char **why)
+int export_open_image(struct export *export, enum export_image_use use, const char **why)
 {
     struct exports *exports = export->exports;
     const struct export_options *options = &export->options;
@@ -79,11 +86,23 @@ static int open_image(struct export *export, const char **why)
                    .is_writable = !options->is_read_only},
     };
     text_init(&sentence, exports->why, sizeof(exports->why));
-    int result = export_image_open(&config, &export->served.core.image, &sentence);
+    int result = use == EXPORT_IMAGE_SERVED
+                     ? export_image_open(&config, &export->served.core.image, &sentence)
+                     : export_image_measure(&config, use, &sentence);
     if (result == -ETXTBSY)
         *why = "another program uses the image, or one that was made from it";
     else if (result < 0 && sentence.length > 0)
         *why = exports->why;
+    return result;
+}
+
+int export_close_image(struct export *export)
+{
+    int result = export_image_close(export->served.core.image);
+    export->served.core.image = NULL;
+    if (result < 0)
+        log_error(export->exports->volume->log, 0, "%s: what was written last may be lost: %s",
+                  export->options.file, error_text(result));
     return result;
 }
 
@@ -110,7 +129,7 @@ static int open_file(struct export *export, bool resumes, const char **why)
         result = export_state_map_receipts(export->exports->run_id, export->options.inode,
                                            &export->receipts);
         if (result == 0)
-            result = claim(export, resumes, why);
+            result = export_claim(export, resumes, why);
         if (result == 0)
             open_file_set_flags(*file, O_WRONLY);
     }
@@ -120,12 +139,12 @@ static int open_file(struct export *export, bool resumes, const char **why)
     export->is_noted = true;
     result = operation_get_attributes(volume, export->options.inode, &found);
     export->served.disk.block.size_bytes = (uint64_t)found.stat.st_size;
-    if (export->options.serial[0] == '\0')
-        snprintf(export->options.serial, sizeof(export->options.serial), "%llx.%llx",
-                 (unsigned long long)found.inode, (unsigned long long)found.generation & 0xffffff);
+    export_choose_serial(&export->options, &found);
     if (result == 0 && export_is_foreign(&export->options))
         return open_foreign(export, resumes, why);
-    return result == 0 && export->options.format != EXPORT_RAW ? open_image(export, why) : result;
+    return result == 0 && export->options.format != EXPORT_RAW
+               ? export_open_image(export, EXPORT_IMAGE_SERVED, why)
+               : result;
 }
 
 // Its claim is nobody's, and remembers which disk it was.
@@ -164,10 +183,7 @@ int export_close(struct export *export)
     struct volume *volume = export->exports->volume;
     if (export->served.device != NULL) // before its claim ends
         export_device_close(export->served.device);
-    int result = export_image_close(export->served.core.image);
-    if (result < 0)
-        log_error(volume->log, 0, "%s: what was written last may be lost: %s", export->options.file,
-                  error_text(result));
+    int result = export_close_image(export);
     if (export->offers && result == 0)
         result = operation_offer_claim(volume, export->served.core.file);
     if (export->offers && result != 0) // the next worker finds out which it is

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What export.c and export_open.c share.
+// What export.c, export_open.c and export_migration.c share.
 #pragma once
 
 #include <sys/queue.h>
@@ -7,6 +7,7 @@
 #include "base/runtime/coroutine.h"
 #include "fs/export/export.h"
 #include "fs/export/export_core.h"
+#include "fs/export/export_image.h"
 #include "fs/operations/operation.h"
 
 struct vhost_handover;
@@ -24,6 +25,7 @@ struct export
     unsigned first_lane, lane_count;                // the queues take the lanes in turn
     struct disk_claim claim;                        // of node 0: a read-only disk has none
     struct receipts *receipts;                      // nor these
+    struct export_migration *migration; // NULL: it owns its disk for as long as it exists
     struct environment_post ended_post;
     bool is_noted; // its file, as open
     bool has_ended, is_ending;
@@ -65,6 +67,12 @@ static inline bool export_is_foreign(const struct export_options *options)
 // Of the claim that these options make: the same for the same ticket, else random. Never all 0.
 void export_choose_id(const struct exports *exports, const struct export_options *options,
                       uint8_t id[16]);
+// Gives options without a serial number one that is the same on every node.
+void export_choose_serial(struct export_options *options, const struct attributes *file);
+// Steps of export_open and export_close, with the same results. Each waits.
+int export_claim(struct export *export, bool resumes, const char **why);
+int export_open_image(struct export *export, enum export_image_use use, const char **why);
+int export_close_image(struct export *export);
 // `resumes`: under `export->claim`, an earlier worker's. 0, or an error and perhaps a sentence in
 // *why; export_close follows in any case. Waits.
 int export_open(struct export *export, bool resumes, const char **why);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -41,6 +42,23 @@ static void add_claim(struct json_object *state, const struct disk_claim *claim)
     status_add_number(state, "claim_node_id", claim->node_id);
 }
 
+// In one write, padded to the old length: a worker that is killed here leaves the old state or the
+// new one, and never an empty file.
+static int overwrite(const char *path, const char *text)
+{
+    struct stat found;
+    CLEANUP_CLOSE int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (file < 0 || fstat(file, &found) != 0)
+        return -errno;
+    char *padded;
+    int length = asprintf(&padded, "%-*s", (int)found.st_size, text);
+    if (length < 0)
+        return -ENOMEM;
+    bool is_written = write(file, padded, (size_t)length) == length;
+    free(padded);
+    return is_written ? 0 : -EIO;
+}
+
 int export_state_save(const uint8_t run_id[16], const struct export_options *options,
                       const struct disk_claim *claim)
 {
@@ -49,12 +67,9 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
     struct json_object *state = json_object_new_object();
     status_export_add_options(state, options);
     add_claim(state, claim);
+    status_add_number(state, "inode_generation", options->inode_generation);
     const char *text = json_object_to_json_string_ext(state, JSON_C_TO_STRING_PLAIN);
-    size_t length = strlen(text);
-    CLEANUP_CLOSE int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    int result = file < 0 ? -errno : 0;
-    if (result == 0 && write(file, text, length) != (ssize_t)length)
-        result = -EIO;
+    int result = overwrite(path, text);
     json_object_put(state);
     if (result != 0)
         unlink(path);

@@ -25,6 +25,7 @@
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/operations/claim_exchange.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 
@@ -101,12 +102,15 @@ static int refuse(struct claim_wish *wish, const struct disk_claim *found)
 }
 
 // The lock of the inode is held, and with it the owner's.
-static int take(struct open_inode *open, struct inode *inode, struct claim_wish *wish)
+static int take(struct open_inode *open, struct inode *inode, struct claim_wish *wish,
+                const struct disk_claim *expected)
 {
     struct disk_claim found;
     inode_get_claim(inode, &found);
+    if (expected != NULL && !is_same(expected, &found))
+        return -ESTALE;
     bool is_ours = is_granted(wish, &found);
-    if (!is_ours && !may_take(wish, &found))
+    if (!is_ours && expected == NULL && !may_take(wish, &found))
         return refuse(wish, &found);
     wish->claim.generation = is_ours ? found.generation : found.generation + 1;
     int result = is_ours ? 0 : write_claim(inode, &wish->claim);
@@ -119,7 +123,8 @@ static int take(struct open_inode *open, struct inode *inode, struct claim_wish 
     return result != 0 ? result : open_inode_publish(open, inode, 0, 0);
 }
 
-static int take_locked(struct open_inode *open, struct claim_wish *wish)
+static int take_locked(struct open_inode *open, struct claim_wish *wish,
+                       const struct disk_claim *expected)
 {
     struct inode inode;
     LOCK_SET(set);
@@ -128,7 +133,7 @@ static int take_locked(struct open_inode *open, struct claim_wish *wish)
         return result;
     // Lanes of this node that write for others are let in no more.
     open_inode_drain(open);
-    result = take(open, &inode, wish);
+    result = take(open, &inode, wish, expected);
     if (result != 0) // no flush may clear what was not redeemed
         open->receipts = NULL;
     live_inode_release(&inode, &set);
@@ -223,7 +228,9 @@ void operation_expect_claim(struct volume *volume, uint64_t number)
     cluster_lock_prefetch(volume->locks, &open, 1, LOCK_SHARED, LOCK_TRY);
 }
 
-int operation_claim(struct volume *volume, struct open_file *file, struct claim_wish *wish)
+// `expected` NULL: the wish says which claim may be replaced.
+int operation_claim_from(struct volume *volume, struct open_file *file, struct claim_wish *wish,
+                         const struct disk_claim *expected)
 {
     struct open_inode *open = file->inode;
     int result = transaction_check_writable(volume);
@@ -233,7 +240,7 @@ int operation_claim(struct volume *volume, struct open_file *file, struct claim_
         result = acquire_or_refuse(open, wish);
     if (result != 0)
         return result;
-    result = take_locked(open, wish);
+    result = take_locked(open, wish, expected);
     if (result == 0 && !wish->resumes && !SABOTAGE(hand_over_before_record))
         result = operation_sync_file(volume, file, false);
     if (result != 0)
@@ -241,8 +248,13 @@ int operation_claim(struct volume *volume, struct open_file *file, struct claim_
     return result;
 }
 
-// The generation stays: the next one's is higher.
-static int give_up_claim(struct open_inode *open, bool offers)
+int operation_claim(struct volume *volume, struct open_file *file, struct claim_wish *wish)
+{
+    return operation_claim_from(volume, file, wish, NULL);
+}
+
+// The generation stays: the next one's is higher. `label`: of the offer; NULL: the claim ends.
+static int give_up_claim(struct open_inode *open, const uint8_t *label)
 {
     struct inode inode;
     struct disk_claim claim;
@@ -251,8 +263,8 @@ static int give_up_claim(struct open_inode *open, bool offers)
     if (result != 0)
         return result;
     inode_get_claim(&inode, &claim);
-    if (offers) {
-        memset(claim.export_id, 0, sizeof(claim.export_id));
+    if (label != NULL) {
+        memcpy(claim.export_id, label, sizeof(claim.export_id));
         open->keeps_claim = false;
         open_inode_drain(open);
         result = open_inode_flush(open, &inode);
@@ -265,10 +277,36 @@ static int give_up_claim(struct open_inode *open, bool offers)
     return result;
 }
 
+int operation_offer_claim_as(struct volume *volume, struct open_file *file, const uint8_t label[16])
+{
+    int result = file->inode->owner_lock != NULL ? give_up_claim(file->inode, label) : -EINVAL;
+    return result != 0 ? result : operation_sync_file(volume, file, false);
+}
+
 int operation_offer_claim(struct volume *volume, struct open_file *file)
 {
-    int result = file->inode->owner_lock != NULL ? give_up_claim(file->inode, true) : -EINVAL;
-    return result != 0 ? result : operation_sync_file(volume, file, false);
+    static const uint8_t for_any_node[16];
+    return operation_offer_claim_as(volume, file, for_any_node);
+}
+
+int operation_withdraw_offer(struct volume *volume, struct open_file *file,
+                             const struct disk_claim *expected)
+{
+    struct inode inode;
+    struct disk_claim found;
+    LOCK_SET(set);
+    int result = transaction_check_writable(volume);
+    if (result == 0)
+        result = live_inode_acquire(&inode, &set, volume, file->inode->number, LOCK_EXCLUSIVE);
+    if (result != 0)
+        return result;
+    inode_get_claim(&inode, &found);
+    bool is_unchanged = is_same(expected, &found);
+    found.node_id = 0;
+    if (is_unchanged)
+        result = write_claim(&inode, &found);
+    live_inode_release(&inode, &set);
+    return result == 0 && is_unchanged ? operation_sync_file(volume, file, false) : result;
 }
 
 int operation_end_claim(struct open_file *file, bool keeps)
@@ -281,7 +319,7 @@ int operation_end_claim(struct open_file *file, bool keeps)
                       ? open_inode_flush_unlocked(open)
                       : 0;
     if (!keeps && volume_check(open->volume) == 0)
-        result = give_up_claim(open, false);
+        result = give_up_claim(open, NULL);
     release_owner(open);
     return flushed != 0 ? flushed : result;
 }

@@ -144,6 +144,15 @@ static bool has_access(struct json_object *object)
            json_object_object_get_ex(object, "socket_mode", NULL);
 }
 
+// An older daemon ignores the option, and would keep the disk when its VM has left.
+static int undo_unmigratable(struct request *request)
+{
+    json_object_put(ask(request, "export-delete"));
+    return tool_fail(TOOL_EXIT_FAILURE,
+                     "%s: the running daemon is too old for --migratable: run `lunfs restart`",
+                     request->what);
+}
+
 static int create(struct request *request)
 {
     if (!name_image(request))
@@ -156,6 +165,10 @@ static int create(struct request *request)
         json_object_put(result);
         return tool_fail(TOOL_EXIT_NOTHING,
                          "%s: somebody else has had the disk since that generation", request->what);
+    }
+    if (tool_flag(request->arguments, "migratable") && !tool_flag(result, "migratable")) {
+        json_object_put(result);
+        return undo_unmigratable(request);
     }
     if (has_access(request->arguments) && !has_access(result)) {
         tool_fail(0,
@@ -265,6 +278,20 @@ static int offer(struct request *request)
     return name_file(request) ? change(request, "export-offer") : TOOL_EXIT_FAILURE;
 }
 
+static void print_ownership(const char *ownership)
+{
+    static const char *const sentences[][2] = {
+        {"owner", "this node owns the disk"},
+        {"standby", "standby, no VM is running on this export"},
+        {"waiting", "the VM is waiting for the disk (see the log)"},
+        {"refused", "the VM was refused access to the disk (see the log)"},
+    };
+    for (size_t i = 0; i < sizeof(sentences) / sizeof(sentences[0]); i++) {
+        if (strcmp(ownership, sentences[i][0]) == 0)
+            printf("  migratable: %s\n", sentences[i][1]);
+    }
+}
+
 static void print_export(struct json_object *row)
 {
     const char *format = tool_text(row, "format");
@@ -281,6 +308,8 @@ static void print_export(struct json_object *row)
     printf("  %llu reads, %llu writes, %llu through the core, %llu errors\n",
            tool_number(row, "lane_reads"), tool_number(row, "lane_writes"),
            tool_number(row, "core_requests"), tool_number(row, "lane_errors"));
+    if (tool_flag(row, "migratable"))
+        print_ownership(tool_text(row, "ownership"));
     if (tool_number(row, "waiting_for_space") > 0)
         printf("  %llu requests wait for space, for %lld s\n",
                tool_number(row, "waiting_for_space"),
@@ -335,6 +364,7 @@ static const struct cli_command create_command = {
     .examples = "lunfs export create /vm/guest1.img\n"
                 "lunfs export create /vm/guest1.img --socket /run/guest1.sock --read-only\n"
                 "lunfs export create /vm/guest1.img --owner qemu:kvm --mode 0660\n"
+                "lunfs export create /vm/guest1.img --socket /run/guest1.sock --migratable\n"
                 "lunfs export create /vm/guest1.img --iops 5000 --bandwidth 200M\n"
                 "lunfs export create --device /dev/disk/by-id/wwn-0x6001 /vm\n",
     .options = {tool_export_device_options, tool_export_create_options, cli_json_options},

@@ -19,6 +19,7 @@ enum {
     ID_MODE,
     ID_FORMAT,
     ID_READ_ONLY,
+    ID_MIGRATABLE,
     ID_QUEUES,
     ID_SERIAL,
     ID_FORCE,
@@ -56,6 +57,11 @@ const struct cli_option tool_export_create_options[] = {
                 "disk. The content of the file never decides.",
      .id = ID_FORMAT},
     {.name = "read-only", .help = "Refuse writes from the guest", .id = ID_READ_ONLY},
+    {.name = "migratable",
+     .help = "Own the disk only while the VM runs here, for live migration with QEMU",
+     .details = "Use it on the source and on the destination. The export can be created while "
+                "another node owns the disk. It takes the disk over when the VM starts or resumes.",
+     .id = ID_MIGRATABLE},
     {.name = "queues",
      .value = "N",
      .help = "Maximum number of queues, 1 to 256 (default: 256)",
@@ -136,19 +142,13 @@ static const struct {
     const char *name;
     enum kind kind;
 } members[] = {
-    [ID_SOCKET] = {"socket", KIND_TEXT},
-    [ID_FORMAT] = {"format", KIND_TEXT},
-    [ID_READ_ONLY] = {"read_only", KIND_FLAG},
-    [ID_QUEUES] = {"queues", KIND_COUNT},
-    [ID_SERIAL] = {"serial", KIND_TEXT},
-    [ID_FORCE] = {"force", KIND_FLAG},
-    [ID_IOPS] = {"requests_per_s", KIND_COUNT},
-    [ID_BANDWIDTH] = {"bytes_per_s", KIND_RATE},
-    [ID_BURST_MS] = {"burst_ms", KIND_MS},
-    [ID_NO_SPACE] = {"no_space", KIND_TEXT},
-    [ID_GENERATION] = {"generation", KIND_COUNT},
-    [ID_TICKET] = {"ticket", KIND_COUNT},
-    [ID_WHILE_LOCKED] = {"while_locked", KIND_TEXT},
+    [ID_SOCKET] = {"socket", KIND_TEXT},         [ID_FORMAT] = {"format", KIND_TEXT},
+    [ID_READ_ONLY] = {"read_only", KIND_FLAG},   [ID_MIGRATABLE] = {"migratable", KIND_FLAG},
+    [ID_QUEUES] = {"queues", KIND_COUNT},        [ID_SERIAL] = {"serial", KIND_TEXT},
+    [ID_FORCE] = {"force", KIND_FLAG},           [ID_IOPS] = {"requests_per_s", KIND_COUNT},
+    [ID_BANDWIDTH] = {"bytes_per_s", KIND_RATE}, [ID_BURST_MS] = {"burst_ms", KIND_MS},
+    [ID_NO_SPACE] = {"no_space", KIND_TEXT},     [ID_GENERATION] = {"generation", KIND_COUNT},
+    [ID_TICKET] = {"ticket", KIND_COUNT},        [ID_WHILE_LOCKED] = {"while_locked", KIND_TEXT},
     [ID_CHANGES] = {"changes", KIND_TEXT},
 };
 

@@ -34,6 +34,7 @@ struct export_disk {
     struct io_buffers *buffers;
     const struct vhd_map *map;    // where the file has the disk's bytes; NULL: at the same offset
     atomic_bool may_write_mapped; // the image is ready for writes in place
+    atomic_bool is_standby;       // another node may own the disk: no queue is started
     struct virtio_block_disk block;
     struct export_limit limit;
     struct export_space space;

@@ -104,7 +104,7 @@ static void put_ring(struct writer *writer, const struct vhost_ring *ring, unsig
         put_state(writer, VHOST_USER_SET_VRING_NUM, index, ring->place.size);
     if (ring->place.next_available != 0)
         put_state(writer, VHOST_USER_SET_VRING_BASE, index, ring->place.next_available);
-    if (ring->has_address)
+    if (ring->has_address && !ring->is_retired)
         put(writer, VHOST_USER_SET_VRING_ADDR, &address, sizeof(address), -1);
     if (ring->call >= 0)
         put_number(writer, VHOST_USER_SET_VRING_CALL, index, ring->call);

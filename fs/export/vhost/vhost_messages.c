@@ -227,6 +227,7 @@ static const char *set_vring_addr(struct vhost_session *session, struct vhost_me
     ring->place.is_logged = (address->flags & VHOST_BIT(VHOST_VRING_F_LOG)) != 0;
     ring->place.log_address = address->log_guest_addr;
     ring->has_address = true;
+    ring->is_retired = false;
     return vhost_session_resume(session, address->index);
 }
 
@@ -267,6 +268,7 @@ static const char *set_vring_kick(struct vhost_session *session, struct vhost_me
         return "a ring without kicks would have to be polled: that is not supported";
     vhost_session_pause(session, index);
     vhost_replace_descriptor(&ring->kick, keep_descriptor(message));
+    ring->is_retired = false;
     return vhost_session_resume(session, index);
 }
 

@@ -33,6 +33,7 @@ struct vhost_server {
     atomic_bool must_end, has_changed, is_connected;
     _Atomic(const char *) cut; // why the front end must go; NULL: it may stay
     struct vhost_session session;
+    struct vhost_owner owner;
     struct vhost_handover inherited; // its socket is -1 if there is none
     _Atomic int depot;               // for the front end when the server ends; -1: hang up
     uint64_t inode;                  // set before the depot
@@ -124,6 +125,8 @@ static const char *handle(struct vhost_server *server, int socket, struct vhost_
         return "";
     bool wants_answer = (message->header.flags & VHOST_USER_NEED_REPLY) != 0;
     const char *why = vhost_session_handle(&server->session, message);
+    if (why == NULL)
+        why = vhost_owner_follow(&server->owner, &server->session, message->header.request);
     if (why != NULL)
         return why;
     if (!message->is_answered && wants_answer) {
@@ -143,8 +146,12 @@ static bool wait_for_message(struct vhost_server *server, int socket)
         struct pollfd polled[] = {{.fd = socket, .events = POLLIN},
                                   {.fd = server->wake, .events = POLLIN}};
         uint64_t news;
-        if (poll(polled, 2, -1) < 0 && errno != EINTR)
+        int ready = poll(polled, 2, server->owner.retry_ms > 0 ? server->owner.retry_ms : -1);
+        if (ready < 0 && errno != EINTR)
             return false;
+        const char *why = ready == 0 ? vhost_owner_retry(&server->owner, &server->session) : NULL;
+        if (why != NULL)
+            vhost_server_cut(server, why);
         if ((polled[1].revents & POLLIN) != 0 && read(server->wake, &news, sizeof(news)) > 0 &&
             atomic_exchange(&server->has_changed, false))
             vhost_session_tell_change(&server->session);
@@ -183,7 +190,7 @@ static const char *restore_session(struct vhost_server *server, int messages)
         close_descriptors(&message);
     }
     vhost_session_tell_change(&server->session); // it may believe that requests wait for space
-    return why;
+    return why != NULL ? why : vhost_owner_retry(&server->owner, &server->session);
 }
 
 static bool has_hung_up(int socket)
@@ -214,7 +221,11 @@ static void serve(struct vhost_server *server, int socket, int messages)
     setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
     atomic_store(&server->cut, NULL);
     vhost_session_init(&server->session, config->disk, config->queues, config->queue_count);
+    server->owner =
+        (struct vhost_owner){.handle = config->handle_event, .context = config->context};
     atomic_store(&server->is_connected, true);
+    if (messages < 0)
+        vhost_owner_report(&server->owner, VHOST_CONNECTED);
     log_notice(config->log, "export %s: %s", server->path,
                messages >= 0 ? "the front end has stayed connected" : "a front end has connected");
     const char *why = messages >= 0 ? restore_session(server, messages) : NULL;
@@ -223,6 +234,9 @@ static void serve(struct vhost_server *server, int socket, int messages)
         why = serve_messages(server, socket);
     bool is_kept = why == NULL && hand_over(server, socket);
     vhost_session_deinit(&server->session);
+    // A front end that we disconnect comes back with the same guest.
+    if (!is_kept && has_hung_up(socket))
+        vhost_owner_report(&server->owner, VHOST_HUNG_UP);
     close(socket);
     atomic_store(&server->is_connected, false);
     if (why != NULL)

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fs/export/vhost/vhost_owner.h"
+
 struct export_disk;
 struct export_queue;
 struct local_socket_access;
@@ -27,6 +29,7 @@ struct vhost_server_config {
     struct vhost_handover *inherited;
     // On the server's thread, its last word: no front end, no request. vhost_server_free may come.
     void (*ended)(void *context, bool is_abandoned);
+    vhost_event_handler *handle_event; // NULL: the disk is never in standby
     void *context;
 };
 

@@ -17,8 +17,9 @@ static struct virtio_inflight *inflight_of(const struct vhost_session *session, 
     return (struct virtio_inflight *)(void *)(session->inflight.bytes + index * stride);
 }
 
-static bool is_ready(const struct vhost_session *session, const struct vhost_ring *ring)
+bool vhost_session_is_ready(const struct vhost_session *session, unsigned index)
 {
+    const struct vhost_ring *ring = &session->rings[index];
     bool is_enabled =
         ring->is_enabled || (session->features & VHOST_BIT(VHOST_USER_F_PROTOCOL_FEATURES)) == 0;
     return is_enabled && ring->kick >= 0 && ring->has_address && ring->place.size > 0 &&
@@ -64,7 +65,8 @@ const char *vhost_session_resume(struct vhost_session *session, unsigned index)
 {
     struct vhost_ring *ring = &session->rings[index];
     struct virtio_ring_place place = ring->place;
-    if (vhost_session_is_served(session, index) || !is_ready(session, ring))
+    if (vhost_session_is_served(session, index) || !vhost_session_is_ready(session, index) ||
+        atomic_load(&session->disk->is_standby))
         return NULL;
     place.has_event_index = (session->features & VHOST_BIT(VIRTIO_RING_F_EVENT_IDX)) != 0;
     place.has_indirect = (session->features & VHOST_BIT(VIRTIO_RING_F_INDIRECT_DESC)) != 0;

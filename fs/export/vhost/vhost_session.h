@@ -40,6 +40,7 @@ struct vhost_ring {
     struct virtio_ring_place place;
     int kick, call; // -1: none
     bool has_address, is_enabled;
+    bool is_retired; // it has stopped with all others, and was not set up again (vhost_owner.c)
 };
 
 struct vhost_session {
@@ -72,6 +73,8 @@ void vhost_session_tell_change(struct vhost_session *session);
 
 #define VHOST_BIT(number) (UINT64_C(1) << (number))
 
+// The front end has sent all that the ring needs.
+bool vhost_session_is_ready(const struct vhost_session *session, unsigned index);
 bool vhost_session_is_served(const struct vhost_session *session, unsigned index);
 // Stops the ring, if it is served, while something of it changes.
 void vhost_session_pause(struct vhost_session *session, unsigned index);

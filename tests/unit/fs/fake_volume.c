@@ -14,6 +14,7 @@
 #include "fs/files/live_inode.h"
 #include "fs/files/open_file.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/operations/claim_exchange.h"
 #include "fs/operations/clone_group.h"
 #include "fs/operations/operation.h"
 #include "fs/operations/resume.h"
@@ -468,6 +469,26 @@ int operation_claim(struct volume *volume, struct open_file *file, struct claim_
     (void)file;
     fake_of(volume)->claims++;
     wish->claim.generation++;
+    return 0;
+}
+
+int operation_claim_from(struct volume *volume, struct open_file *file, struct claim_wish *wish,
+                         const struct disk_claim *expected)
+{
+    (void)expected;
+    return operation_claim(volume, file, wish);
+}
+
+int operation_offer_claim_as(struct volume *volume, struct open_file *file, const uint8_t label[16])
+{
+    (void)label;
+    return operation_offer_claim(volume, file);
+}
+
+int operation_withdraw_offer(struct volume *volume, struct open_file *file,
+                             const struct disk_claim *expected)
+{
+    (void)volume, (void)file, (void)expected;
     return 0;
 }
 

@@ -16,7 +16,8 @@ unexport_on() {
 
 # export_shows NODE JQ_CONDITION
 export_shows() {
-    node_exec "$1" lunfs export list "$MOUNT" --json 2> /dev/null | jq -e ".exports[0] | $2" > /dev/null
+    node_exec "$1" lunfs export list "$MOUNT" --json 2> /dev/null |
+        jq -e --arg file "$disk" ".exports[] | select(.file == \$file) | $2" > /dev/null
 }
 
 # expect_ownership NODE owner|standby|waiting|refused

@@ -73,6 +73,8 @@ static enum export_turn serve(struct export_source *source)
             return EXPORT_IDLE;
         }
         struct export_request *request = take(queue);
+        if (request == NULL && queue->is_catching_up) // the lane must not sleep before stop_step
+            return EXPORT_AGAIN;
         if (request == NULL)
             return queue->ring.problem != NULL || virtio_ring_sleep(&queue->ring) ? EXPORT_IDLE
                                                                                   : EXPORT_AGAIN;
@@ -182,10 +184,20 @@ struct stop {
     enum export_stop how;
 };
 
+// The ring's base counts requests that were found in the inflight region as taken, and the region
+// does not go with a guest that migrates.
+static bool has_backlog(const struct export_queue *queue)
+{
+    return queue->ring.problem == NULL && queue->ring.resumed_next < queue->ring.resumed_count;
+}
+
 static bool stop_step(void *argument)
 {
     const struct stop *stop = argument;
     struct export_queue *queue = stop->queue;
+    queue->is_catching_up = stop->how == EXPORT_STOP_RETURNED && has_backlog(queue);
+    if (queue->is_catching_up)
+        return false;
     queue->is_stopping = true;
     export_space_stop(queue, stop->how == EXPORT_STOP_RETURNED && queue->memory->log != NULL);
     if (queue->in_flight > 0)

@@ -60,7 +60,8 @@ void guest_memory_mark_address(const struct guest_memory *memory, uint64_t guest
     for (uint64_t page = guest_address / GUEST_PAGE_BYTES; page <= last; page++) {
         if (page / 8 >= memory->log_bytes)
             return;
-        __atomic_fetch_or(&memory->log[page / 8], (uint8_t)(1 << page % 8), __ATOMIC_RELAXED);
+        // Release: the front end copies the page as soon as it sees the bit.
+        __atomic_fetch_or(&memory->log[page / 8], (uint8_t)(1 << page % 8), __ATOMIC_RELEASE);
     }
 }
 

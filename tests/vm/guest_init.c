@@ -14,7 +14,9 @@
 //
 // A record is 4 KiB: magic, its number (from 1, without gaps), a seed, a crc over number and
 // payload. The number of records to write comes from the kernel command line: guest.records=N
-// (0, the default, verifies only; -1 writes until the power goes).
+// (0, the default, verifies only; -1 writes until the power goes). With guest.rereads, earlier
+// records are read back with O_DIRECT beside the writes, and checked only some records later: a
+// page that the disk has filled and a migration has missed shows then.
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -31,6 +33,7 @@
 enum {
     RECORD_BYTES = 4096,
     DISK_WAIT_MS_MAX = 10000,
+    REREAD_PAGES = 8,
 };
 
 #define RECORD_MAGIC UINT64_C(0x6472636572736e75)
@@ -157,11 +160,10 @@ static void mount_disk(void)
         give_up("mount of /dev/vda");
 }
 
-// guest.records=N of the kernel command line, 0 without one.
-static long records_asked_for(void)
+// What follows `option` on the kernel command line; NULL if it is not there.
+static const char *find_option(const char *option)
 {
-    static const char option[] = "guest.records=";
-    char line[2048] = "";
+    static char line[2048];
     const char *found;
     FILE *file = fopen("/proc/cmdline", "r");
 
@@ -169,7 +171,15 @@ static long records_asked_for(void)
         give_up("/proc/cmdline");
     fclose(file);
     found = strstr(line, option);
-    return found ? strtol(found + strlen(option), NULL, 10) : 0;
+    return found ? found + strlen(option) : NULL;
+}
+
+// guest.records=N of the kernel command line, 0 without one.
+static long records_asked_for(void)
+{
+    const char *value = find_option("guest.records=");
+
+    return value ? strtol(value, NULL, 10) : 0;
 }
 
 // How many whole records, from the first on, the file holds.
@@ -196,11 +206,27 @@ static void append_record(int file, uint64_t number)
     say("GUEST ACK %llu", (unsigned long long)number);
 }
 
+// The vCPUs never write to these pages, so only the disk's dirty log can tell a migration of them.
+static void reread_record(int direct, uint64_t highest)
+{
+    static struct record pages[REREAD_PAGES] __attribute__((aligned(RECORD_BYTES)));
+    static uint64_t numbers[REREAD_PAGES];
+    unsigned page = highest % REREAD_PAGES;
+
+    errno = EBADMSG;
+    if (numbers[page] != 0 && !record_is_whole(&pages[page], numbers[page]))
+        give_up("a record that was read back");
+    numbers[page] = 1 + (uint64_t)random() % highest;
+    if (pread(direct, &pages[page], RECORD_BYTES, (off_t)((numbers[page] - 1) * RECORD_BYTES)) !=
+        RECORD_BYTES)
+        give_up("read");
+}
+
 int main(void)
 {
     uint64_t highest;
     long asked;
-    int file;
+    int file, direct = -1;
 
     mount_kernel_folders();
     load_modules();
@@ -212,8 +238,16 @@ int main(void)
     highest = count_records(file);
     say("GUEST HIGHEST %llu", (unsigned long long)highest);
     asked = records_asked_for();
-    for (long written = 0; asked < 0 || written < asked; written++)
+    if (find_option("guest.rereads") &&
+        (direct = open("/data/records", O_RDONLY | O_DIRECT | O_CLOEXEC)) < 0)
+        give_up("/data/records with O_DIRECT");
+    for (long written = 0; asked < 0 || written < asked; written++) {
         append_record(file, ++highest);
+        if (direct >= 0)
+            reread_record(direct, highest);
+    }
+    if (direct >= 0)
+        close(direct);
     close(file);
     if (umount("/data") < 0)
         give_up("umount");

@@ -97,13 +97,13 @@ int status_export_resize(struct exports *exports, struct json_object *arguments,
     if (!status_export_take_inode(arguments, &inode, why))
         return -EINVAL;
     int error = exports_resize(exports, inode, status_export_take_number(arguments, "size_bytes"));
+    if (error == -EBUSY)
+        *why = "no VM is running on this export: resize the disk on the node where the VM runs, or "
+               "with truncate if the VM is off";
     if (error == -ENOENT)
         *why = "the file is not exported by this node";
     else if (error == -EINVAL)
         *why = "a machine's disk does not get smaller";
-    else if (error == -EBUSY)
-        *why = "no VM is running on this export: resize the disk on the node where the VM runs, or "
-               "with truncate if the VM is off";
     else if (error == -EOPNOTSUPP)
         *why = "the disk is an image, or on other storage: lunvhd resize, while no machine has it";
     else if (error == -ENOSPC && (inode & EXPORT_DEVICE) != 0)

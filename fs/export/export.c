@@ -34,13 +34,14 @@ static void on_shut_out(struct environment_post *post)
 {
     struct exports *exports =
         (struct exports *)((char *)post - offsetof(struct exports, shut_out_post));
-    volume_fail(exports->volume, -ERROR_SHUT_OUT, "an exported disk's I/O was refused");
+    volume_fail(exports->volume, -ERROR_SHUT_OUT,
+                "the LUN rejected the I/O of an exported disk with a reservation conflict");
 }
 
 static void lane_failed(void *context, int error)
 {
     struct exports *exports = context;
-    log_error(exports->volume->log, 0, "%s: a transfer of an exported disk failed: %s",
+    log_error(exports->volume->log, 0, "%s: I/O error on an exported disk: %s",
               exports->volume->device->name, strerror(-error));
     if (error == -EBADE && !atomic_exchange(&exports->is_shut_out, true))
         environment_event_post(exports->volume->environment, &exports->shut_out_post);
@@ -62,7 +63,7 @@ static void end_abandoned(void *argument)
 {
     struct export *export = argument;
     struct volume *volume = export->exports->volume;
-    log_notice(volume->log, "export %s: its hypervisor is gone, and so it ends",
+    log_notice(volume->log, "export %s: deleted because its hypervisor has exited",
                export->options.path);
     export->keeps = volume_check(volume) != 0;
     if (!export->keeps && export_is_foreign(&export->options))
@@ -295,13 +296,14 @@ static int check_options(const struct exports *exports, const struct export_opti
         return -EINVAL;
     }
     if (export_is_device(options) && options->format != EXPORT_RAW) {
-        *why = "a device is a raw disk";
+        *why = "a block device can be exported only with --format raw";
         return -EINVAL;
     }
     bool has_claim =
         !export_is_device(options) && !options->is_read_only && !exports->volume->options.read_only;
     if (!has_claim && (options->after != 0 || export_is_foreign(options))) {
-        *why = "this takes a claim, which only a file has that is written";
+        *why =
+            "--generation and --foreign need a writable file, not a device or a read-only export";
         return -EINVAL;
     }
     if (options->is_migratable &&
@@ -310,7 +312,7 @@ static int check_options(const struct exports *exports, const struct export_opti
         return -EINVAL;
     }
     if (find(exports, options->inode) != NULL) {
-        *why = "the file is exported already: `lunfs export list` shows where";
+        *why = "the disk is already exported on this node: `lunfs export list` shows its socket";
         return -EEXIST;
     }
     return 0;
@@ -396,12 +398,12 @@ static void restore(void *context, const struct export_options *options,
     const char *why = NULL;
     int result = create(exports, options, claim, &status, &why);
     if (result == 0) {
-        log_notice(exports->volume->log, "export %s: %s is served again", options->path,
+        log_notice(exports->volume->log, "export %s: restored for %s", options->path,
                    options->file);
         return;
     }
-    log_error(exports->volume->log, 0, "export %s: %s is not served any more: %s", options->path,
-              options->file, why != NULL ? why : error_text(result));
+    log_error(exports->volume->log, 0, "export %s: cannot restore the export of %s: %s",
+              options->path, options->file, why != NULL ? why : error_text(result));
     if (is_lost(result))
         unlink(options->path);
 }

@@ -110,12 +110,12 @@ void export_core_tell_space(const struct export_request *request)
     if (export_space_is_missing(request->result)) {
         if (atomic_load(&space->is_waited_for) && !atomic_exchange(&core->is_short, true))
             log_line(core->volume->log, LOG_LEVEL_ERROR, ERROR_DISK_WAITS,
-                     "%s: its machine waits for space (%s): delete something, or make the volume "
-                     "or the quota larger",
+                     "%s: the VM is waiting for space (%s): delete files, grow the volume or raise "
+                     "the quota",
                      core->name, error_text((int)request->result));
     } else if (request->is_waiting && request->result >= 0 && others == 0 &&
                atomic_exchange(&core->is_short, false)) {
-        log_notice(core->volume->log, "%s: there is space again, its machine goes on", core->name);
+        log_notice(core->volume->log, "%s: space is available again; the VM continues", core->name);
     }
 }
 

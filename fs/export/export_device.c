@@ -182,7 +182,7 @@ static int hold_device(struct opening *opening)
     unsigned flags = BLOCK_DEVICE_EXCLUSIVE | (wish->is_read_only ? BLOCK_DEVICE_READ_ONLY : 0);
     int result = block_device_open_path(wish->path, flags, opened);
     if (result == -EBUSY)
-        opening->why = "the device is mounted, or in use otherwise";
+        opening->why = "the device is mounted or otherwise in use";
     else if (result == 0 && !wish->is_resumed)
         result = check_content(wish->path, &opening->why);
     return result;
@@ -213,7 +213,7 @@ static int open_foreign(void *argument)
         return result;
     if (device->opened.sector_bytes > 512) {
         opening->why =
-            "the device has sectors of 4096 bytes, which a raw disk on the volume has not";
+            "the device has 4096-byte sectors, but a raw disk on the volume has 512-byte sectors";
         return -EINVAL;
     }
     return export_foreign_open(opening->wish,
@@ -230,7 +230,8 @@ static int close_now(void *argument)
     }
     int result = export_foreign_close(device->foreign);
     if (result != 0)
-        log_error(device->core->volume->log, 0, "%s: what was written last may be lost: %s",
+        log_error(device->core->volume->log, 0,
+                  "%s: cannot flush the disk, so the last writes may be lost: %s",
                   device->core->name, error_text(result));
     if (device->opened.fd >= 0)
         close(device->opened.fd);
@@ -240,7 +241,7 @@ static int close_now(void *argument)
 static void refused(void *context, int error)
 {
     const struct export_device *device = context;
-    log_error(device->core->volume->log, 0, "%s: a transfer of an exported device failed: %s",
+    log_error(device->core->volume->log, 0, "%s: I/O error on an exported device: %s",
               device->core->name, strerror(-error));
 }
 
@@ -260,9 +261,9 @@ static void publish(struct export_device *device)
 static const char *explain(int result, const char *otherwise)
 {
     if (result == -EACCES)
-        return "lunfsd has no rights but an owner's: give the disk to root, and let others pass "
-               "the directories above it";
-    return result == -ENOTBLK ? "a disk is a file or a block device" : otherwise;
+        return "permission denied, because lunfsd cannot override file permissions: make root the "
+               "owner of the disk, and allow it to search the directories above";
+    return result == -ENOTBLK ? "the disk is neither a regular file nor a block device" : otherwise;
 }
 
 int export_device_open(const struct export_core *core, const struct export_device_wish *wish,

@@ -41,7 +41,7 @@ int export_foreign_open(const struct export_device_wish *wish, uint64_t disk_id,
     int result = vhd_chain_open(&opener.opener, wish->path, formats[wish->format],
                                 VHD_CHAIN_WRITABLE, &foreign->image, NULL);
     if (result == -EBUSY)
-        *why = "another program uses the disk, or an image that was made from it";
+        *why = "the disk or a child image of it is in use by another program";
     if (result == 0) {
         vhd_image_information(foreign->image, &foreign->information);
         result = open_changes(foreign, wish, disk_id);

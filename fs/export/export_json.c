@@ -67,7 +67,7 @@ bool status_export_take_inode(struct json_object *arguments, uint64_t *inode, co
     }
     if (!json_object_object_get_ex(arguments, "inode", &number) ||
         !json_object_is_type(number, json_type_int)) {
-        *why = "exports need the argument inode or device";
+        *why = "missing argument: inode or device";
         return false;
     }
     *inode = json_object_get_uint64(number);
@@ -82,7 +82,7 @@ static bool take_no_space(struct json_object *arguments, struct export_options *
         return true;
     const char *text = json_object_get_string(member);
     options->fails_when_full = text != NULL && strcmp(text, "fail") == 0;
-    *why = "without space a disk can only wait or fail";
+    *why = "invalid no_space: use wait or fail";
     return options->fails_when_full || (text != NULL && strcmp(text, "wait") == 0);
 }
 
@@ -91,7 +91,7 @@ static bool take_format(struct json_object *arguments, struct export_options *op
                         const char **why)
 {
     char format[8] = "raw";
-    *why = "the format of a disk is auto, raw, vhd or vhdx";
+    *why = "invalid disk format: use auto, raw, vhd or vhdx";
     return take_text(arguments, "format", format, sizeof(format)) &&
            export_format_parse(format, options->file, &options->format);
 }
@@ -133,7 +133,8 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
     options->burst_ms = status_export_take_number(arguments, "burst_ms");
     if (json_object_object_get_ex(arguments, "force", &member))
         options->is_forced = json_object_get_boolean(member);
-    *why = "a name is too long: a socket's path has at most 107 bytes, a serial number 20";
+    *why = "argument too long: the limit is 107 bytes for the path of a socket, lock file or "
+           "change map, and 20 bytes for a serial number";
     return take_text(arguments, "file", options->file, sizeof(options->file)) &&
            take_text(arguments, "socket", options->path, sizeof(options->path)) &&
            take_text(arguments, "changes", options->changes, sizeof(options->changes)) &&

@@ -54,16 +54,18 @@ int export_claim(struct export *export, bool resumes, const char **why)
     }
     int result = operation_claim(config->volume, export->served.core.file, &wish);
     if (result == -EBUSY)
-        log_error(config->volume->log, 0, "%s: it is the disk of a machine on node %u",
+        log_error(config->volume->log, 0,
+                  "%s: cannot export it: the disk is owned by a VM on node %u",
                   export->options.file, wish.claim.node_id);
     if (result == -EBUSY && export_is_foreign(&export->options))
-        *why = "another node has the disk, and no fence reaches other storage: if the machine is "
-               "off there for good, remove the disk's stand-in";
+        *why = "another node owns the disk, and fencing does not cover other storage: if the VM is "
+               "certainly off there, remove the disk's ownership file";
     else if (result == -EBUSY)
-        *why = "another node has the file as a machine's disk: `lunfs stat` says which; if that "
-               "machine is off for good, --force takes it over";
+        *why = "the disk is owned by a VM on another node (`lunfs stat` shows which): delete the "
+               "export there; if that node no longer serves the disk and the VM is off, --force "
+               "takes it over";
     else if (result == -ETXTBSY)
-        *why = "the file is open for writing on this node";
+        *why = "the file is open for writing on this node: stop the program that uses it";
     export->claim = wish.claim;
     return result;
 }
@@ -90,7 +92,7 @@ int export_open_image(struct export *export, enum export_image_use use, const ch
                      ? export_image_open(&config, &export->served.core.image, &sentence)
                      : export_image_measure(&config, use, &sentence);
     if (result == -ETXTBSY)
-        *why = "another program uses the image, or one that was made from it";
+        *why = "the image or a child of it is in use by another program";
     else if (result < 0 && sentence.length > 0)
         *why = exports->why;
     return result;
@@ -101,7 +103,8 @@ int export_close_image(struct export *export)
     int result = export_image_close(export->served.core.image);
     export->served.core.image = NULL;
     if (result < 0)
-        log_error(export->exports->volume->log, 0, "%s: what was written last may be lost: %s",
+        log_error(export->exports->volume->log, 0,
+                  "%s: cannot flush the disk, so the last writes may be lost: %s",
                   export->options.file, error_text(result));
     return result;
 }

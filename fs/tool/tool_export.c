@@ -75,7 +75,7 @@ static bool name_device(struct request *request)
     if (!find(request, request->device, path, &found))
         return false;
     if (!S_ISBLK(found.st_mode)) {
-        tool_fail(0, "%s is no block device", request->device);
+        tool_fail(0, "%s is not a block device", request->device);
         return false;
     }
     status_add_number(request->arguments, "device", found.st_rdev);
@@ -91,7 +91,7 @@ static bool name_file(struct request *request)
     if (!find(request, request->what, request->file, &found))
         return false;
     if (!S_ISREG(found.st_mode)) {
-        tool_fail(0, "%s is not a file", request->what);
+        tool_fail(0, "%s is not a regular file", request->what);
         return false;
     }
     status_add_number(request->arguments, "inode", found.st_ino);
@@ -127,9 +127,10 @@ static struct json_object *ask_for_foreign(struct request *request)
     struct stat found;
     if (*request->foreign != '/' || *tool_text(request->arguments, "changes") != '/' ||
         !mount_type_is_foreign(request->foreign)) {
-        tool_fail(
-            0, "%s: --foreign takes a disk that is on no lunfs volume, and both paths are absolute",
-            request->foreign);
+        tool_fail(0,
+                  "%s: --foreign needs a disk outside any lunfs volume, and --foreign and "
+                  "--changes need absolute paths",
+                  request->foreign);
         return NULL;
     }
     if (!find(request, request->foreign, path, &found))
@@ -164,7 +165,8 @@ static int create(struct request *request)
     if (tool_flag(result, "taken")) {
         json_object_put(result);
         return tool_fail(TOOL_EXIT_NOTHING,
-                         "%s: somebody else has had the disk since that generation", request->what);
+                         "%s: another export has taken the disk since that generation",
+                         request->what);
     }
     if (tool_flag(request->arguments, "migratable") && !tool_flag(result, "migratable")) {
         json_object_put(result);
@@ -211,7 +213,7 @@ static bool name_by_socket(struct request *request, const char *socket)
     if (row != NULL)
         status_add_number(request->arguments, member, tool_number(row, member));
     else
-        tool_fail(0, "%s: no disk has the socket %s", request->what, socket);
+        tool_fail(0, "%s: no export has the socket %s", request->what, socket);
     json_object_put(exports);
     return row != NULL;
 }
@@ -301,17 +303,18 @@ static void print_export(struct json_object *row)
         text_add(&size, ", %s", format);
     if (tool_flag(row, "name_is_outdated"))
         text_add(&size, ", renamed or removed");
-    escape_printf("%s: %s%s, %s\n  socket %s, %llu queues, serial %s\n", tool_text(row, "file"),
-                  size.bytes, tool_flag(row, "read_only") ? ", read-only" : "",
+    escape_printf("%s: %s%s, %s\n  socket %s, queue limit %llu, serial %s\n",
+                  tool_text(row, "file"), size.bytes,
+                  tool_flag(row, "read_only") ? ", read-only" : "",
                   tool_flag(row, "connected") ? "in use" : "not connected",
                   tool_text(row, "socket"), tool_number(row, "queues"), tool_text(row, "serial"));
-    printf("  %llu reads, %llu writes, %llu through the core, %llu errors\n",
+    printf("  fast path: reads %llu, writes %llu; slow path: requests %llu; errors %llu\n",
            tool_number(row, "lane_reads"), tool_number(row, "lane_writes"),
            tool_number(row, "core_requests"), tool_number(row, "lane_errors"));
     if (tool_flag(row, "migratable"))
         print_ownership(tool_text(row, "ownership"));
     if (tool_number(row, "waiting_for_space") > 0)
-        printf("  %llu requests wait for space, for %lld s\n",
+        printf("  requests waiting for space: %llu (for %lld s)\n",
                tool_number(row, "waiting_for_space"),
                (long long)time(NULL) - (long long)tool_number(row, "waiting_since"));
 }

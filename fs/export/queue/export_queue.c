@@ -150,13 +150,13 @@ const char *export_queue_start(struct export_queue *queue, const struct guest_me
         queue->waits = memory_resize(NULL, VIRTIO_RING_SIZE_MAX, sizeof(*queue->waits));
     queue->requests = malloc(place->size * sizeof(*queue->requests));
     if (queue->requests == NULL)
-        return "there is no memory for a queue";
+        return "out of memory for a queue";
     queue->unused = NULL;
     export_lane_call(queue->lane, start_step, queue);
     if (queue->is_started)
         return NULL;
     free(queue->requests);
-    return "a kick's descriptor is no eventfd";
+    return "the kick file descriptor of a ring is not an eventfd";
 }
 
 // The disk was deleted, and that was its guest's last hope of space: it is told so.
@@ -175,7 +175,7 @@ static bool hang_up_step(void *argument)
     if (!disappoint(queue))
         return false;
     if (queue->ring.problem == NULL)
-        queue->ring.problem = "the front end has hung up";
+        queue->ring.problem = "the front end has disconnected";
     return true;
 }
 

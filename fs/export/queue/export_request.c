@@ -81,7 +81,7 @@ void export_request_answer(struct export_request *request, uint8_t status, uint3
     struct export_queue *queue = request->queue;
     export_request_put_back(request);
     if (status == VIRTIO_BLK_S_IOERR && gate_has_ended(queue->disk->volume->gate))
-        export_queue_break(queue, "this node may not use the volume any more");
+        export_queue_break(queue, "this node has lost access to the volume");
     if (queue->ring.problem != NULL)
         return;
     *request->block.status = status;
@@ -169,7 +169,7 @@ static void on_returned(struct export_post *post)
     if (request->result > 0)
         request->done += (uint64_t)request->result;
     if (request->result == -ENOTCONN)
-        export_queue_break(request->queue, "the disk is taken away");
+        export_queue_break(request->queue, "the export is being stopped");
     if (has_data(request) && request->result > 0 && request->done < request->block.length) {
         forward_step(request);
         return;

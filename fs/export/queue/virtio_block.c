@@ -164,7 +164,7 @@ const char *virtio_block_decode(const struct virtio_block_disk *disk, struct vir
     *request = (struct virtio_block_request){0};
     request->status = take_status(writable, &writable_count);
     if (request->status == NULL)
-        return "a request has no place for its status";
+        return "a request has no status buffer";
     if (!take_front(&readable, &readable_count, &header, sizeof(header)))
         return "a request is shorter than its header";
     uint32_t type = header.type;

@@ -29,9 +29,9 @@ const char *vhost_mapping_make(struct vhost_mapping *mapping, int descriptor, ui
                                uint64_t length)
 {
     if (descriptor < 0)
-        return "memory came without its descriptor";
+        return "a shared memory region has no file descriptor";
     if (length == 0 || offset + length < offset || !is_long_enough(descriptor, offset + length))
-        return "shared memory is shorter than the front end says";
+        return "a shared memory region is smaller than its declared size";
     uint64_t page = page_bytes(descriptor);
     uint64_t before = offset % page;
     size_t whole = (size_t)((before + length + page - 1) / page * page);
@@ -44,7 +44,7 @@ const char *vhost_mapping_make(struct vhost_mapping *mapping, int descriptor, ui
         if (copy >= 0)
             close(copy);
         munmap(base, whole);
-        return "there are too many pieces of shared memory";
+        return "too many shared memory regions or open files";
     }
     munlock(base, whole);
     // The worker never forks (rule 17), and a dump of it must not hold a guest's memory.
@@ -74,7 +74,7 @@ const char *vhost_mappings_add(struct vhost_mappings *memory,
                                  mapping.bytes};
     if (!guest_memory_add(&memory->guest, &added)) {
         vhost_mapping_end(&mapping);
-        return "a region of memory overlaps another one, or there are too many";
+        return "memory regions overlap, or there are too many";
     }
     memory->mappings[memory->guest.count - 1] = mapping;
     return NULL;
@@ -95,7 +95,7 @@ const char *vhost_mappings_remove(struct vhost_mappings *memory,
         memory->mappings[i] = memory->mappings[guest->count];
         return NULL;
     }
-    return "a region of memory is to go that is not there";
+    return "it tried to remove an unknown memory region";
 }
 
 void vhost_mappings_clear(struct vhost_mappings *memory)

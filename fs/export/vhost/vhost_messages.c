@@ -36,7 +36,7 @@ static struct vhost_ring *ring_of(struct vhost_session *session, uint64_t index)
     return index < session->queue_count ? &session->rings[index] : NULL;
 }
 
-static const char no_ring[] = "a message names a ring that the disk does not have";
+static const char no_ring[] = "a message has an invalid ring index";
 
 // --- features ----------------------------------------------------------------------------------
 
@@ -63,7 +63,7 @@ static void set_logging(struct vhost_session *session)
 static const char *set_features(struct vhost_session *session, struct vhost_message *message)
 {
     if ((message->number & ~(ring_features | virtio_block_features(&session->disk->block))) != 0)
-        return "features are asked for that were not offered";
+        return "it requested features that were not offered";
     vhost_session_pause_all(session);
     session->features = message->number;
     set_logging(session);
@@ -104,7 +104,7 @@ static const char *set_mem_table(struct vhost_session *session, struct vhost_mes
     const struct vhost_user_memory *table = &message->memory;
     const char *why = NULL;
     if (table->count > VHOST_USER_REGIONS_MAX || table->count > message->descriptor_count)
-        return "a table of memory does not fit its descriptors";
+        return "the memory table has too many regions or too few file descriptors";
     vhost_session_pause_all(session);
     vhost_mappings_clear(&session->memory);
     for (uint32_t i = 0; why == NULL && i < table->count; i++)
@@ -122,7 +122,7 @@ static const char *get_max_mem_slots(struct vhost_session *session, struct vhost
 static const char *add_mem_reg(struct vhost_session *session, struct vhost_message *message)
 {
     if (message->descriptor_count != 1)
-        return "memory came without its descriptor";
+        return "a shared memory region has no file descriptor";
     vhost_session_pause_all(session);
     const char *why =
         vhost_mappings_add(&session->memory, &message->region.region, message->descriptors[0]);
@@ -166,12 +166,12 @@ static const char *get_inflight_fd(struct vhost_session *session, struct vhost_m
     struct vhost_user_inflight *inflight = &message->inflight;
     size_t bytes = inflight_bytes(inflight);
     if (inflight->queues > session->queue_count || inflight->queue_size > VIRTIO_RING_SIZE_MAX)
-        return "an inflight region is asked for that no ring needs";
+        return "the requested inflight region has too many queues, or queues that are too large";
     int descriptor = memfd_create("lunfs-inflight", MFD_CLOEXEC);
     if (descriptor < 0 || ftruncate(descriptor, (off_t)bytes) != 0) {
         if (descriptor >= 0)
             close(descriptor);
-        return "there is no memory for an inflight region";
+        return "cannot allocate the inflight region";
     }
     inflight->mmap_size = bytes;
     inflight->mmap_offset = 0;
@@ -186,7 +186,7 @@ static const char *set_inflight_fd(struct vhost_session *session, struct vhost_m
     const struct vhost_user_inflight *inflight = &message->inflight;
     struct vhost_mapping mapping;
     if (inflight->queues > session->queue_count || inflight->queue_size > VIRTIO_RING_SIZE_MAX)
-        return "an inflight region is not of this disk";
+        return "the inflight region has too many queues, or queues that are too large";
     const char *why =
         vhost_mapping_make(&mapping, message->descriptor_count > 0 ? message->descriptors[0] : -1,
                            inflight->mmap_offset, inflight_bytes(inflight));
@@ -208,7 +208,7 @@ static const char *set_vring_num(struct vhost_session *session, struct vhost_mes
     if (ring == NULL)
         return no_ring;
     if (message->state.num > VIRTIO_RING_SIZE_MAX)
-        return "a ring is larger than 1024";
+        return "a ring has more than 1024 entries";
     vhost_session_pause(session, message->state.index);
     ring->place.size = (uint16_t)message->state.num;
     return vhost_session_resume(session, message->state.index);
@@ -265,7 +265,7 @@ static const char *set_vring_kick(struct vhost_session *session, struct vhost_me
     if (ring == NULL)
         return no_ring;
     if ((message->number & VHOST_USER_NO_DESCRIPTOR) != 0 || message->descriptor_count != 1)
-        return "a ring without kicks would have to be polled: that is not supported";
+        return "a ring has no kick file descriptor, and polling is not supported";
     vhost_session_pause(session, index);
     vhost_replace_descriptor(&ring->kick, keep_descriptor(message));
     ring->is_retired = false;
@@ -307,7 +307,7 @@ static const char *get_config(struct vhost_session *session, struct vhost_messag
     struct vhost_user_config *config = &message->config;
     uint8_t bytes[2 * VHOST_USER_CONFIG_BYTES_MAX] = {0};
     if (config->size > VHOST_USER_CONFIG_BYTES_MAX || config->offset > VHOST_USER_CONFIG_BYTES_MAX)
-        return "more of the configuration is asked for than there is";
+        return "it requested data beyond the device configuration";
     virtio_block_config(&session->disk->block, bytes);
     bytes[VHOST_USER_LUNFS_WAITS_AT] = atomic_load(&session->disk->space.waiting_count) > 0;
     memcpy(config->bytes, bytes + config->offset, config->size);
@@ -360,7 +360,7 @@ const char *vhost_session_handle(struct vhost_session *session, struct vhost_mes
 {
     uint32_t request = message->header.request;
     if (request >= VHOST_USER_REQUEST_COUNT || requests[request].handle == NULL)
-        return "a message is of a kind that was not offered";
+        return "unsupported message type";
     if (message->header.size < requests[request].size_min)
         return "a message is too short";
     return requests[request].handle(session, message);

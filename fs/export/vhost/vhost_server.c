@@ -120,7 +120,7 @@ static const char *handle(struct vhost_server *server, int socket, struct vhost_
         return "";
     if ((message->header.flags & VHOST_USER_VERSION_MASK) != VHOST_USER_VERSION ||
         message->header.size > sizeof(message->bytes))
-        return "a message is not of the vhost-user protocol";
+        return "invalid vhost-user message header";
     if (!receive(socket, message->bytes, message->header.size, NULL))
         return "";
     bool wants_answer = (message->header.flags & VHOST_USER_NEED_REPLY) != 0;
@@ -207,7 +207,9 @@ static bool hand_over(struct vhost_server *server, int socket)
     vhost_session_abandon(&server->session);
     int result = vhost_handover_put(depot, server->inode, socket, &server->session);
     if (result != 0 && result != -EOPNOTSUPP)
-        log_warning(server->config.log, "export %s: the front end has to reconnect: %s",
+        log_warning(server->config.log,
+                    "export %s: cannot keep the vhost-user connection across the restart, so the "
+                    "front end must reconnect: %s",
                     server->path, strerror(-result));
     return result == 0;
 }
@@ -227,7 +229,8 @@ static void serve(struct vhost_server *server, int socket, int messages)
     if (messages < 0)
         vhost_owner_report(&server->owner, VHOST_CONNECTED);
     log_notice(config->log, "export %s: %s", server->path,
-               messages >= 0 ? "the front end has stayed connected" : "a front end has connected");
+               messages >= 0 ? "vhost-user front end is still connected after the restart"
+                             : "vhost-user front end connected");
     const char *why = messages >= 0 ? restore_session(server, messages) : NULL;
     vhost_replace_descriptor(&messages, -1);
     if (why == NULL)
@@ -240,9 +243,11 @@ static void serve(struct vhost_server *server, int socket, int messages)
     close(socket);
     atomic_store(&server->is_connected, false);
     if (why != NULL)
-        log_error(config->log, 0, "export %s: the front end was cut off: %s", server->path, why);
+        log_error(config->log, 0,
+                  "export %s: closed the connection to the vhost-user front end: %s", server->path,
+                  why);
     else if (!is_kept)
-        log_notice(config->log, "export %s: the front end has gone", server->path);
+        log_notice(config->log, "export %s: vhost-user front end disconnected", server->path);
 }
 
 // A file that is gone says nothing of who had it.

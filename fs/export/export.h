@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The exported disks of a mount: files that hypervisors attach as vhost-user-blk disks, each
-// through a socket of its own. docs/admin/exports.md tells the whole way of a request, and what
+// through a socket of its own. docs/internals/exports.md tells the whole way of a request, and what
 // happens when a process or a node dies.
 //
 //     QEMU ── socket ──► vhost_server (a thread): memory, rings ──► export_queue, on a lane

@@ -236,9 +236,11 @@ static void serve(struct vhost_server *server, int socket, int messages)
     if (why == NULL)
         why = serve_messages(server, socket);
     bool is_kept = why == NULL && hand_over(server, socket);
+    bool has_negotiated = (server->session.features | server->session.protocol_features) != 0;
     vhost_session_deinit(&server->session);
-    // A front end that we disconnect comes back with the same guest.
-    if (!is_kept && has_hung_up(socket))
+    // A front end that we disconnect comes back with the same guest, and a program that only probes
+    // the socket says nothing about the guest that is about to reconnect.
+    if (!is_kept && has_negotiated && has_hung_up(socket))
         vhost_owner_report(&server->owner, VHOST_HUNG_UP);
     close(socket);
     atomic_store(&server->is_connected, false);

@@ -17,7 +17,7 @@
 #include "fs/export/vhost/vhost_owner.h"
 #include "tests/sim/node/ring2_node.h"
 
-enum { NODES = 3, STEPS = 150, BLOCK = 4096, DISK_BYTES = 136 << 20, INITIAL = 1 };
+enum { NODES = 3, STEPS = 400, BLOCK = 4096, DISK_BYTES = 136 << 20, INITIAL = 1 };
 
 struct guest {
     bool exists, is_started;
@@ -171,7 +171,7 @@ static bool start_rings(struct model *model, struct host *host)
     guest->is_started = true;
     host->dies_at_save = must_get && random_one_in(&model->random, 6);
     int result = ownership_take(&host->ownership, host->file, &position, &holder);
-    guest->has_tried = guest->has_tried || result != -EBUSY;
+    guest->has_tried = guest->has_tried || !position.is_initial || host->ownership.is_owner;
     if (!host->ownership.is_owner)
         return !must_get || fails(model, host, "a guest did not get the disk that is due to it");
     return check_new_owner(model, host) && (result == 0 || restart_worker(model, host));
@@ -219,8 +219,10 @@ static bool use_disk(struct model *model, struct host *host)
 static bool migrate(struct model *model, struct host *source)
 {
     struct host *destination = any_host(model);
-    if (!source->guest.exists || destination->guest.exists)
+    if (!source->guest.exists || destination == source || destination->is_gone ||
+        destination == model->holder)
         return true;
+    kill_guest(model, destination);
     if (!random_one_in(&model->random, 5))
         stop_rings(model, source);
     source->guest.is_started = false;
@@ -238,7 +240,8 @@ static bool step(struct model *model)
         use_disk,    use_disk,    stop_rings,  migrate,      migrate,        migrate,
         kill_guest,  kill_guest,  lose_node,   reboot_guest, restart_worker,
     };
-    struct host *host = any_host(model);
+    bool is_holder = model->holder != NULL && random_one_in(&model->random, 3);
+    struct host *host = is_holder ? model->holder : any_host(model);
     if (host->is_gone)
         return !random_one_in(&model->random, 3) || restart_worker(model, host);
     return steps[random_below(&model->random, sizeof(steps) / sizeof(steps[0]))](model, host);

@@ -73,6 +73,8 @@ static enum export_turn serve(struct export_source *source)
             return EXPORT_IDLE;
         }
         struct export_request *request = take(queue);
+        if (request == NULL && queue->is_catching_up) // the lane must not sleep before stop_step
+            return EXPORT_AGAIN;
         if (request == NULL)
             return queue->ring.problem != NULL || virtio_ring_sleep(&queue->ring) ? EXPORT_IDLE
                                                                                   : EXPORT_AGAIN;
@@ -148,13 +150,13 @@ const char *export_queue_start(struct export_queue *queue, const struct guest_me
         queue->waits = memory_resize(NULL, VIRTIO_RING_SIZE_MAX, sizeof(*queue->waits));
     queue->requests = malloc(place->size * sizeof(*queue->requests));
     if (queue->requests == NULL)
-        return "there is no memory for a queue";
+        return "out of memory for a queue";
     queue->unused = NULL;
     export_lane_call(queue->lane, start_step, queue);
     if (queue->is_started)
         return NULL;
     free(queue->requests);
-    return "a kick's descriptor is no eventfd";
+    return "the kick file descriptor of a ring is not an eventfd";
 }
 
 // The disk was deleted, and that was its guest's last hope of space: it is told so.
@@ -173,7 +175,7 @@ static bool hang_up_step(void *argument)
     if (!disappoint(queue))
         return false;
     if (queue->ring.problem == NULL)
-        queue->ring.problem = "the front end has hung up";
+        queue->ring.problem = "the front end has disconnected";
     return true;
 }
 
@@ -182,10 +184,20 @@ struct stop {
     enum export_stop how;
 };
 
+// The ring's base counts requests that were found in the inflight region as taken, and the region
+// does not go with a guest that migrates.
+static bool has_backlog(const struct export_queue *queue)
+{
+    return queue->ring.problem == NULL && queue->ring.resumed_next < queue->ring.resumed_count;
+}
+
 static bool stop_step(void *argument)
 {
     const struct stop *stop = argument;
     struct export_queue *queue = stop->queue;
+    queue->is_catching_up = stop->how == EXPORT_STOP_RETURNED && has_backlog(queue);
+    if (queue->is_catching_up)
+        return false;
     queue->is_stopping = true;
     export_space_stop(queue, stop->how == EXPORT_STOP_RETURNED && queue->memory->log != NULL);
     if (queue->in_flight > 0)

@@ -34,6 +34,7 @@ struct export_disk {
     struct io_buffers *buffers;
     const struct vhd_map *map;    // where the file has the disk's bytes; NULL: at the same offset
     atomic_bool may_write_mapped; // the image is ready for writes in place
+    atomic_bool is_standby;       // another node may own the disk: no queue is started
     struct virtio_block_disk block;
     struct export_limit limit;
     struct export_space space;
@@ -42,6 +43,8 @@ struct export_disk {
     // Any thread. Whether what lanes wrote would be found by the next daemon, if this one died now.
     // NULL: always.
     bool (*is_settled)(const struct export_disk *disk);
+    // On the server's thread: the queue with this index is started for the first time.
+    void (*make_queue)(struct export_disk *disk, unsigned index);
     // The guest must be cut off, for a constant reason: nothing more of this queue is served.
     void (*broken)(struct export_disk *disk, const char *why);
 };

@@ -33,6 +33,7 @@ struct vhost_server {
     atomic_bool must_end, has_changed, is_connected;
     _Atomic(const char *) cut; // why the front end must go; NULL: it may stay
     struct vhost_session session;
+    struct vhost_owner owner;
     struct vhost_handover inherited; // its socket is -1 if there is none
     _Atomic int depot;               // for the front end when the server ends; -1: hang up
     uint64_t inode;                  // set before the depot
@@ -119,11 +120,13 @@ static const char *handle(struct vhost_server *server, int socket, struct vhost_
         return "";
     if ((message->header.flags & VHOST_USER_VERSION_MASK) != VHOST_USER_VERSION ||
         message->header.size > sizeof(message->bytes))
-        return "a message is not of the vhost-user protocol";
+        return "invalid vhost-user message header";
     if (!receive(socket, message->bytes, message->header.size, NULL))
         return "";
     bool wants_answer = (message->header.flags & VHOST_USER_NEED_REPLY) != 0;
     const char *why = vhost_session_handle(&server->session, message);
+    if (why == NULL)
+        why = vhost_owner_follow(&server->owner, &server->session, message->header.request);
     if (why != NULL)
         return why;
     if (!message->is_answered && wants_answer) {
@@ -143,8 +146,12 @@ static bool wait_for_message(struct vhost_server *server, int socket)
         struct pollfd polled[] = {{.fd = socket, .events = POLLIN},
                                   {.fd = server->wake, .events = POLLIN}};
         uint64_t news;
-        if (poll(polled, 2, -1) < 0 && errno != EINTR)
+        int ready = poll(polled, 2, server->owner.retry_ms > 0 ? server->owner.retry_ms : -1);
+        if (ready < 0 && errno != EINTR)
             return false;
+        const char *why = ready == 0 ? vhost_owner_retry(&server->owner, &server->session) : NULL;
+        if (why != NULL)
+            vhost_server_cut(server, why);
         if ((polled[1].revents & POLLIN) != 0 && read(server->wake, &news, sizeof(news)) > 0 &&
             atomic_exchange(&server->has_changed, false))
             vhost_session_tell_change(&server->session);
@@ -183,7 +190,7 @@ static const char *restore_session(struct vhost_server *server, int messages)
         close_descriptors(&message);
     }
     vhost_session_tell_change(&server->session); // it may believe that requests wait for space
-    return why;
+    return why != NULL ? why : vhost_owner_retry(&server->owner, &server->session);
 }
 
 static bool has_hung_up(int socket)
@@ -200,7 +207,9 @@ static bool hand_over(struct vhost_server *server, int socket)
     vhost_session_abandon(&server->session);
     int result = vhost_handover_put(depot, server->inode, socket, &server->session);
     if (result != 0 && result != -EOPNOTSUPP)
-        log_warning(server->config.log, "export %s: the front end has to reconnect: %s",
+        log_warning(server->config.log,
+                    "export %s: cannot keep the vhost-user connection across the restart, so the "
+                    "front end must reconnect: %s",
                     server->path, strerror(-result));
     return result == 0;
 }
@@ -214,21 +223,33 @@ static void serve(struct vhost_server *server, int socket, int messages)
     setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
     atomic_store(&server->cut, NULL);
     vhost_session_init(&server->session, config->disk, config->queues, config->queue_count);
+    server->owner =
+        (struct vhost_owner){.handle = config->handle_event, .context = config->context};
     atomic_store(&server->is_connected, true);
+    if (messages < 0)
+        vhost_owner_report(&server->owner, VHOST_CONNECTED);
     log_notice(config->log, "export %s: %s", server->path,
-               messages >= 0 ? "the front end has stayed connected" : "a front end has connected");
+               messages >= 0 ? "vhost-user front end is still connected after the restart"
+                             : "vhost-user front end connected");
     const char *why = messages >= 0 ? restore_session(server, messages) : NULL;
     vhost_replace_descriptor(&messages, -1);
     if (why == NULL)
         why = serve_messages(server, socket);
     bool is_kept = why == NULL && hand_over(server, socket);
+    bool has_negotiated = (server->session.features | server->session.protocol_features) != 0;
     vhost_session_deinit(&server->session);
+    // A front end that we disconnect comes back with the same guest, and a program that only probes
+    // the socket says nothing about the guest that is about to reconnect.
+    if (!is_kept && has_negotiated && has_hung_up(socket))
+        vhost_owner_report(&server->owner, VHOST_HUNG_UP);
     close(socket);
     atomic_store(&server->is_connected, false);
     if (why != NULL)
-        log_error(config->log, 0, "export %s: the front end was cut off: %s", server->path, why);
+        log_error(config->log, 0,
+                  "export %s: closed the connection to the vhost-user front end: %s", server->path,
+                  why);
     else if (!is_kept)
-        log_notice(config->log, "export %s: the front end has gone", server->path);
+        log_notice(config->log, "export %s: vhost-user front end disconnected", server->path);
 }
 
 // A file that is gone says nothing of who had it.

@@ -153,11 +153,13 @@ int ownership_offer(struct ownership *ownership, struct open_file *file,
     return result;
 }
 
-static int withdraw_own_offer(const struct ownership *ownership, struct open_file *file)
+// An offer, or what this node left behind when it was rebooted.
+static int withdraw_own_record(const struct ownership *ownership, struct open_file *file)
 {
     struct disk_claim found;
     int result = read_claim(ownership, file, &found);
-    if (result != 0 || !is_offer(&found) || found.node_id != ownership->claim.node_id)
+    if (result != 0 || found.node_id != ownership->claim.node_id ||
+        !is_abandoned(ownership, &found))
         return result;
     return operation_withdraw_offer(ownership->volume, file, &found);
 }
@@ -170,7 +172,8 @@ int ownership_release(struct ownership *ownership, struct open_file *file)
     ownership->claim.generation = 0;
     ownership->is_owner = false;
     int saved = ownership->save(ownership);
-    int result = was_owner ? operation_end_claim(file, false) : withdraw_own_offer(ownership, file);
+    int result =
+        was_owner ? operation_end_claim(file, false) : withdraw_own_record(ownership, file);
     if (result == 0 && was_owner)
         result = operation_sync_file(ownership->volume, file, false);
     return result != 0 ? result : saved;

@@ -21,7 +21,8 @@ int operation_claim_from(struct volume *volume, struct open_file *file, struct c
 int operation_offer_claim_as(struct volume *volume, struct open_file *file,
                              const uint8_t label[16]);
 
-// Leaves the file without an owner if the record still is `expected`, an offer. 0 also if it has
-// changed. The owner's lock is not taken, so a concurrent operation_claim_from never sees an owner.
+// Leaves the file without an owner if the record still is `expected`, which no export serves. 0
+// also if it has changed. The owner's lock is not taken, so a concurrent operation_claim_from never
+// sees an owner.
 int operation_withdraw_offer(struct volume *volume, struct open_file *file,
                              const struct disk_claim *expected);

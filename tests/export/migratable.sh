@@ -30,10 +30,12 @@ expect_disconnected() {
     wait_until 60 "the front end of $1 to be gone" export_shows "$1" '.connected == false'
 }
 
-_has_new_worker() {
+# has_new_worker NODE OLD_WORKER: it also answers requests.
+has_new_worker() {
     local worker
     worker=$(lunfs_worker "$1")
-    [ -n "$worker" ] && [ "$worker" != "$2" ] && export_shows "$1" .migratable
+    [ -n "$worker" ] && [ "$worker" != "$2" ] &&
+        node_exec "$1" lunfs export list "$MOUNT" --json > /dev/null 2>&1
 }
 
 # crash_worker NODE: returns when the next worker has restored the export.
@@ -41,5 +43,6 @@ crash_worker() {
     local old
     old=$(lunfs_worker "$1")
     lunfs_kill_worker "$1"
-    wait_until 90 "$1 to rejoin" _has_new_worker "$1" "$old"
+    wait_until 90 "$1 to rejoin" has_new_worker "$1" "$old"
+    wait_until 60 "the export of $1 to be restored" export_shows "$1" .migratable
 }

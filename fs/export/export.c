@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_device.h"
+#include "fs/export/export_migration.h"
 #include "fs/export/export_state.h"
 #include "fs/export/queue/export_queue.h"
 #include "fs/export/vhost/guest_fault.h"
@@ -33,13 +34,14 @@ static void on_shut_out(struct environment_post *post)
 {
     struct exports *exports =
         (struct exports *)((char *)post - offsetof(struct exports, shut_out_post));
-    volume_fail(exports->volume, -ERROR_SHUT_OUT, "an exported disk's I/O was refused");
+    volume_fail(exports->volume, -ERROR_SHUT_OUT,
+                "the LUN rejected the I/O of an exported disk with a reservation conflict");
 }
 
 static void lane_failed(void *context, int error)
 {
     struct exports *exports = context;
-    log_error(exports->volume->log, 0, "%s: a transfer of an exported disk failed: %s",
+    log_error(exports->volume->log, 0, "%s: I/O error on an exported disk: %s",
               exports->volume->device->name, strerror(-error));
     if (error == -EBADE && !atomic_exchange(&exports->is_shut_out, true))
         environment_event_post(exports->volume->environment, &exports->shut_out_post);
@@ -61,7 +63,7 @@ static void end_abandoned(void *argument)
 {
     struct export *export = argument;
     struct volume *volume = export->exports->volume;
-    log_notice(volume->log, "export %s: its hypervisor is gone, and so it ends",
+    log_notice(volume->log, "export %s: deleted because its hypervisor has exited",
                export->options.path);
     export->keeps = volume_check(volume) != 0;
     if (!export->keeps && export_is_foreign(&export->options))
@@ -129,11 +131,25 @@ static int export_free(struct export *export)
             export_queue_free(export->queues[i]);
         export->queues[i] = NULL; // exports_visit_waits can run while the close below waits
     }
-    int result = export_close(export);
+    int result = export->migration != NULL ? export_migration_close(export) : export_close(export);
     LIST_REMOVE(export, link);
     free(export);
     wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
     return result;
+}
+
+static void make_queue(struct export_disk *disk, unsigned index)
+{
+    struct export *export = (struct export *)disk;
+    unsigned lane = (export->first_lane + index) % export->lane_count;
+    struct export_queue *queue = export_queue_new(disk, export->exports->lanes[lane]);
+    __atomic_store_n(&export->queues[index], queue, __ATOMIC_RELEASE);
+}
+
+// NULL if no front end has started it yet.
+static struct export_queue *queue_at(const struct export *export, unsigned index)
+{
+    return __atomic_load_n(&export->queues[index], __ATOMIC_ACQUIRE);
 }
 
 static void make_disk(struct export *export)
@@ -145,7 +161,8 @@ static void make_disk(struct export *export)
     if (export->served.device != NULL) {
         export_device_serve(export->served.device, disk);
     } else {
-        disk->pass = open_file_pass(export->served.core.file);
+        if (export->migration == NULL)
+            disk->pass = open_file_pass(export->served.core.file);
         disk->forward = export_core_forward;
         disk->is_settled = export_core_is_settled;
     }
@@ -159,9 +176,9 @@ static void make_disk(struct export *export)
     disk->limit.bytes_per_s = export->options.bytes_per_s;
     disk->limit.burst_ns =
         (export->options.burst_ms != 0 ? export->options.burst_ms : BURST_MS_DEFAULT) * 1000000;
-    for (unsigned i = 0; i < export->options.queues; i++)
-        export->queues[i] =
-            export_queue_new(disk, exports->lanes[exports->next_lane++ % exports->lane_count]);
+    disk->make_queue = make_queue;
+    export->first_lane = exports->next_lane++;
+    export->lane_count = exports->lane_count;
 }
 
 static struct vhost_handover *find_inherited(const struct exports *exports, uint64_t inode)
@@ -207,6 +224,7 @@ static int start_server(struct export *export, bool resumes)
         .log = export->exports->volume->log,
         .inherited = resumes ? find_inherited(export->exports, export->options.inode) : NULL,
         .ended = server_ended,
+        .handle_event = export->migration != NULL ? export_migration_handle : NULL,
         .context = export,
     };
     return vhost_server_start(&config, &export->server);
@@ -230,12 +248,20 @@ static struct export *export_new(struct exports *exports, const struct export_op
     return export;
 }
 
+static enum export_ownership ownership_of(const struct export *export)
+{
+    if (export->migration != NULL)
+        return export_migration_state(export);
+    return export->claim.node_id != 0 ? EXPORT_OWNER : EXPORT_UNOWNED;
+}
+
 static void status_of(const struct export *export, struct export_status *status)
 {
     *status = (struct export_status){
         .options = &export->options,
         .size_bytes = export->served.disk.block.size_bytes,
-        .generation = export->claim.generation,
+        .generation = atomic_load(&export->served.disk.is_standby) ? 0 : export->claim.generation,
+        .ownership = ownership_of(export),
         .is_connected = vhost_server_is_connected(export->server),
         .core_requests = atomic_load(&export->served.core.requests),
         .waiting_count = atomic_load(&export->served.disk.space.waiting_count),
@@ -243,7 +269,10 @@ static void status_of(const struct export *export, struct export_status *status)
     if (status->waiting_count > 0)
         status->waiting_since_s = atomic_load(&export->served.disk.space.waiting_since_s);
     for (unsigned i = 0; i < export->options.queues; i++) {
-        const struct lane_counters *counters = export_queue_counters(export->queues[i]);
+        const struct export_queue *queue = queue_at(export, i);
+        if (queue == NULL)
+            continue;
+        const struct lane_counters *counters = export_queue_counters(queue);
         status->lane_reads += atomic_load(&counters->reads);
         status->lane_writes += atomic_load(&counters->writes);
         status->lane_read_bytes += atomic_load(&counters->read_bytes);
@@ -263,21 +292,27 @@ static int check_options(const struct exports *exports, const struct export_opti
                          const char **why)
 {
     if (options->queues == 0 || options->queues > EXPORT_QUEUES_MAX) {
-        *why = "a disk has 1 to 64 queues";
+        *why = "invalid number of queues: use 1 to 256";
         return -EINVAL;
     }
     if (export_is_device(options) && options->format != EXPORT_RAW) {
-        *why = "a device is a raw disk";
+        *why = "a block device can be exported only with --format raw";
         return -EINVAL;
     }
     bool has_claim =
         !export_is_device(options) && !options->is_read_only && !exports->volume->options.read_only;
     if (!has_claim && (options->after != 0 || export_is_foreign(options))) {
-        *why = "this takes a claim, which only a file has that is written";
+        *why =
+            "--generation and --foreign need a writable file, not a device or a read-only export";
+        return -EINVAL;
+    }
+    if (options->is_migratable &&
+        (export_is_device(options) || export_is_foreign(options) || options->after != 0)) {
+        *why = "--migratable cannot be combined with --device, --foreign or --generation";
         return -EINVAL;
     }
     if (find(exports, options->inode) != NULL) {
-        *why = "the file is exported already: `lunfs export list` shows where";
+        *why = "the disk is already exported on this node: `lunfs export list` shows its socket";
         return -EEXIST;
     }
     return 0;
@@ -307,7 +342,9 @@ static int create(struct exports *exports, const struct export_options *options,
         adopt_access(&export->options, false);
     }
     LIST_INSERT_HEAD(&exports->all, export, link); // nobody else begins with the file meanwhile
-    result = export_open(export, resumed != NULL, why);
+    result = options->is_migratable && !options->is_read_only
+                 ? export_migration_open(export, resumed != NULL, why)
+                 : export_open(export, resumed != NULL, why);
     if (result == 0) {
         make_disk(export);
         result = export_state_save(exports->run_id, &export->options, &export->claim);
@@ -361,12 +398,12 @@ static void restore(void *context, const struct export_options *options,
     const char *why = NULL;
     int result = create(exports, options, claim, &status, &why);
     if (result == 0) {
-        log_notice(exports->volume->log, "export %s: %s is served again", options->path,
+        log_notice(exports->volume->log, "export %s: restored for %s", options->path,
                    options->file);
         return;
     }
-    log_error(exports->volume->log, 0, "export %s: %s is not served any more: %s", options->path,
-              options->file, why != NULL ? why : error_text(result));
+    log_error(exports->volume->log, 0, "export %s: cannot restore the export of %s: %s",
+              options->path, options->file, why != NULL ? why : error_text(result));
     if (is_lost(result))
         unlink(options->path);
 }
@@ -405,7 +442,8 @@ static int end(struct export *export)
 int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation)
 {
     struct export *export = find_served(exports, inode);
-    if (export == NULL || export->claim.node_id == 0 || export->claim.generation != generation)
+    if (export == NULL || export->migration != NULL || export->claim.node_id == 0 ||
+        export->claim.generation != generation)
         return -ENOENT;
     export->offers = true;
     return end(export);
@@ -463,8 +501,10 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
     struct attributes wanted = {.stat = {.st_size = (off_t)size_bytes}}, out;
     if (export == NULL)
         return -ENOENT;
-    if (export->served.core.image != NULL || export_is_foreign(&export->options))
+    if (export->options.format != EXPORT_RAW || export_is_foreign(&export->options))
         return -EOPNOTSUPP;
+    if (atomic_load(&export->served.disk.is_standby)) // its size may be out of date
+        return -EBUSY;
     struct virtio_block_disk *disk = &export->served.disk.block;
     if (size_bytes < disk->size_bytes)
         return -EINVAL;
@@ -565,8 +605,9 @@ void exports_visit_waits(const struct exports *exports, request_wait_visit *visi
     LIST_FOREACH (export, &exports->all, link) {
         struct wait_visit self = {export, visit, context};
         for (unsigned i = 0; i < export->options.queues; i++) {
-            if (export->queues[i] != NULL)
-                export_queue_visit_waits(export->queues[i], boot_ns, add_disk_to_wait, &self);
+            struct export_queue *queue = queue_at(export, i);
+            if (queue != NULL)
+                export_queue_visit_waits(queue, boot_ns, add_disk_to_wait, &self);
         }
     }
 }

@@ -208,8 +208,8 @@ const struct cli_command tool_dump_command = {
     .name = "dump",
     .operands = "DEVICE BLOCK",
     .summary = "Print a metadata block field by field",
-    .notes = "BLOCK is a block number, or superblock, claim, map, root, slot:N, mailbox:N, "
-             "state:N, quota:N, ledger:N, journal:N or group:N.",
+    .notes = "BLOCK is a block number, or `superblock`, `claim` (multi-mount protection), `map`, "
+             "`root`, slot:N, mailbox:N, state:N, quota:N, ledger:N, journal:N or group:N.",
     .examples = "lunfs dump /dev/mapper/lun0 superblock\n"
                 "lunfs dump /dev/mapper/lun0 slot:3 --json\n"
                 "lunfs dump /dev/mapper/lun0 8241\n",

@@ -122,7 +122,7 @@ static int change_file(struct client *client, const char *path,
 }
 
 // A kernel that finds a directory at another place than it knew it, because another node moved it,
-// cannot learn so in the middle of a rename: ESTALE (docs/internals/daemon.md). So it looks first.
+// cannot learn so in the middle of a rename: ESTALE (docs/reference/limits.md). So it looks first.
 static int rename_names(const struct client *client, const char *name, const char *other,
                         unsigned flags)
 {

@@ -35,7 +35,7 @@ enum {
 // up side by side, truncation as part of open, all locks, ACLs, file handles, and the umask told to
 // us (a directory's default list takes its place). What is not: caching writes or symlinks (other
 // nodes change them), attributes with directory entries (they cannot be lent), splice (no faster,
-// see docs/internals/daemon.md).
+// see docs/internals/data-path.md).
 static const unsigned features_wanted =
     FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_ATOMIC_O_TRUNC |
     FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK |

@@ -12,7 +12,7 @@
 //
 // While the gate is shut nothing is begun and nothing is answered (rule 18); once the mount has
 // ended everything is left to the next worker, or answered EIO if there will be none.
-// docs/internals/daemon.md says which FUSE features are used and why.
+// docs/internals/data-path.md says which FUSE features are used and why.
 #pragma once
 
 #include <stdbool.h>

@@ -2,9 +2,12 @@
 #include "hypervisor/boot/boot.h"
 
 #include <elf.h>
+#include <errno.h>
 #include <string.h>
 #include <sys/random.h>
+#include <unistd.h>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/boot/boot_file.h"
@@ -76,7 +79,7 @@ static void build_tables(const struct guest_ram *ram, unsigned vcpu_count)
 {
     struct acpi_tables tables;
     struct acpi_machine machine = {.vcpu_count = vcpu_count};
-    getrandom(machine.generation, sizeof(machine.generation), 0);
+    CHECK(TEMP_FAILURE_RETRY(getrandom(machine.generation, sizeof(machine.generation), 0)) > 0);
     acpi_build(&tables, &machine);
     acpi_place(&tables, ACPI_ADDRESS);
     memcpy(guest_ram_at(ram, ACPI_ADDRESS, tables.length), tables.bytes, tables.length);

@@ -6,7 +6,9 @@
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/boot/boot_file.h"
 #include "hypervisor/devices/legacy/rtc.h"
@@ -182,7 +184,7 @@ void firmware_tell(struct firmware *firmware, const struct guest_ram *ram, unsig
     struct fw_cfg *config = &firmware->fw_cfg;
     struct acpi_machine machine = {
         .vcpu_count = vcpu_count, .is_pc = true, .low_memory_bytes = ram->regions[0].length};
-    getrandom(machine.generation, sizeof(machine.generation), 0);
+    CHECK(TEMP_FAILURE_RETRY(getrandom(machine.generation, sizeof(machine.generation), 0)) > 0);
     acpi_build(&firmware->tables, &machine);
     tell_tables(firmware);
     tell_clock(rtc, ram, vcpu_count);

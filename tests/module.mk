@@ -64,28 +64,33 @@ $(foreach test,$(POSIX_TESTS),$(eval $(call posix_test,$(test))))
 
 # These install what is missing first and build in a second make, so that they work on a machine
 # that has nothing but make.
-.PHONY: packages demo check check-cluster check-long lint bench torture torture-vm hosts sabotage-programs
+.PHONY: packages test-packages demo check check-cluster check-long lint bench torture torture-vm hosts sabotage-programs
 packages:
-	@tests/lib/install-packages
+	@tests/lib/install-packages $(or $(FOR),build run)
 
-demo: packages
+test-packages:
+	@tests/lib/install-packages build run demo lint test
+
+demo:
+	@tests/lib/install-packages build demo
 	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/open_for_write
 	@BUILD=$(BUILD) LUN=$(LUN) tests/demo/demo
 
 suite_check         := check
 suite_check-cluster := cluster
 suite_check-long    := long
-check check-cluster check-long: packages
+check check-cluster check-long: test-packages
 	@$(MAKE) --no-print-directory -j2 all tests
 	@$(if $(or $(filter fuzz%,$(PARTS)),$(if $(PARTS),,$(filter-out check-cluster,$@))),$(MAKE) --no-print-directory fuzz-build)
 	@printf '%s\n' $(addprefix $(BUILD)/,$(UNIT_TESTS)) > $(BUILD)/unit-tests
 	@printf '%s\n' $(call objects,$(PURE)) > $(BUILD)/pure-objects
 	@BUILD=$(BUILD) SAN=$(SAN) tests/lib/run-parts $(suite_$@) $(PARTS)
 
-lint: packages
+lint:
+	@tests/lib/install-packages build lint
 	@BUILD=$(BUILD) SLACK=$(or $(SLACK),10) tests/lib/run-parts lint
 
-bench: packages
+bench: test-packages
 	@$(MAKE) --no-print-directory -j2 all tests
 	@BUILD=$(BUILD) tests/bench/bench
 	@BUILD=$(BUILD) tests/bench/exports
@@ -98,13 +103,13 @@ bench: packages
 	@BUILD=$(BUILD) HOST_COUNT=1 HOST_MIB=4096 tests/lib/contain bench-hosts tests/hosts/run tests/bench/density.sh
 
 # TIME=10m, SEED=n, NODES=3..5. Interrupted it reports and leaves nothing behind; killed, the next run cleans.
-torture: packages
+torture: test-packages
 	@$(MAKE) --no-print-directory -j2 all tests
 	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) NODES=$(NODES) tests/lib/contain torture tests/torture/torture
 
 # Three hosts with kernels of their own, and Linux guests (tests/hosts/run). SCENARIO=name or file; TIME=10m, SEED=n.
 torture-vm: SCENARIO = torture
-torture-vm hosts: packages
+torture-vm hosts: test-packages
 	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/lun_proxy $(BUILD)/tests/payload.rom $(BUILD)/tests/halting/lunvm
 	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) tests/lib/contain hosts tests/hosts/run $(SCENARIO)
 
@@ -113,7 +118,7 @@ torture-vm hosts: packages
 .PHONY: sim sim-shrink sim-campaign
 SEEDS ?= 1000
 FIRST ?= 1
-sim sim-shrink sim-campaign: packages
+sim sim-shrink sim-campaign: test-packages
 	@$(MAKE) --no-print-directory -j2 $(BUILD)/tests/ring3-sim
 	@REPOSITORY=$(CURDIR) BUILD=$(BUILD) $(SIM_$@) $(OPTIONS)
 

@@ -44,7 +44,7 @@ fuzz-build:
 	    OPTIMISE="-O1 -gline-tables-only" fuzz-programs
 
 # SECONDS=n: how long each target is tried; new inputs go to build/fuzz/corpus.
-fuzz: packages
+fuzz: test-packages
 	@$(MAKE) --no-print-directory -j2 $(addprefix $(BUILD)/tests/fuzz-,$(FUZZ_TARGETS)) $(BUILD)/tests/image-fuzz
 	@$(MAKE) --no-print-directory fuzz-build
 	@REPOSITORY=$(CURDIR) BUILD=$(abspath $(BUILD)) tests/fuzz/run-fuzz $(or $(SECONDS),3600)

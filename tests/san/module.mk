@@ -9,6 +9,6 @@ tests/records_LDLIBS  := -lz
 .PHONY: check-san torture-san
 check-san: SCENARIO = faults
 torture-san: SCENARIO = torture
-check-san torture-san: packages
+check-san torture-san: test-packages
 	@$(MAKE) --no-print-directory -j2 all
 	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) tests/lib/contain san tests/san/run $(SCENARIO)

@@ -5,6 +5,8 @@
 #   sudo make check       all tests within 20 minutes on two cores
 #   sudo make lint        clang-format, shellcheck, clang-tidy, and a build with clang
 #   make                  the programs, in build/
+#   sudo make install     PREFIX=/usr and DESTDIR: packaging/install.mk
+#   make deb, make dist   Debian packages and a source archive: packaging/release.mk
 #   make SAN=address,undefined ...    the same with sanitizers, in a folder of its own below build/
 #
 # Each folder that LAYERS lists is a library of all its C files. A module.mk adds to:
@@ -19,8 +21,11 @@ SAN      ?=
 SABOTAGE ?=
 BUILD    ?= build$(if $(SAN),/sanitised-$(subst $(comma),-,$(SAN)))
 CC       ?= gcc
+WERROR   ?= -Werror
+# The processor that the programs are for, as `uname -m` names it.
+TARGET_CPU := $(or $(firstword $(subst -, ,$(shell $(CC) -dumpmachine 2> /dev/null))),$(shell uname -m))
 
-WARNINGS := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
+WARNINGS := -Wall -Wextra $(WERROR) -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
             -Wpointer-arith -Wwrite-strings -Wvla -Wundef -Wformat=2 -Wno-format-nonliteral
 # The kernel's structures that end in a flexible array are embedded in front of their entries.
 WARNINGS += $(if $(findstring clang,$(CC)),-Wno-gnu-variable-sized-type-not-at-end)
@@ -50,6 +55,7 @@ TEST_PROGRAMS :=
 -include $(wildcard base/module.mk dlm/module.mk journal/module.mk fs/module.mk vhd/module.mk \
                     mkfs/module.mk fsck/module.mk hypervisor/module.mk tests/module.mk \
                     tests/*/module.mk)
+include packaging/install.mk packaging/release.mk
 
 # cmocka programs, run by the part `unit` of the checks.
 TEST_PROGRAMS += $(UNIT_TESTS)
@@ -65,7 +71,7 @@ define library_rule
 $(call library,$(1)): $(call objects,$(filter-out $(mains),$(wildcard $(1)/*.c))) $(1)/.
 	@mkdir -p $$(@D)
 	@rm -f $$@
-	@ar rcs $$@ $$(filter %.o,$$^)
+	@$$(AR) rcs $$@ $$(filter %.o,$$^)
 endef
 $(foreach layer,$(LAYERS),$(eval $(call library_rule,$(layer))))
 
@@ -80,7 +86,7 @@ $(foreach program,$(PROGRAMS) $(TEST_PROGRAMS),$(eval $(call program_rule,$(prog
 $(BUILD)/%.o: %.c
 	@mkdir -p $(@D)
 	@echo "  CC      $<"
-	@$(CC) $(CFLAGS) -c -o $@ $<
+	@$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
 
 .PHONY: all tests clean format
 all: $(addprefix $(BUILD)/,$(PROGRAMS))
@@ -92,4 +98,6 @@ clean:
 format:
 	bash -c '. tests/house/checks.sh && list_files "*.[ch]"' | xargs clang-format -i
 
--include $(shell find $(BUILD) -path $(BUILD)/run -prune -o -name '*.d' -type f -print 2>/dev/null)
+# Test runs, the Debian roots of tests/packages and the package build have *.d files that are not ours.
+-include $(shell find $(BUILD) -mindepth 1 \( -name run -o -name packages -o -name deb \) -prune -o \
+                      -name '*.d' -type f -print 2>/dev/null)

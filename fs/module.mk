@@ -39,39 +39,6 @@ all: $(BUILD)/umount.fuse.lunfs
 $(BUILD)/umount.fuse.lunfs: $(BUILD)/mount.lunfs
 	@ln -sf mount.lunfs $@
 
-# Installation: DESTDIR for packages. mount(8), mkfs(8) and fsck(8) find the programs by these
-# names, also for the type fuse.lunfs that /proc/mounts shows.
-SBINDIR   ?= /usr/sbin
-MANDIR    ?= /usr/share/man
-UNITDIR   ?= /lib/systemd/system
-GENERATORDIR ?= $(UNITDIR)-generators
-UDEVDIR   ?= /lib/udev/rules.d
-BASH_COMPLETION_DIR ?= /usr/share/bash-completion/completions
-ZSH_COMPLETION_DIR  ?= /usr/share/zsh/vendor-completions
-INSTALL   ?= install
-
-.PHONY: install
-install: all
-	$(INSTALL) -d $(DESTDIR)$(SBINDIR) $(DESTDIR)$(UNITDIR) $(DESTDIR)$(UDEVDIR) \
-	    $(DESTDIR)$(MANDIR)/man8 $(DESTDIR)/etc/lunfs
-	for program in lunfs lunfsd lunvhd lunvm mount.lunfs mkfs.lunfs fsck.lunfs; do \
-	    $(INSTALL) -m 0755 $(BUILD)/$$program $(DESTDIR)$(SBINDIR) || exit 1; \
-	done
-	for link in mount.fuse.lunfs umount.fuse.lunfs umount.lunfs; do \
-	    ln -sf mount.lunfs $(DESTDIR)$(SBINDIR)/$$link || exit 1; \
-	done
-	ln -sf mkfs.lunfs $(DESTDIR)$(SBINDIR)/mkfs.fuse.lunfs
-	ln -sf fsck.lunfs $(DESTDIR)$(SBINDIR)/fsck.fuse.lunfs
-	$(INSTALL) -m 0644 fs/system/lunfs-volume@.service hypervisor/*/*.service $(DESTDIR)$(UNITDIR)
-	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(GENERATORDIR) fs/system/lunfs-fstab-generator
-	$(INSTALL) -m 0644 fs/system/61-lunfs.rules $(DESTDIR)$(UDEVDIR)
-	$(INSTALL) -m 0644 docs/reference/man/*.8 $(DESTDIR)$(MANDIR)/man8
-	$(INSTALL) -d $(DESTDIR)$(BASH_COMPLETION_DIR) $(DESTDIR)$(ZSH_COMPLETION_DIR)
-	umask 022 && for program in $$(docs/reference/man/generate programs); do \
-	    $(DESTDIR)$(SBINDIR)/$$program --generate=bash > $(DESTDIR)$(BASH_COMPLETION_DIR)/$$program && \
-	    $(DESTDIR)$(SBINDIR)/$$program --generate=zsh > $(DESTDIR)$(ZSH_COMPLETION_DIR)/_$$program || exit 1; \
-	done
-
 # Rewrites the synopses and option lists in docs/reference/man from the programs' tables.
 .PHONY: man
 man: all

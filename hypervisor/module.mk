@@ -6,6 +6,7 @@ PURE += $(addprefix hypervisor/devices/pci/,pc_bridges.c pci.c pci_slots.c watch
 PURE += hypervisor/memory/shares.c
 PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
 
-PROGRAMS += lunvm
+# lunvm emulates a PC, and uses the x86 interface of KVM.
+PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm)
 lunvm_SOURCES   := hypervisor/tool/lunvm.c
 lunvm_LIBRARIES := hypervisor fs/protocol vhd base

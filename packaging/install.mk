@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+# make install and make uninstall: the directories. packaging/install-files lists the files.
+#
+#   install            lunfs, and lunvm where it is built; also install-lunfs and install-lunvm
+#   install-libvirt    the libvirt hook
+#   install-proxmox    the Proxmox VE storage plugin
+#
+# Each has an uninstall target, which needs the same variables. See docs/admin/install.md.
+
+PREFIX       ?= /usr
+is_system    := $(filter /usr /usr/,$(PREFIX))
+SBINDIR      ?= $(PREFIX)/sbin
+MANDIR       ?= $(PREFIX)/share/man
+DOCDIR       ?= $(PREFIX)/share/doc/lunfs
+UNITDIR      ?= $(if $(is_system),,$(PREFIX))/lib/systemd/system
+GENERATORDIR ?= $(UNITDIR)-generators
+UDEVDIR      ?= $(if $(is_system),,$(PREFIX))/lib/udev/rules.d
+SYSUSERSDIR  ?= $(PREFIX)/lib/sysusers.d
+BASH_COMPLETION_DIR ?= $(PREFIX)/share/bash-completion/completions
+ZSH_COMPLETION_DIR  ?= $(PREFIX)/share/zsh/$(if $(is_system),vendor-completions,site-functions)
+# libvirt and Proxmox VE search only these directories, whatever PREFIX is.
+LIBVIRT_HOOKDIR   ?= /etc/libvirt/hooks
+PROXMOX_PLUGINDIR ?= /usr/share/perl5/PVE/Storage/Custom
+INSTALL           ?= install
+
+# The programs print their own shell completion, so those of a cross build run under qemu-user.
+EMULATOR ?= $(addprefix qemu-,$(filter-out $(shell uname -m),$(TARGET_CPU)))
+
+install_variables := DESTDIR PREFIX SBINDIR MANDIR DOCDIR UNITDIR GENERATORDIR UDEVDIR SYSUSERSDIR \
+    BASH_COMPLETION_DIR ZSH_COMPLETION_DIR LIBVIRT_HOOKDIR PROXMOX_PLUGINDIR INSTALL BUILD EMULATOR
+install_files      = $(foreach name,$(install_variables),$(name)='$($(name))') packaging/install-files
+install_parts     := lunfs lunvm libvirt proxmox
+default_parts     := lunfs $(filter lunvm,$(PROGRAMS))
+
+.PHONY: install uninstall $(foreach part,$(install_parts),install-$(part) uninstall-$(part))
+install install-lunfs install-lunvm: all
+
+install uninstall:
+	@$(install_files) $@ $(default_parts)
+
+$(addprefix install-,$(install_parts)) $(addprefix uninstall-,$(install_parts)):
+	@$(install_files) $(subst -, ,$@)

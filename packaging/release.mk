@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+# What a release consists of.
+#
+#   make dist   build/lunfs-VERSION.tar.gz
+#   make deb    build/deb/*.deb, for the Debian release of this host
+
+VERSION := $(shell sed -n 's/.*LUNFS_VERSION "\(.*\)"/\1/p' base/cli/version.h)
+
+.PHONY: dist deb
+dist:
+	@mkdir -p $(BUILD)
+	@packaging/source-archive lunfs-$(VERSION) > $(BUILD)/lunfs-$(VERSION).tar
+	@gzip --force --no-name $(BUILD)/lunfs-$(VERSION).tar
+	@echo $(BUILD)/lunfs-$(VERSION).tar.gz
+
+deb:
+	@tests/lib/install-packages build packaging
+	@packaging/build-debs $(VERSION) $(BUILD)/deb

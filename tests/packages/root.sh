@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# A fresh Debian system for one test: source this file inside contain.
+#
+# It is an overlay on the cached result of build-root, so the test's changes end with the run.
+# CACHE holds, for one release, that result, apt's downloads and what test-build has built.
+. "$REPOSITORY/tests/lib/wait.sh"
+. "$REPOSITORY/tests/lib/tap.sh"
+. "$REPOSITORY/tests/lib/systemd.sh"
+
+ROOT=$RUN_DIR/root
+
+# root_create RELEASE: sets CACHE.
+root_create() {
+    local node
+    CACHE=$BUILD/packages/$1
+    "$REPOSITORY/tests/packages/build-root" "$1" "$CACHE"
+    mkdir -p "$ROOT"{,.upper,.work} "$CACHE/archives"
+    mount -t overlay -o "lowerdir=$CACHE/tree,upperdir=$ROOT.upper,workdir=$ROOT.work" lunfs-test "$ROOT"
+    mount -t proc proc "$ROOT/proc"
+    mount -t tmpfs -o mode=0755 lunfs-test "$ROOT/dev"
+    for node in null zero full random urandom tty fuse; do cp -a "/dev/$node" "$ROOT/dev/"; done
+    mkdir "$ROOT"/dev/{pts,shm}
+    ln -s /proc/self/fd "$ROOT/dev/fd"
+    ln -s fd/0 "$ROOT/dev/stdin"
+    ln -s fd/1 "$ROOT/dev/stdout"
+    ln -s fd/2 "$ROOT/dev/stderr"
+    cp -L /etc/resolv.conf /etc/hosts "$ROOT/etc/"
+    # A copy, because apt locks the folder and tests run side by side.
+    cp -a "$CACHE/archives/." "$ROOT/var/cache/apt/archives/"
+}
+
+root_keep_downloads() {
+    find "$ROOT/var/cache/apt/archives" -name '*.deb' -exec cp --update -t "$CACHE/archives" {} +
+}
+
+# root_run SCRIPT: a shell script in the root, with this host's network and without systemd.
+root_run() {
+    chroot "$ROOT" env -i PATH=/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive \
+        DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS:-}" bash -euo pipefail -c "$1"
+}
+
+# quietly COMMAND...: shows the end of its output if it fails. All of it is in $RUN_DIR/output.
+quietly() {
+    "$@" > "$RUN_DIR/output" 2>&1 || { tail -n 60 "$RUN_DIR/output" && false; }
+}
+
+# root_unpack_release: the archive of `make dist`, which has no .git, in /src.
+root_unpack_release() {
+    local archive
+    archive=$(make -s --no-print-directory -C "$REPOSITORY" dist BUILD="$RUN_DIR/dist")
+    mkdir "$ROOT/src"
+    tar -x -f "$archive" -C "$ROOT/src" --strip-components=1
+    [ ! -e "$ROOT/src/.git" ] || fail "the archive contains .git"
+}
+
+# root_boot: starts the root's systemd, without a network. systemd_exec then runs commands in it.
+root_boot() {
+    local cgroup
+    cgroup=$(_cgroup_root)/${RUN_ID//[^A-Za-z0-9-]/}
+    mkdir "$cgroup"
+    echo "$cgroup" >> "$RUN_DIR/cgroups"
+    (
+        echo "$BASHPID" > "$cgroup/cgroup.procs"
+        exec unshare --mount --propagation private --pid --fork --kill-child=KILL --cgroup --uts --ipc --net \
+            "$REPOSITORY/tests/packages/root-init" "$ROOT"
+    ) > "$RUN_DIR/console" 2>&1 < /dev/null &
+    SYSTEMD_UNSHARE_PID=$!
+    wait_until 120 "systemd to start" _systemd_is_up || { cat "$RUN_DIR/console" && false; }
+}

@@ -9,6 +9,9 @@
 . "$REPOSITORY/tests/lib/systemd.sh"
 
 ROOT=$RUN_DIR/root
+PACKAGES="lunfs lunvm lunfs-libvirt lunfs-proxmox"
+APT="apt-get -q -y --no-install-recommends"
+INSTALL="$APT install /debs/*.deb"
 
 # root_create RELEASE: sets CACHE.
 root_create() {
@@ -54,7 +57,16 @@ root_unpack_release() {
     [ ! -e "$ROOT/src/.git" ] || fail "the archive contains .git"
 }
 
-# root_boot: starts the root's systemd, without a network. systemd_exec then runs commands in it.
+# root_fetch_packages [OTHER...]: puts test-build's packages into /debs, and downloads what they and the others need.
+root_fetch_packages() {
+    local package
+    mkdir "$ROOT/debs"
+    for package in $PACKAGES; do cp "$CACHE/debs/${package}_"*.deb "$ROOT/debs/"; done
+    quietly root_run "apt-get update; $INSTALL $* --download-only"
+    root_keep_downloads
+}
+
+# root_boot: starts the root's systemd, without a network. on_host then runs commands in it.
 root_boot() {
     local cgroup
     cgroup=$(_cgroup_root)/${RUN_ID//[^A-Za-z0-9-]/}
@@ -67,4 +79,10 @@ root_boot() {
     ) > "$RUN_DIR/console" 2>&1 < /dev/null &
     SYSTEMD_UNSHARE_PID=$!
     wait_until 120 "systemd to start" _systemd_is_up || { cat "$RUN_DIR/console" && false; }
+}
+
+# on_host SCRIPT: a shell script in the booted root.
+on_host() {
+    nsenter --target "$SYSTEMD_PID" --all --wdns=/ -- env -i PATH=/usr/sbin:/usr/bin HOME=/root \
+        DEBIAN_FRONTEND=noninteractive timeout 900 bash -euo pipefail -c "$1"
 }

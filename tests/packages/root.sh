@@ -38,8 +38,11 @@ root_keep_downloads() {
 }
 
 # root_run SCRIPT: a shell script in the root, with this host's network and without systemd.
+# Not a chroot, which a process leaves when it enters a mount namespace, as the tests' nodes do.
 root_run() {
-    chroot "$ROOT" env -i PATH=/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive \
+    # shellcheck disable=SC2016 # the inner shell expands
+    unshare --mount --propagation private sh -ec 'cd "$0"; pivot_root . mnt; umount --lazy /mnt; exec "$@"' \
+        "$ROOT" env -i PATH=/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive \
         DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS:-}" bash -euo pipefail -c "$1"
 }
 

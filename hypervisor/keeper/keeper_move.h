@@ -36,7 +36,7 @@ static inline bool keeper_move_is_under_way(const struct keeper_move *move)
     return move->departure != NULL || move->arrival != NULL;
 }
 
-// Commands, as handlers of control_socket_config (docs/internals/live-migration.md has their
+// Commands, as handlers of control_socket_config (docs/reference/control-protocol.md has their
 // arguments).
 int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_save(struct keeper *keeper, struct json_object *arguments, const char **why);

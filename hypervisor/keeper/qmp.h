@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The words of a machine's control socket: JSON of the shape of QEMU's QMP, so that what speaks
-// with one speaks with the other. What there is to say stands in docs/internals/hypervisor.md.
+// with one speaks with the other. What there is to say stands in
+// docs/reference/control-protocol.md.
 //
 //   <- {"QMP": {"version": {...}, "capabilities": []}}
 //   -> {"execute": "qmp_capabilities"}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A disk on other storage, which its machine runs from until it is moved in
-// (docs/admin/backup.md). Two files go with it, named by a checksum of its path:
+// (docs/internals/live-migration.md). Two files go with it, named by a checksum of its path:
 //
 //   DIRECTORY/.foreign-SUM              its stand-in: empty, but for the claim
 //   /run/lunvm/NAME-INODE/changed-SUM   what the guest has written (base/block/change_map.h)

@@ -23,7 +23,8 @@ static const uint64_t measure_pause_ns = 10000000; // doubled each time
 struct export_migration {
     struct ownership ownership; // first
     struct export *export;
-    int obstacle; // why the rings are not served, as logged last; 0: nothing
+    bool is_offer_inherited; // the previous worker made it, and no ring has been served since
+    int obstacle;            // why the rings are not served, as logged last; 0: nothing
 
     // The event that the server's thread waits for.
     struct environment_post post;
@@ -175,6 +176,11 @@ static int on_starting(struct export_migration *migration)
     uint64_t size_bytes = export->served.disk.block.size_bytes;
     const char *why = NULL;
     uint32_t holder = 0;
+    // QEMU starts its rings after a reconnect even while the VM is stopped. Taking the offer back
+    // then would lock the destination out, so only a request proves that the guest runs here.
+    if (migration->is_offer_inherited && migration->position.is_idle)
+        return -EINPROGRESS;
+    migration->is_offer_inherited = false;
     int result = open_file(export);
     if (result == 0)
         result = ownership_take(&migration->ownership, export->served.core.file,
@@ -215,6 +221,7 @@ static int on_hung_up(struct export_migration *migration)
 {
     struct export *export = migration->export;
     migration->obstacle = 0;
+    migration->is_offer_inherited = false;
     enter_standby(export);
     // The next worker must still redeem the write-intent records of a failed one.
     int result = volume_check(export->exports->volume);
@@ -330,6 +337,8 @@ int export_migration_open(struct export *export, bool resumes, const char **why)
         result = end_other_ownership(export, why);
     if (result != 0)
         return result;
+    export->migration->is_offer_inherited =
+        !ownership->is_owner && ownership->claim.generation != 0;
     return ownership->is_owner ? leave_standby(export, why) : measure(export, why);
 }
 

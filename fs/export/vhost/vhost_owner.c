@@ -33,6 +33,22 @@ static struct vhost_position position_of(const struct vhost_session *session)
     return position;
 }
 
+// A ring outside the guest's memory counts as busy, so that starting it reports the fault.
+static bool are_rings_idle(const struct vhost_session *session)
+{
+    for (unsigned i = 0; i < session->queue_count; i++) {
+        const struct virtio_ring_place *place = &session->rings[i].place;
+        if (!is_in_use(&session->rings[i]))
+            continue;
+        const struct vring_avail *available =
+            guest_memory_at_user(&session->memory.guest, place->available, sizeof(*available));
+        if (available == NULL || (uintptr_t)available % VRING_AVAIL_ALIGN_SIZE != 0 ||
+            __atomic_load_n(&available->idx, __ATOMIC_RELAXED) != place->next_available)
+            return false;
+    }
+    return true;
+}
+
 static bool has_ready_ring(const struct vhost_session *session)
 {
     for (unsigned i = 0; i < session->queue_count; i++) {
@@ -78,10 +94,11 @@ const char *vhost_owner_retry(struct vhost_owner *owner, struct vhost_session *s
     if (!atomic_load(&session->disk->is_standby) || !has_ready_ring(session))
         return NULL;
     struct vhost_position position = position_of(session);
+    position.is_idle = are_rings_idle(session);
     owner->tried_digest = position.digest;
     int result = owner->handle(owner->context, VHOST_STARTING, &position);
     if (result != 0 && result != -ESTALE)
-        owner->retry_ms = next_retry_ms(last_ms);
+        owner->retry_ms = next_retry_ms(result == -EINPROGRESS ? 0 : last_ms);
     return result == 0 ? vhost_session_resume_all(session) : NULL;
 }
 

@@ -18,6 +18,7 @@ struct vhost_session;
 struct vhost_position {
     uint64_t digest; // of the number and index of every ring in use; never 0
     bool is_initial; // every index is 0: the driver has just reset the device
+    bool is_idle;    // VHOST_STARTING: no request is waiting in a ring
     bool is_logged;  // dirty pages are logged: a migration is under way
 };
 
@@ -29,7 +30,8 @@ enum vhost_event {
 };
 
 // Handles the event before it returns. For VHOST_STARTING: 0 if the disk has left standby; -ESTALE
-// if this position will not get it; after any other error the event is repeated.
+// if this position will not get it; after any other error the event is repeated, after -EINPROGRESS
+// at short intervals.
 typedef int vhost_event_handler(void *context, enum vhost_event event,
                                 const struct vhost_position *position);
 

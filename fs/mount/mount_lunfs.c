@@ -107,13 +107,13 @@ static int become_daemon(const struct request *request, const char *device)
 {
     char path[PATH_MAX];
     if (!daemon_path(path))
-        return fail(MOUNT_EXIT_SYSTEM, "/proc/self/exe: %s", strerror(errno));
+        return fail(MOUNT_EXIT_SYSTEM, "cannot locate lunfsd: /proc/self/exe: %s", strerror(errno));
     if (request->is_verbose)
         escape_fprintf(stderr, "mount.lunfs: %s -o %s %s %s\n", path, request->options.bytes,
                        device, request->directory);
     execl(path, "lunfsd", "-o", request->options.bytes, "--", device, request->directory,
           (char *)NULL);
-    return fail(MOUNT_EXIT_SYSTEM, "%s: %s", path, strerror(errno));
+    return fail(MOUNT_EXIT_SYSTEM, "cannot run %s: %s", path, strerror(errno));
 }
 
 // 0 with the kernel's flags, or the error with a sentence. The daemon may take longer over making
@@ -146,21 +146,33 @@ static int remount(const struct request *request)
     TEXT(why, 700);
     if (realpath(request->directory, directory) == NULL)
         return fail(MOUNT_EXIT_FAILURE, "%s: %s", request->directory, strerror(errno));
+    if (geteuid() != 0)
+        return fail(MOUNT_EXIT_USAGE, "permission denied: only root can remount %s", directory);
     if (!run_lock_find(directory, volume_id))
-        return fail(MOUNT_EXIT_FAILURE, "%s: no lunfs volume is mounted there", directory);
+        return fail(MOUNT_EXIT_FAILURE, "cannot remount %s: no lunfs volume is mounted there",
+                    directory);
     run_path(volume_id, CONTROL_SOCKET_SUFFIX, socket);
     int error = ask_for_remount(socket, request->options.bytes, true, &flags, &why);
     if (error == 0 && !request->is_fake) {
         if (mount(NULL, directory, NULL, MS_REMOUNT | flags, NULL) != 0)
-            return fail(MOUNT_EXIT_FAILURE, "%s: %s", directory,
-                        errno == EBUSY ? "a file is open for writing: `lunfs locks` says which"
-                                       : strerror(errno));
+            return fail(MOUNT_EXIT_FAILURE, "cannot remount %s: %s", directory,
+                        errno == EBUSY
+                            ? "a file is open for writing ('lunfs locks' lists open files)"
+                            : strerror(errno));
         error = ask_for_remount(socket, request->options.bytes, false, &flags, &why);
     }
     if (error == 0)
         return MOUNT_EXIT_OK;
     return fail(error == -EINVAL ? MOUNT_EXIT_USAGE : MOUNT_EXIT_FAILURE, "%s: %s", directory,
                 why.bytes);
+}
+
+static void warn_of_ignored_options(const char *options)
+{
+    TEXT(lines, 4 * OPTIONS_BYTES_MAX);
+    mount_options_warnings(options, &lines);
+    for (char *rest = lines.bytes, *line; (line = strsep(&rest, "\n")) != NULL && *line != '\0';)
+        fail(0, "warning: %s", line);
 }
 
 static int run_mount(const struct cli_call *call)
@@ -174,6 +186,7 @@ static int run_mount(const struct cli_call *call)
     int exit_code = take_request(call, &request);
     if (exit_code != MOUNT_EXIT_OK)
         return exit_code;
+    warn_of_ignored_options(options);
     if (mount_options_is_remount(options))
         return remount(&request);
     mount_options_init(&parsed);
@@ -181,7 +194,11 @@ static int run_mount(const struct cli_call *call)
         return fail(MOUNT_EXIT_USAGE, "%s", why.bytes);
     if (!mount_source_resolve(request.what, request.directory, device, &why))
         return fail(MOUNT_EXIT_FAILURE, "%s", why.bytes);
-    return request.is_fake ? MOUNT_EXIT_OK : become_daemon(&request, device);
+    if (!request.is_fake)
+        return become_daemon(&request, device);
+    if (access(device, F_OK) != 0)
+        return fail(MOUNT_EXIT_FAILURE, "cannot find the device %s: %s", device, strerror(errno));
+    return MOUNT_EXIT_OK;
 }
 
 // --- unmount ---------------------------------------------------------------------------------
@@ -191,7 +208,7 @@ static int unmount(const char *directory, int flags)
     uint8_t volume_id[16];
     bool has_daemon = run_lock_find(directory, volume_id);
     if (umount2(directory, flags | UMOUNT_NOFOLLOW) != 0)
-        return fail(MOUNT_EXIT_FAILURE, "%s: %s", directory, strerror(errno));
+        return fail(MOUNT_EXIT_FAILURE, "cannot unmount %s: %s", directory, strerror(errno));
     if (!has_daemon || (flags & MNT_DETACH) != 0)
         return MOUNT_EXIT_OK;
     if (run_lock_wait(volume_id, LEAVE_PATIENCE_MS) != 0)
@@ -256,7 +273,7 @@ static const struct cli_option unmount_helper_options[] = {
     {.name = "force", .letters = "f", .help = "Abort the requests that are waiting, then unmount"},
     {.name = "lazy",
      .letters = "l",
-     .help = "Detach the mount now; it ends with its last open file"},
+     .help = "Detach the mount now; unmount it when its last file is closed"},
     {.name = "read-only", .letters = "r", .help = "Ignored"},
     {.name = "verbose", .letters = "v", .help = "Ignored"},
     {0},

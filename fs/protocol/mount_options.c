@@ -6,6 +6,7 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "fs/protocol/mount_options_foreign.h"
 
 enum { OPTION_BYTES_MAX = 512, DURATION_MS_MAX = 3600000 };
 
@@ -123,6 +124,16 @@ static bool set_discard(struct mount_options *options, const char *value)
     return is_off || strcmp(value, "async") == 0;
 }
 
+static void set_discard_on(struct mount_options *options)
+{
+    options->discard = MOUNT_DISCARD_ASYNC;
+}
+
+static void set_discard_off(struct mount_options *options)
+{
+    options->discard = MOUNT_DISCARD_OFF;
+}
+
 static bool set_log(struct mount_options *options, const char *value)
 {
     if (strcmp(value, "stderr") == 0)
@@ -210,6 +221,9 @@ static const struct {
     {"noatime", set_noatime},
     {"norelatime", set_strictatime},
     {"strictatime", set_strictatime},
+    {"nostrictatime", set_relatime},
+    {"discard", set_discard_on},
+    {"nodiscard", set_discard_off},
 };
 
 static const struct {
@@ -238,11 +252,22 @@ static const struct {
     const char *name;
     unsigned long set, clear;
 } kernel_flags[] = {
-    {"ro", MS_RDONLY, 0},           {"rw", 0, MS_RDONLY},       {"nosuid", MS_NOSUID, 0},
-    {"suid", 0, MS_NOSUID},         {"nodev", MS_NODEV, 0},     {"dev", 0, MS_NODEV},
-    {"noexec", MS_NOEXEC, 0},       {"exec", 0, MS_NOEXEC},     {"sync", MS_SYNCHRONOUS, 0},
-    {"async", 0, MS_SYNCHRONOUS},   {"dirsync", MS_DIRSYNC, 0}, {"nodiratime", MS_NODIRATIME, 0},
-    {"diratime", 0, MS_NODIRATIME}, {"defaults", 0, 0},
+    {"ro", MS_RDONLY, 0},
+    {"rw", 0, MS_RDONLY},
+    {"nosuid", MS_NOSUID, 0},
+    {"suid", 0, MS_NOSUID},
+    {"nodev", MS_NODEV, 0},
+    {"dev", 0, MS_NODEV},
+    {"noexec", MS_NOEXEC, 0},
+    {"exec", 0, MS_NOEXEC},
+    {"sync", MS_SYNCHRONOUS, 0},
+    {"async", 0, MS_SYNCHRONOUS},
+    {"dirsync", MS_DIRSYNC, 0},
+    {"nodiratime", MS_NODIRATIME, 0},
+    {"diratime", 0, MS_NODIRATIME},
+    {"defaults", 0, 0},
+    {"nosymfollow", MS_NOSYMFOLLOW, 0},
+    {"symfollow", 0, MS_NOSYMFOLLOW},
 };
 
 // Meant for mount(8), systemd or people, not for us.
@@ -325,8 +350,21 @@ static bool take_option(struct mount_options *options, const char *option, struc
         return good;
     if (is_ignored(option))
         return true;
-    text_add(why, "unknown option '%s'", option);
-    return false;
+    const struct foreign_option *foreign = mount_options_foreign_find(option);
+    if (foreign == NULL)
+        text_add(why, "unknown option '%s' (mount.lunfs(8) lists the options)", option);
+    else if (foreign->verdict == FOREIGN_REFUSED)
+        text_add(why, "option '%s' is not supported: %s", option, foreign->reason);
+    return foreign != NULL && foreign->verdict != FOREIGN_REFUSED;
+}
+
+static bool add_warning(struct mount_options *options, const char *option, struct text *lines)
+{
+    const struct foreign_option *foreign = mount_options_foreign_find(option);
+    (void)options;
+    if (foreign != NULL && foreign->verdict == FOREIGN_IGNORED)
+        text_add(lines, "option '%s' is ignored: %s\n", option, foreign->reason);
+    return true;
 }
 
 static bool take_changed_option(struct mount_options *options, const char *option, struct text *why)
@@ -340,7 +378,9 @@ static bool take_changed_option(struct mount_options *options, const char *optio
     before.atime = options->atime;
     if (memcmp(&before, options, sizeof(before)) == 0)
         return true;
-    text_add(why, "option '%s' cannot be changed by a remount: unmount, and mount again", option);
+    text_add(why,
+             "option '%s' cannot be changed by a remount; unmount the volume and mount it again",
+             option);
     return false;
 }
 
@@ -385,6 +425,11 @@ bool mount_options_parse(struct mount_options *options, const char *list, struct
     return take_all(options, list, take_option, why);
 }
 
+void mount_options_warnings(const char *list, struct text *lines)
+{
+    take_all(NULL, list, add_warning, lines);
+}
+
 bool mount_options_change(struct mount_options *options, const char *list, struct text *why)
 {
     options->mount_flags = 0;
@@ -414,16 +459,19 @@ unsigned long mount_options_kernel_flags(const struct mount_options *options)
 bool mount_options_verify(const struct mount_options *options, struct text *why)
 {
     if (options->no_recovery && !options->is_read_only)
-        text_add(why, "norecovery needs ro");
+        text_add(
+            why,
+            "norecovery needs ro: a volume cannot be written before its journals are replayed");
     else if (options->reservations == RESERVATIONS_ON &&
              (options->is_local || options->no_recovery))
-        text_add(why, "reservations=on is for a cluster: not with local or norecovery");
+        text_add(why,
+                 "reservations=on needs a cluster and cannot be combined with local or norecovery");
     else if (options->beat_ms < 100)
-        text_add(why, "beat: at least 100 ms");
+        text_add(why, "beat= (the heartbeat interval) must be at least 100ms");
     // Two beats may get lost and the third still comes in time.
     else if (options->lease_ms < 3 * options->beat_ms)
-        text_add(why, "lease: at least three beats (%u ms), not %u ms", 3 * options->beat_ms,
-                 options->lease_ms);
+        text_add(why, "lease= must be at least three heartbeat intervals (%u ms), but is %u ms",
+                 3 * options->beat_ms, options->lease_ms);
     else
         return true;
     return false;

@@ -65,6 +65,8 @@ void mount_options_init(struct mount_options *options);
 // Takes one `-o` argument, "a,b=c,..."; a later option overrides an earlier one. False with a
 // sentence in `why` that names the option.
 bool mount_options_parse(struct mount_options *options, const char *list, struct text *why);
+// Adds a line for each option of another file system that mount_options_parse accepts but ignores.
+void mount_options_warnings(const char *list, struct text *lines);
 // What options say together: ranges, and pairs that exclude or need each other.
 bool mount_options_verify(const struct mount_options *options, struct text *why);
 

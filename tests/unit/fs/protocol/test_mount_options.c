@@ -109,7 +109,7 @@ static void test_refused(void **state)
         {"stall-grace=61min", "stall-grace"},
         {"lease=0", "lease"},
         {"lease=99999999", "lease"},
-        {"lease=2,beat=1", "three beats"},
+        {"lease=2,beat=1", "three heartbeat intervals"},
         {"beat=1ms", "beat"},
         {"fence=relative", "fence"},
         {"watchdog=", "watchdog"},
@@ -123,6 +123,66 @@ static void test_refused(void **state)
         char why[256];
         assert_false(parse(&options, rows[i].list, why));
         assert_non_null(strstr(why, rows[i].names));
+    }
+}
+
+static void test_discard_and_symlinks(void **state)
+{
+    struct mount_options options;
+    char why[256];
+    (void)state;
+    assert_true(parse(&options, "nodiscard,discard,nosymfollow", why));
+    assert_int_equal(options.discard, MOUNT_DISCARD_ASYNC);
+    assert_int_equal(options.mount_flags, MS_NOSYMFOLLOW);
+    assert_true(parse(&options, "discard,nodiscard,strictatime,nostrictatime", why));
+    assert_int_equal(options.discard, MOUNT_DISCARD_OFF);
+    assert_int_equal(options.atime, MOUNT_RELATIME);
+}
+
+static void test_options_of_other_file_systems(void **state)
+{
+    enum outcome { SILENT, WARNS, REFUSED };
+    static const struct {
+        const char *option;
+        enum outcome outcome;
+    } rows[] = {
+        {"lazytime", SILENT},
+        {"errors=continue", SILENT},
+        {"data=ordered", SILENT},
+        {"inode64", SILENT},
+        {"lockproto=lock_dlm", SILENT},
+        {"heartbeat=local", SILENT},
+        {"dax=never", SILENT},
+        {"user=alice", SILENT},
+        {"errors=remount-ro", WARNS},
+        {"errors=panic", WARNS},
+        {"nobarrier", WARNS},
+        {"usrquota", WARNS},
+        {"commit=60", WARNS},
+        {"logbsize=256k", WARNS},
+        {"localflocks", WARNS},
+        {"noacl", WARNS},
+        {"errors=sometimes", REFUSED},
+        {"data=journal", REFUSED},
+        {"dax=always", REFUSED},
+        {"noload", REFUSED},
+        {"lockproto=lock_nolock", REFUSED},
+        {"logdev=/dev/x", REFUSED},
+        {"umask=077", REFUSED},
+        {"lazytimes", REFUSED},
+        {"commit", REFUSED},
+    };
+    struct mount_options defaults, options;
+    char why[256];
+    (void)state;
+    assert_true(parse(&defaults, "", why));
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        TEXT(warnings, 256);
+        assert_int_equal(parse(&options, rows[i].option, why), rows[i].outcome != REFUSED);
+        assert_int_equal(strstr(why, rows[i].option) != NULL, rows[i].outcome == REFUSED);
+        mount_options_warnings(rows[i].option, &warnings);
+        assert_int_equal(strstr(warnings.bytes, rows[i].option) != NULL, rows[i].outcome == WARNS);
+        assert_memory_equal(&options, &defaults, sizeof(options));
     }
 }
 
@@ -198,6 +258,8 @@ int main(void)
         cmocka_unit_test(test_all_of_ours),
         cmocka_unit_test(test_generic_ones),
         cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_discard_and_symlinks),
+        cmocka_unit_test(test_options_of_other_file_systems),
         cmocka_unit_test(test_long_option),
         cmocka_unit_test(test_text_parses_to_the_same),
         cmocka_unit_test(test_remount),

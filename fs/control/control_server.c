@@ -14,6 +14,7 @@
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -25,7 +26,16 @@
 #include "base/runtime/environment_event.h"
 #include "base/text.h"
 #include "fs/control/control_batch.h"
+#include "fs/control/control_readers.h"
 #include "fs/control/control_request.h"
+
+// What the users of the read-only socket can make the daemon do.
+enum {
+    READER_WAITING_MAX = 4,    // unfinished queries, beyond which none that may wait is started
+    READER_QUERIES_MAX = 8,    // unfinished queries in all
+    READER_PAUSE_NS = 2000000, // for each connection and each request
+    READER_PAUSE_BYTES = 8192, // and for so much of an answer, whose size stands for its cost
+};
 
 // Who owns a query: the core until it stores DONE; whoever of the two stores second frees it.
 enum query_state { QUERY_RUNS, QUERY_DONE, QUERY_ABANDONED };
@@ -45,6 +55,7 @@ struct client {
     size_t received, sent;
     struct query *query; // being answered; nothing is read meanwhile
     uint64_t deadline_ns;
+    uint64_t accepted_ns;
     char *answer; // to be sent
     size_t answer_bytes;
     char line[CONTROL_REQUEST_BYTES_MAX];
@@ -52,6 +63,8 @@ struct client {
 
 struct control_server {
     struct control_server_config config;
+    bool is_for_readers;
+    struct control_server *readers; // the server of the read-only socket, or NULL
     char path[sizeof(((struct sockaddr_un *)0)->sun_path)];
     int listener, wake; // wake: an eventfd: an answer is there, or the end
     pthread_t thread;
@@ -143,12 +156,52 @@ static void set_result(struct client *client, struct query *query)
 
 // --- requests --------------------------------------------------------------------------------
 
+// In short steps, because the core waits for this thread when the server ends.
+static void pause_for_readers(const struct control_server *server, size_t answer_bytes)
+{
+    size_t steps = server->is_for_readers ? 1 + answer_bytes / READER_PAUSE_BYTES : 0;
+    for (; steps > 0 && !atomic_load(&server->is_ending); steps--)
+        nanosleep(&(struct timespec){.tv_nsec = READER_PAUSE_NS}, NULL);
+}
+
+static void set_mount_point(struct client *client, const char *mount_point)
+{
+    struct query query = {.result = json_object_new_object()};
+    json_object_object_add(query.result, "mount", json_object_new_string(mount_point));
+    set_result(client, &query);
+    json_object_put(query.result);
+}
+
+// True if the request does not go to the core; the client then has its answer.
+static bool answer_reader(struct control_server *server, struct client *client,
+                          struct control_request *request)
+{
+    enum reader_access access = control_readers_admit(request);
+    unsigned limit = access == READER_ALLOWED ? READER_QUERIES_MAX : READER_WAITING_MAX;
+    if (strcmp(request->verb, "mount-point") == 0)
+        set_mount_point(client, server->config.mount_point);
+    else if (access == READER_DENIED)
+        set_error(
+            client, -EACCES,
+            "permission denied: only root can run this command; members of group " CONTROL_GROUP
+            " can only show status");
+    else if (atomic_load(&server->queries) >= limit)
+        set_error(client, -EBUSY,
+                  "too many requests of unprivileged users are waiting; try again, or run as root");
+    return client->answer != NULL;
+}
+
 static void take_request(struct control_server *server, struct client *client, size_t length)
 {
     struct control_request request;
     const char *why;
+    pause_for_readers(server, 0);
     if (!control_request_parse(client->line, length, &request, &why)) {
         set_error(client, -EINVAL, why);
+        return;
+    }
+    if (server->is_for_readers && answer_reader(server, client, &request)) {
+        control_request_deinit(&request);
         return;
     }
     struct query *query = calloc(1, sizeof(*query));
@@ -172,6 +225,7 @@ static void take_line(struct control_server *server, struct client *client)
     if (newline == NULL) {
         if (client->received == sizeof(client->line)) {
             client->received = 0;
+            pause_for_readers(server, 0);
             set_error(client, -EMSGSIZE, "the request is too long");
         }
         return;
@@ -196,20 +250,51 @@ static void client_close(struct client *client)
     client->descriptor = -1;
 }
 
+static void refuse_stranger(int descriptor)
+{
+    struct client stranger = {.descriptor = descriptor};
+    set_error(&stranger, -EACCES, CONTROL_NOT_A_MEMBER);
+    send(descriptor, stranger.answer, stranger.answer_bytes, MSG_NOSIGNAL);
+    client_close(&stranger);
+}
+
+// NULL if all are taken. A reader takes the place of the oldest one, so that idle connections
+// cannot keep other readers out.
+static struct client *find_place(struct control_server *server)
+{
+    struct client *oldest = &server->clients[0];
+    for (unsigned i = 0; i < CONTROL_CLIENTS_MAX; i++) {
+        struct client *client = &server->clients[i];
+        if (client->descriptor < 0)
+            return client;
+        if (client->accepted_ns < oldest->accepted_ns)
+            oldest = client;
+    }
+    if (!server->is_for_readers)
+        return NULL;
+    client_close(oldest);
+    return oldest;
+}
+
 static void accept_client(struct control_server *server)
 {
+    pause_for_readers(server, 0);
     int descriptor = accept4(server->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (descriptor < 0)
         return;
-    for (unsigned i = 0; local_socket_is_root(descriptor) && i < CONTROL_CLIENTS_MAX; i++) {
-        struct client *client = &server->clients[i];
-        if (client->descriptor >= 0)
-            continue;
-        client->descriptor = descriptor;
-        client->received = 0;
+    if (server->is_for_readers && !control_readers_is_member(descriptor)) {
+        refuse_stranger(descriptor);
         return;
     }
-    close(descriptor);
+    bool is_allowed = server->is_for_readers || local_socket_is_root(descriptor);
+    struct client *client = is_allowed ? find_place(server) : NULL;
+    if (client == NULL) {
+        close(descriptor);
+        return;
+    }
+    client->descriptor = descriptor;
+    client->received = 0;
+    client->accepted_ns = environment_event_now_ns();
 }
 
 static void receive(struct client *client)
@@ -246,9 +331,9 @@ static void look_at_query(struct client *client, uint64_t now_ns)
         return;
     if (!is_done && atomic_exchange(&query->state, QUERY_ABANDONED) != QUERY_DONE) {
         client->query = NULL;
-        set_error(client, -EBUSY,
-                  "the daemon did not answer in time: it waits for other nodes, or "
-                  "for the device");
+        set_error(
+            client, -EBUSY,
+            "the daemon did not answer in time: it is waiting for other nodes or for the LUN");
         return;
     }
     set_result(client, query);
@@ -282,7 +367,10 @@ static void serve_client(struct control_server *server, struct client *client, s
 {
     if (client->descriptor < 0)
         return;
+    bool had_query = client->query != NULL;
     look_at_query(client, environment_event_now_ns());
+    if (had_query && client->answer != NULL)
+        pause_for_readers(server, client->answer_bytes);
     if ((events & POLLIN) != 0)
         receive(client);
     else if ((events & (POLLHUP | POLLERR)) != 0)
@@ -298,7 +386,7 @@ static void *serve(void *argument)
 {
     struct control_server *server = argument;
     struct pollfd polled[2 + CONTROL_CLIENTS_MAX];
-    pthread_setname_np(pthread_self(), "lunfs-control");
+    pthread_setname_np(pthread_self(), server->is_for_readers ? "lunfs-readers" : "lunfs-control");
     while (!atomic_load(&server->is_ending)) {
         int wait_ms = prepare_poll(server, polled);
         if (poll(polled, 2 + CONTROL_CLIENTS_MAX, wait_ms) < 0 && errno != EINTR)
@@ -331,17 +419,22 @@ static void server_close(struct control_server *server)
     free(server);
 }
 
-int control_server_start(const struct control_server_config *config, struct control_server **out)
+static int server_start(const struct control_server_config *config, bool is_for_readers,
+                        struct control_server **out)
 {
+    // Anybody may connect to the read-only socket; the peer's credentials decide.
+    const struct local_socket_access everybody = {geteuid(), getegid(), 0666};
     struct control_server *server = calloc(1, sizeof(*server));
     if (server == NULL)
         return -ENOMEM;
     server->config = *config;
+    server->is_for_readers = is_for_readers;
     for (unsigned i = 0; i < CONTROL_CLIENTS_MAX; i++)
         server->clients[i].descriptor = -1;
     wait_queue_init(&server->idle_waiters);
     server->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    server->listener = local_socket_listen(config->path, CONTROL_CLIENTS_MAX);
+    server->listener = local_socket_listen_for(config->path, CONTROL_CLIENTS_MAX,
+                                               is_for_readers ? &everybody : NULL);
     int result = server->wake < 0 ? -errno : server->listener < 0 ? server->listener : 0;
     if (result == 0) {
         snprintf(server->path, sizeof(server->path), "%s", config->path);
@@ -356,14 +449,41 @@ int control_server_start(const struct control_server_config *config, struct cont
     return 0;
 }
 
+int control_server_start(const struct control_server_config *config, struct control_server **out)
+{
+    int result = server_start(config, false, out);
+    if (result != 0 || config->mount_point == NULL)
+        return result;
+    struct control_server_config readers = *config;
+    TEXT(path, sizeof((*out)->path) + sizeof(CONTROL_READERS_SUFFIX));
+    text_add(&path, "%s" CONTROL_READERS_SUFFIX, config->path);
+    readers.path = path.bytes;
+    server_start(&readers, true, &(*out)->readers); // a failure is logged; root can still ask
+    return 0;
+}
+
+static void server_stop(struct control_server *server)
+{
+    atomic_store(&server->is_ending, true);
+    wake_thread(server);
+    pthread_join(server->thread, NULL);
+}
+
+static void server_free(struct control_server *server)
+{
+    while (atomic_load(&server->queries) > 0)
+        wait_queue_wait(server->config.environment->scheduler, &server->idle_waiters);
+    server_close(server);
+}
+
 void control_server_free(struct control_server *server)
 {
     if (server == NULL)
         return;
-    atomic_store(&server->is_ending, true);
-    wake_thread(server);
-    pthread_join(server->thread, NULL);
-    while (atomic_load(&server->queries) > 0)
-        wait_queue_wait(server->config.environment->scheduler, &server->idle_waiters);
-    server_close(server);
+    server_stop(server);
+    if (server->readers != NULL) {
+        server_stop(server->readers);
+        server_free(server->readers);
+    }
+    server_free(server);
 }

@@ -20,6 +20,9 @@ struct control_server_config {
     struct environment *environment; // a real one
     struct log *log;
     const char *path; // of the socket; what stands there is removed
+    // Not NULL: also serve the read-only socket, with a thread and connections of its own, so that
+    // its users cannot keep root out. Must outlive the server.
+    const char *mount_point;
     // On the core, in a coroutine: fills `result` and returns 0, or a negative error. `arguments`
     // is an object, perhaps empty. -ENOSYS: unknown verb. *why may be set to a sentence for the
     // error.

@@ -26,6 +26,7 @@
 #include "fs/control/status_remount.h"
 #include "fs/control/status_scrub.h"
 #include "fs/control/status_volume.h"
+#include "fs/files/inode_table.h"
 #include "fs/fuse/fuse_server.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_types.h"
@@ -405,6 +406,12 @@ static int handle_stat(struct status_source *source, struct json_object *argumen
         return -EINVAL;
     }
     uint64_t number = json_object_get_uint64(inode);
+    if (json_object_object_get_ex(arguments, "only_open", NULL) &&
+        open_inode_find(source->volume, number) == NULL) {
+        *why =
+            "permission denied: only root can examine a file that is not a readable regular file";
+        return -EACCES;
+    }
     int error = operation_get_attributes(source->volume, number, &attributes);
     if (error != 0)
         return error;

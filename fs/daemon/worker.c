@@ -577,6 +577,7 @@ static void start_control(struct worker *worker)
             .environment = worker->environment,
             .log = &worker->log.log,
             .path = path,
+            .mount_point = worker->context->directory,
             .handle = status_handle,
             .context = &worker->status,
         },

@@ -86,7 +86,7 @@ static int take_answer(const char *line, struct json_object **result, struct tex
     int error = 0;
     if (!json_object_is_type(answer, json_type_object) ||
         !json_object_object_get_ex(answer, "ok", &ok)) {
-        text_add(why, "the daemon's answer is not understood");
+        text_add(why, "the daemon sent an invalid answer");
         error = -EPROTO;
     } else if (!json_object_get_boolean(ok)) {
         error = error_of(answer, why);
@@ -100,20 +100,35 @@ static int take_answer(const char *line, struct json_object **result, struct tex
     return error;
 }
 
+// A user who may not open the daemon's socket is left with the read-only one.
+static int connect_to_daemon(const char *path)
+{
+    TEXT(readers, 256);
+    int descriptor = local_socket_connect(path);
+    if (descriptor != -EACCES)
+        return descriptor;
+    text_add(&readers, "%s" CONTROL_READERS_SUFFIX, path);
+    descriptor = local_socket_connect(readers.bytes);
+    return descriptor == -ENOENT ? -EACCES : descriptor;
+}
+
 int control_client_call(const char *path, const char *verb, struct json_object *arguments,
                         struct json_object **result, struct text *why)
 {
-    CLEANUP_CLOSE int descriptor = local_socket_connect(path);
-    if (descriptor < 0) {
-        text_add(why, "%s: %s", path, strerror(-descriptor));
+    CLEANUP_CLOSE int descriptor = connect_to_daemon(path);
+    if (descriptor == -EACCES)
+        text_add(why, "permission denied: run as root (this daemon has no read-only socket)");
+    else if (descriptor < 0)
+        text_add(why, "cannot connect to the daemon at %s: %s", path, strerror(-descriptor));
+    if (descriptor < 0)
         return descriptor;
-    }
     limit_patience(descriptor);
     int error = send_request(descriptor, verb, arguments);
-    CLEANUP_FREE char *line = error == 0 ? receive_line(descriptor) : NULL;
+    // A daemon that refuses the user answers and closes without reading the request.
+    CLEANUP_FREE char *line = error == 0 || error == -EPIPE ? receive_line(descriptor) : NULL;
     if (line == NULL) {
         error = error != 0 ? error : -errno;
-        text_add(why, "%s: %s", path, strerror(-error));
+        text_add(why, "no answer from the daemon at %s: %s", path, strerror(-error));
         return error;
     }
     return take_answer(line, result, why);

@@ -11,6 +11,7 @@ struct text;
 
 // One request on a connection of its own. 0 with *result, the caller's to put; else a negative
 // error, the daemon's or our own, and a sentence in `why`. -ENOENT, -ECONNREFUSED: no daemon.
+// A user other than root is connected to the read-only socket; -EACCES: the daemon refused.
 // `arguments` may be NULL and stays the caller's.
 int control_client_call(const char *path, const char *verb, struct json_object *arguments,
                         struct json_object **result, struct text *why);

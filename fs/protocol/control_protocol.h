@@ -8,6 +8,9 @@
 //
 // `code` is a number of errors.def if a check of ours failed, else 0. Unknown members are ignored
 // on both sides, so that either may be newer. docs/internals/daemon.md lists verbs and members.
+//
+// A second socket speaks the same protocol to the members of CONTROL_GROUP. It takes only read-only
+// verbs (fs/control/control_readers.h), and "mount-point", whose result has the member "mount".
 #pragma once
 
 enum {
@@ -19,4 +22,7 @@ enum {
     CONTROL_BATCH_MAX = 64, // requests: control_batch.h
 };
 
-#define CONTROL_SOCKET_SUFFIX ".sock"
+#define CONTROL_SOCKET_SUFFIX  ".sock"
+#define CONTROL_READERS_SUFFIX ".readers" // appended to the path of the first socket
+#define CONTROL_GROUP          "lunfs"
+#define CONTROL_NOT_A_MEMBER   "permission denied: run as root or as a member of group " CONTROL_GROUP

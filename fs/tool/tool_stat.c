@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
+#include <fcntl.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/cli/value.h"
 #include "base/escape.h"
@@ -65,6 +67,10 @@ static int run_stat(const struct cli_call *call)
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     if (lstat(file, &found) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", file, strerror(errno));
+    // The daemon shows other users than root only files that are open.
+    CLEANUP_CLOSE int held = geteuid() != 0 && S_ISREG(found.st_mode)
+                                 ? open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+                                 : -1;
     struct json_object *arguments = json_object_new_object();
     status_add_number(arguments, "inode", found.st_ino);
     status_add_number(arguments, "from", from);

@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
+#include <json-c/json.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +24,16 @@
 
 static bool is_served(const uint8_t volume_id[16])
 {
-    return run_lock_wait(volume_id, 0) == -ETIMEDOUT;
+    char socket[RUN_PATH_BYTES];
+    struct json_object *answer = NULL;
+    TEXT(ignored, 1);
+    int result = run_lock_wait(volume_id, 0);
+    if (result != -EACCES)
+        return result == -ETIMEDOUT;
+    run_path(volume_id, CONTROL_SOCKET_SUFFIX, socket);
+    result = control_client_call(socket, "mount-point", NULL, &answer, &ignored);
+    json_object_put(answer);
+    return result == 0;
 }
 
 static void set_mounted(struct tool_target *target, const uint8_t volume_id[16])
@@ -45,26 +56,76 @@ static void make_absolute(const char *what, char path[PATH_MAX])
         path[length - 1] = '\0';
 }
 
+// Only root may open the lock files, because whoever holds one keeps the volume from being mounted.
+// Other users ask each daemon for its mount point.
+static bool ask_for_mount(const char *directory, struct tool_target *target)
+{
+    glob_t sockets = {0};
+    glob(RUN_DIRECTORY "/*" CONTROL_SOCKET_SUFFIX CONTROL_READERS_SUFFIX, 0, NULL, &sockets);
+    bool is_found = false;
+    for (size_t i = 0; i < sockets.gl_pathc && !is_found; i++) {
+        struct json_object *answer = NULL;
+        char *socket = sockets.gl_pathv[i];
+        TEXT(ignored, 1);
+        socket[strlen(socket) - strlen(CONTROL_READERS_SUFFIX)] = '\0';
+        int result = control_client_call(socket, "mount-point", NULL, &answer, &ignored);
+        target->is_denied = target->is_denied || result == -EACCES;
+        is_found = result == 0 && strcmp(tool_text(answer, "mount"), directory) == 0;
+        if (is_found)
+            text_copy(target->socket, sizeof(target->socket), socket);
+        json_object_put(answer);
+    }
+    globfree(&sockets);
+    target->is_mounted = target->is_mounted || is_found;
+    return is_found;
+}
+
 static bool find_mount(const char *directory, struct tool_target *target)
 {
     uint8_t volume_id[16];
+    if (geteuid() != 0)
+        return ask_for_mount(directory, target);
     if (!run_lock_find(directory, volume_id))
         return false;
     set_mounted(target, volume_id);
     return true;
 }
 
+// After a search that failed at the mount point in `target->name`. False if that is no lunfs mount.
+static bool explain_unreachable(const struct tool_target *target, struct text *why)
+{
+    if (!fuse_mount_is_lunfs(target->name, NULL, 0))
+        return false;
+    text_init(why, why->bytes, why->capacity);
+    if (target->is_denied)
+        text_add(why, "%s: " CONTROL_NOT_A_MEMBER, target->name);
+    else if (geteuid() != 0)
+        text_add(
+            why,
+            "%s: its daemon is rejoining, has stopped, or is a version that answers only root; "
+            "run the command as root",
+            target->name);
+    else
+        text_add(why, "%s: its daemon is not running; unmount the volume and mount it again",
+                 target->name);
+    return true;
+}
+
 static bool find_device(const char *what, struct tool_target *target, struct text *why)
 {
-    if (!volume_find(what, target->name, why))
+    if (!volume_find(what, target->name, why)) {
+        if (geteuid() != 0)
+            text_add(why, " (searching devices needs root permission; or name the mount point)");
         return false;
+    }
     int result = volume_probe(target->name, &target->geometry);
     if (result == -ENOTBLK) {
-        text_add(why, "%s is neither a lunfs mount of this node nor a device", what);
+        text_add(why, "%s is neither a lunfs mount on this host nor a device", what);
         return false;
     }
     if (result != 0) {
-        text_add(why, "%s: %s", target->name, error_text(result));
+        text_add(why, "%s: %s%s", target->name, error_text(result),
+                 result == -EACCES ? " (run as root, or name the mount point)" : "");
         return false;
     }
     if (is_served(target->geometry.uuid))
@@ -131,9 +192,15 @@ bool tool_target_find(const char *what, struct tool_target *target, struct text 
     snprintf(target->name, sizeof(target->name), "%s", path);
     if (find_mount(path, target) || find_enclosing(path, target))
         return true;
+    const struct tool_target enclosing = *target;
     if (find_device(what, target, why))
         return true;
-    return realpath(what, resolved) != NULL && find_enclosing(resolved, target);
+    if (explain_unreachable(&enclosing, why) || realpath(what, resolved) == NULL)
+        return false;
+    if (find_enclosing(resolved, target))
+        return true;
+    explain_unreachable(target, why);
+    return false;
 }
 
 bool tool_target_of_file(const char *file, struct tool_target *target, struct text *why)
@@ -144,7 +211,8 @@ bool tool_target_of_file(const char *file, struct tool_target *target, struct te
     if (find_mount(path, target) || find_enclosing(path, target) ||
         (realpath(file, resolved) != NULL && find_enclosing(resolved, target)))
         return true;
-    text_add(why, "%s is on no lunfs mount of this node", file);
+    if (!explain_unreachable(target, why))
+        text_add(why, "%s is not on a lunfs mount of this host", file);
     return false;
 }
 
@@ -163,10 +231,10 @@ bool tool_target_only(struct tool_target *target, struct text *why)
     }
     if (mounts != NULL)
         endmntent(mounts);
-    if (count == 0)
-        text_add(why, "no lunfs volume is mounted here");
+    if (count == 0 && !explain_unreachable(target, why))
+        text_add(why, "no lunfs volume is mounted on this host");
     else if (count > 1)
-        text_add(why, "several lunfs volumes are mounted here: say which");
+        text_add(why, "several lunfs volumes are mounted on this host; name the mount point");
     return count == 1;
 }
 
@@ -183,8 +251,8 @@ struct json_object *tool_target_ask(const struct tool_target *target, const char
     else
         tool_fail(0, "%s: %s%s", target->name, why.bytes,
                   error == -ECONNREFUSED || access(target->socket, F_OK) != 0
-                      ? " (the mount has no worker now: it has ended or is rejoining; see lunfs "
-                        "nodes and the log)"
+                      ? " (the daemon has stopped or is rejoining the cluster; see 'lunfs nodes' "
+                        "and the log)"
                       : "");
     return NULL;
 }

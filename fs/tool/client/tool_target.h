@@ -16,6 +16,7 @@ struct text;
 struct tool_target {
     char name[PATH_MAX]; // as it was given, or the mount point that holds the file that was given
     bool is_mounted;     // on this node: `socket` answers
+    bool is_denied;      // a daemon has refused this user
     char socket[128];
     struct geometry geometry; // not mounted: of the device `name`
 };

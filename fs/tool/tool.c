@@ -5,6 +5,7 @@
 // The table of each subcommand is in the file that implements it.
 extern const struct cli_command tool_allocate_command;
 extern const struct cli_command tool_clone_command;
+extern const struct cli_command tool_cluster_command;
 extern const struct cli_command tool_defrag_command;
 extern const struct cli_command tool_device_command;
 extern const struct cli_command tool_df_command;
@@ -61,6 +62,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_protect_command,
 
     CLI_HEADING("Operate the cluster"),
+    &tool_cluster_command,
     &tool_freeze_command,
     &tool_thaw_command,
     &tool_restart_command,

@@ -474,6 +474,11 @@ tests/unit/test_tool_quota_SOURCES   := tests/unit/fs/tool/test_tool_quota.c fs/
 tests/unit/test_tool_quota_LIBRARIES := base
 tests/unit/test_tool_quota_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_setup_text
+tests/unit/test_setup_text_SOURCES   := tests/unit/fs/tool/test_setup_text.c
+tests/unit/test_setup_text_LIBRARIES := fs/tool/setup base
+tests/unit/test_setup_text_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_vhd_format
 tests/unit/test_vhd_format_SOURCES   := tests/unit/vhd/test_vhd_format.c
 tests/unit/test_vhd_format_LIBRARIES := vhd base

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+// `lunfs cluster init`: the first host. Everything is checked before the first change.
+#include <openssl/rand.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/setup/setup_host.h"
+#include "fs/tool/setup/setup_mount.h"
+
+#define DEFAULT_DIRECTORY "/vm"
+#define DEFAULT_NAME      "lunfs"
+
+enum { NEW_KEY_BYTES = 128 }; // the least that corosync accepts
+
+static int take_cluster(const struct cli_call *call, struct node_list *list)
+{
+    const char *name = cli_value(call, "name");
+    TEXT(why, 512);
+    for (int i = 0; i < call->given_count; i++) {
+        struct node_entry node;
+        if (strcmp(call->given[i].option->name, "node") == 0 &&
+            (!node_entry_parse(call->given[i].value, &node, &why) ||
+             !node_list_add(list, &node, &why)))
+            return cli_refuse(call, "%s", why.bytes);
+    }
+    if (name != NULL && (!node_name_is_valid(name) || strcmp(name, COROSYNC_STOCK_NAME) == 0))
+        return cli_refuse(call,
+                          "invalid cluster name '%s': use up to %d letters, digits, '.', '_' or "
+                          "'-', and not '" COROSYNC_STOCK_NAME "'",
+                          name, NODE_NAME_BYTES - 1);
+    if (cli_has(call, "force") && cli_has(call, "use-existing"))
+        return cli_refuse(call, "--force and --use-existing exclude each other");
+    return TOOL_EXIT_OK;
+}
+
+static bool plan_new_cluster(const char *name, const struct node_list *list,
+                             struct corosync_host *corosync)
+{
+    struct text text;
+    TEXT(why, 8192);
+    if (list->count == 0)
+        return setup_fail("this host is not in a corosync cluster yet; list all hosts, including "
+                          "this one, with --node NAME=ADDRESS");
+    if (node_list_find_self(list, &why) == NULL)
+        return setup_fail("%s; check the --node options", why.bytes);
+    text_init(&text, corosync->text, sizeof(corosync->text));
+    corosync_conf_generate(name != NULL ? name : DEFAULT_NAME, list, &text);
+    corosync->key_bytes = NEW_KEY_BYTES;
+    return RAND_priv_bytes(corosync->key, NEW_KEY_BYTES) == 1 ||
+           setup_fail("cannot get random numbers for the cluster's key");
+}
+
+// A repeated command may name the hosts again; it cannot change them.
+static bool check_existing_cluster(const char *name, const struct node_list *list,
+                                   const struct corosync_conf *conf)
+{
+    if (name != NULL && strcmp(name, conf->cluster_name) != 0)
+        return setup_fail(
+            "this host is already in the corosync cluster '%s'; omit --name to use it",
+            conf->cluster_name);
+    if (list->count > 0 && conf->origin == COROSYNC_FOREIGN)
+        return setup_fail("this host is already in the corosync cluster '%s', which lunfs does not "
+                          "change; omit --node to use it",
+                          conf->cluster_name);
+    for (unsigned i = 0; i < list->count; i++) {
+        const struct node_entry *known = node_list_find(&conf->list, list->nodes[i].name);
+        if (known == NULL)
+            return setup_fail("this host is already in the cluster '%s', which has no host %s; add "
+                              "it with 'lunfs cluster add'",
+                              conf->cluster_name, list->nodes[i].name);
+        if (!node_entry_equals(known, &list->nodes[i]))
+            return setup_fail("host %s has other addresses in " COROSYNC_CONF_PATH
+                              "; to change them, edit that file on all hosts and restart corosync",
+                              known->name);
+    }
+    return true;
+}
+
+// A volume that exists may be a copy of one that other hosts of this cluster have mounted.
+static bool check_existing_volume(const struct setup_host *host, bool was_there)
+{
+    return !was_there || host->setup.is_dry_run || !corosync_host_votes().is_quorate ||
+           setup_mount_is_started(&host->volume, host->invitation.directory) ||
+           setup_volume_check_shared(&host->setup, &host->volume);
+}
+
+static bool set_up(const struct cli_call *call, const struct node_list *list,
+                   struct setup_host *host)
+{
+    const char *name = cli_value(call, "name");
+    const struct format_request request = {.device = call->operands[0],
+                                           .directory = host->invitation.directory,
+                                           .label = cli_value(call, "label"),
+                                           .is_forced = cli_has(call, "force"),
+                                           .uses_existing = cli_has(call, "use-existing")};
+    struct corosync_host *corosync = &host->corosync;
+    bool is_new = corosync->conf.origin == COROSYNC_NONE;
+    if (!(is_new ? plan_new_cluster(name, list, corosync)
+                 : check_existing_cluster(name, list, &corosync->conf)) ||
+        !setup_volume_plan(&request, &host->volume) || !setup_host_check(host))
+        return false;
+    bool was_there = host->volume.exists;
+    if (!setup_volume_format(&host->setup, &request, &host->volume) ||
+        (is_new && !corosync_host_install(&host->setup, corosync)) ||
+        !corosync_host_activate(&host->setup, corosync) ||
+        !check_existing_volume(host, was_there) || !setup_host_mount(host))
+        return false;
+    setup_volume_finish(&host->setup);
+    return setup_host_invite(host, list->count > 0 && list->count == corosync->conf.list.count);
+}
+
+int cluster_init(const struct cli_call *call, struct setup_host *host)
+{
+    struct node_list list = {0};
+    int exit_code = take_cluster(call, &list);
+    if (exit_code == TOOL_EXIT_OK)
+        exit_code = setup_host_take_options(call, host);
+    if (exit_code != TOOL_EXIT_OK)
+        return exit_code;
+    if (!setup_mount_resolve(call->operand_count > 1 ? call->operands[1] : DEFAULT_DIRECTORY,
+                             host->invitation.directory))
+        return TOOL_EXIT_USAGE;
+    return corosync_host_load(&host->corosync) && set_up(call, &list, host) ? TOOL_EXIT_OK
+                                                                            : TOOL_EXIT_FAILURE;
+}

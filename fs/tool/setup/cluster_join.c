@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+// `lunfs cluster join`: every further host. The LUN, the token and the host are checked before the
+// first change.
+#include <openssl/sha.h>
+#include <stdio.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/setup/setup_host.h"
+#include "fs/tool/setup/setup_mount.h"
+
+// Once another host answers, those that are running appear within this time too.
+enum { MEMBERS_SETTLE_MS = 5000 };
+
+// The caller frees it.
+static char *read_token(const char *operand)
+{
+    char *token = memory_new(JOIN_TOKEN_BYTES_MAX);
+    if (strcmp(operand, "-") != 0)
+        text_copy(token, JOIN_TOKEN_BYTES_MAX, operand);
+    else if (fread(token, 1, JOIN_TOKEN_BYTES_MAX - 1, stdin) == 0)
+        token[0] = '\0';
+    return token;
+}
+
+static bool open_invitation(const struct cli_call *call, struct setup_host *host)
+{
+    CLEANUP_FREE char *token = read_token(call->operands[0]);
+    char directory[PATH_MAX];
+    uint8_t uuid[16];
+    if (!join_token_volume(token, uuid))
+        return setup_fail("the token is incomplete or mistyped; copy it again. Repeating 'lunfs "
+                          "cluster init' or 'lunfs cluster add' prints a new one");
+    if (!setup_volume_find(call->operands[1], uuid, &host->volume))
+        return false;
+    if (!join_token_open(token, &host->volume.geometry, &host->invitation))
+        return setup_fail("the token does not belong to the volume on %s, although the UUID "
+                          "matches: the token was altered, or the LUN was formatted again",
+                          host->volume.device);
+    text_copy(directory, sizeof(directory), host->invitation.directory);
+    return setup_mount_resolve(directory, host->invitation.directory);
+}
+
+static bool check_same_cluster(const struct setup_host *host)
+{
+    const struct invitation *invitation = &host->invitation;
+    uint8_t ours[KEY_DIGEST_BYTES], theirs[KEY_DIGEST_BYTES];
+    SHA256(host->corosync.key, host->corosync.key_bytes, ours);
+    if (invitation->conf[0] != '\0')
+        SHA256(invitation->key, invitation->key_bytes, theirs);
+    else
+        memcpy(theirs, invitation->key, sizeof(theirs));
+    return memcmp(ours, theirs, sizeof(ours)) == 0 ||
+           setup_fail("this host is in the corosync cluster '%s', whose key differs from that of "
+                      "the token's cluster. A host can be in only one cluster; if the key was "
+                      "changed, repeat 'lunfs cluster init' for a new token",
+                      host->corosync.conf.cluster_name);
+}
+
+static bool plan_cluster(struct setup_host *host)
+{
+    const struct invitation *invitation = &host->invitation;
+    struct corosync_host *corosync = &host->corosync;
+    TEXT(why, 8192);
+    if (invitation->conf[0] == '\0')
+        return setup_fail("this token is for hosts that are already in the corosync cluster, and "
+                          "this host is in none. Add it first: with 'pvecm add', 'pcs cluster node "
+                          "add', or 'lunfs cluster add' if lunfs created the cluster");
+    corosync_conf_parse(invitation->conf, &corosync->conf);
+    if (node_list_find_self(&corosync->conf.list, &why) == NULL)
+        return setup_fail("%s. To add it, run 'lunfs cluster add NAME=ADDRESS' on those hosts",
+                          why.bytes);
+    text_copy(corosync->text, sizeof(corosync->text), invitation->conf);
+    memcpy(corosync->key, invitation->key, invitation->key_bytes);
+    corosync->key_bytes = invitation->key_bytes;
+    return true;
+}
+
+// True also without quorum, if other hosts answer: too few of them have joined so far.
+static bool reach_other_hosts(const struct setup *setup)
+{
+    uint64_t deadline = setup_deadline(setup->timeout_ms);
+    struct corosync_votes votes = corosync_host_votes();
+    for (; !votes.is_quorate && votes.present < 2; votes = corosync_host_votes()) {
+        if (!setup_pause_until(deadline))
+            return setup_fail("corosync reaches no other host. Check that they are running and "
+                              "that UDP port 5405 is open between the hosts (one more port for "
+                              "each further link), then repeat this command");
+    }
+    deadline = setup_deadline(MEMBERS_SETTLE_MS);
+    while (!votes.is_quorate && setup_pause_until(deadline))
+        votes = corosync_host_votes();
+    return true;
+}
+
+static bool check_other_hosts(const struct setup_host *host)
+{
+    if (host->setup.is_dry_run || setup_mount_is_started(&host->volume, host->invitation.directory))
+        return true;
+    return reach_other_hosts(&host->setup) &&
+           (!corosync_host_votes().is_quorate ||
+            setup_volume_check_shared(&host->setup, &host->volume));
+}
+
+static bool set_up(struct setup_host *host)
+{
+    bool is_new = host->corosync.conf.origin == COROSYNC_NONE;
+    return (is_new ? plan_cluster(host) : check_same_cluster(host)) && setup_host_check(host) &&
+           (!is_new || corosync_host_install(&host->setup, &host->corosync)) &&
+           corosync_host_activate(&host->setup, &host->corosync) && check_other_hosts(host) &&
+           setup_host_mount(host);
+}
+
+int cluster_join(const struct cli_call *call, struct setup_host *host)
+{
+    if (!open_invitation(call, host))
+        return TOOL_EXIT_FAILURE;
+    int exit_code = setup_host_take_options(call, host);
+    if (exit_code != TOOL_EXIT_OK)
+        return exit_code;
+    return corosync_host_load(&host->corosync) && set_up(host) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+}

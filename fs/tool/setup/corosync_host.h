@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// corosync on this host: its files, its process, and what it says about the cluster.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/host/corosync_map.h"
+#include "fs/tool/setup/corosync_conf.h"
+
+struct setup;
+
+#define COROSYNC_CONF_PATH "/etc/corosync/corosync.conf"
+
+struct corosync_host {
+    char text[COROSYNC_CONF_BYTES_MAX];
+    struct corosync_conf conf;
+    uint8_t key[COROSYNC_KEY_BYTES_MAX];
+    size_t key_bytes; // 0 with COROSYNC_NONE
+};
+
+struct corosync_votes {
+    bool is_quorate;
+    unsigned present, expected;
+};
+
+// Reads the configuration and the key. Fails if the host cannot be set up: corosync is missing, a
+// foreign cluster is not running or has no key, or this is a Proxmox host outside of a cluster.
+bool corosync_host_load(struct corosync_host *host);
+// For a host with COROSYNC_NONE: backs up what is there, then writes `host->key` and `host->text`.
+bool corosync_host_install(struct setup *setup, struct corosync_host *host);
+// Makes corosync run with `host->text`, now and after a reboot. Does nothing for a foreign cluster.
+bool corosync_host_activate(struct setup *setup, const struct corosync_host *host);
+
+// All zero if corosync does not answer.
+struct corosync_votes corosync_host_votes(void);
+// The number of daemons in the cluster that have mounted this volume or are joining it.
+unsigned corosync_host_volume_users(const uint8_t uuid[16]);

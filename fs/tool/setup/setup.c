@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/tool/setup/setup.h"
+
+#include <json-c/json.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <time.h>
+
+#include "base/escape.h"
+#include "base/text.h"
+#include "fs/tool/client/tool.h"
+
+enum { SENTENCE_BYTES = 2 * PATH_MAX, PAUSE_NS = 100000000 };
+
+bool setup_announce(struct setup *setup, const char *format, ...)
+{
+    TEXT(sentence, SENTENCE_BYTES);
+    va_list arguments;
+    va_start(arguments, format);
+    text_add_arguments(&sentence, format, arguments);
+    va_end(arguments);
+    json_object_array_add(setup->actions, json_object_new_string(sentence.bytes));
+    if (!setup->is_json) {
+        escape_printf("%s%s\n", setup->is_dry_run ? "would " : "", sentence.bytes);
+        fflush(stdout);
+    }
+    return !setup->is_dry_run;
+}
+
+bool setup_fail(const char *format, ...)
+{
+    TEXT(sentence, SENTENCE_BYTES);
+    va_list arguments;
+    va_start(arguments, format);
+    text_add_arguments(&sentence, format, arguments);
+    va_end(arguments);
+    tool_fail(TOOL_EXIT_FAILURE, "%s", sentence.bytes);
+    return false;
+}
+
+uint64_t setup_deadline(uint64_t timeout_ms)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 + timeout_ms;
+}
+
+bool setup_pause_until(uint64_t deadline)
+{
+    if (setup_deadline(0) >= deadline)
+        return false;
+    nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
+    return true;
+}

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/tool/setup/setup_volume.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+#include "base/block/block_device_file.h"
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "fs/cluster/fencing/claim.h"
+#include "fs/format/format_change.h"
+#include "fs/probe/volume_probe.h"
+#include "fs/tool/setup/corosync_host.h"
+#include "fs/tool/setup/setup.h"
+#include "fs/tool/setup/setup_files.h"
+#include "fs/tool/setup/setup_fstab.h"
+#include "fs/tool/setup/setup_programs.h"
+
+// "UUID DEVICE" of a volume that is being created and is not in fstab yet.
+#define RECORD_PATH "/etc/lunfs/cluster-init.pending"
+
+enum {
+    SAMPLE_BYTES = 65536,
+    EDGE_SAMPLES = 64, // 4 MiB at each end
+    SPREAD_SAMPLES = 256,
+    FIRST_USER_WAIT_MS = 3000, // for a mount that was waiting for our vote to appear
+};
+
+static void name_uuid(struct setup_volume *volume)
+{
+    struct text uuid;
+    text_init(&uuid, volume->uuid, sizeof(volume->uuid));
+    text_add_uuid(&uuid, volume->geometry.uuid);
+}
+
+// An absolute name is kept as it is: /dev/mapper/NAME survives a reboot, its target does not.
+static bool set_device(const char *what, struct setup_volume *volume)
+{
+    char found[PATH_MAX];
+    TEXT(why, 1024);
+    if (!volume_find(what, found, &why))
+        return setup_fail("%s", why.bytes);
+    if (realpath(found, volume->device) == NULL)
+        return setup_fail("cannot find the device %s: %s", found, strerror(errno));
+    if (found[0] == '/')
+        text_copy(volume->device, sizeof(volume->device), found);
+    return true;
+}
+
+// --- formatting ------------------------------------------------------------------------------
+
+// `volume->uuid` is compared only if the volume exists.
+static bool is_recorded(const struct setup_volume *volume)
+{
+    struct setup_file file;
+    setup_file_read(RECORD_PATH, &file);
+    CLEANUP_FREE char *record = file.bytes;
+    const char *blank = strchr(record, ' ');
+    if (volume->exists)
+        return strncmp(record, volume->uuid, strlen(volume->uuid)) == 0;
+    return blank != NULL && strcmp(blank + 1, volume->device) == 0;
+}
+
+static bool is_sample_zero(int device, off_t offset, char *buffer)
+{
+    ssize_t length = pread(device, buffer, SAMPLE_BYTES, offset > 0 ? offset : 0);
+    return length >= 0 && memory_is_zero(buffer, (size_t)length);
+}
+
+// libblkid knows file systems, but not a database's raw device or an encrypted disk.
+static bool looks_blank(const char *path)
+{
+    CLEANUP_CLOSE int device = open(path, O_RDONLY | O_CLOEXEC);
+    CLEANUP_FREE char *buffer = memory_new(SAMPLE_BYTES);
+    off_t size = lseek(device, 0, SEEK_END);
+    bool is_blank = size >= 0;
+    posix_fadvise(device, 0, 0, POSIX_FADV_DONTNEED); // another host may have written since
+    for (off_t i = 0; is_blank && i < EDGE_SAMPLES; i++)
+        is_blank = is_sample_zero(device, i * SAMPLE_BYTES, buffer) &&
+                   is_sample_zero(device, size - (i + 1) * SAMPLE_BYTES, buffer);
+    for (off_t i = 0; is_blank && i < SPREAD_SAMPLES; i++)
+        is_blank = is_sample_zero(device, size / SPREAD_SAMPLES * i, buffer);
+    return is_blank;
+}
+
+static bool run_mkfs(const struct format_request *request, const struct setup_volume *volume,
+                     bool only_checks)
+{
+    const char *words[12] = {"mkfs.lunfs", "--quiet", "--uuid", volume->uuid, volume->device};
+    size_t count = 5;
+    if (request->label != NULL) {
+        words[count++] = "--label";
+        words[count++] = request->label;
+    }
+    if (request->is_forced)
+        words[count++] = "--force";
+    if (only_checks)
+        words[count++] = "--dry-run";
+    return setup_program_run(words);
+}
+
+static bool plan_format(const struct format_request *request, struct setup_volume *volume)
+{
+    uint64_t random[2];
+    volume->exists = false;
+    if (getrandom(random, sizeof(random), 0) != sizeof(random))
+        return setup_fail("cannot get random numbers: %s", strerror(errno));
+    format_uuid_make(volume->geometry.uuid, random);
+    name_uuid(volume);
+    return run_mkfs(request, volume, true) &&
+           (request->is_forced || is_recorded(volume) || looks_blank(volume->device) ||
+            setup_fail("%s is not blank: it holds data of an unknown format. Check that it is the "
+                       "right LUN; --force overwrites it",
+                       volume->device));
+}
+
+bool setup_volume_plan(const struct format_request *request, struct setup_volume *volume)
+{
+    if (request->uses_existing)
+        return setup_volume_read(request->device, volume);
+    if (!set_device(request->device, volume))
+        return false;
+    volume->exists = volume_probe(volume->device, &volume->geometry) == 0;
+    name_uuid(volume);
+    if (volume->exists && (is_recorded(volume) || setup_fstab_has_uuid(volume, request->directory)))
+        return true;
+    if (volume->exists && !request->is_forced)
+        return setup_fail("%s already holds a lunfs volume (UUID %s). If another host has set it "
+                          "up, run 'lunfs cluster join' here with that host's token. Otherwise "
+                          "--use-existing keeps its files, and --force destroys them",
+                          volume->device, volume->uuid);
+    return plan_format(request, volume);
+}
+
+bool setup_volume_format(struct setup *setup, const struct format_request *request,
+                         struct setup_volume *volume)
+{
+    TEXT(record, PATH_MAX + 64);
+    if (volume->exists || !setup_announce(setup, "format %s", volume->device))
+        return true;
+    text_add(&record, "%s %s", volume->uuid, volume->device);
+    return setup_file_write(RECORD_PATH, record.bytes, record.length, 0644) &&
+           run_mkfs(request, volume, false) && setup_volume_read(volume->device, volume);
+}
+
+void setup_volume_finish(const struct setup *setup)
+{
+    if (!setup->is_dry_run)
+        unlink(RECORD_PATH);
+}
+
+// --- recognizing -----------------------------------------------------------------------------
+
+bool setup_volume_read(const char *device, struct setup_volume *volume)
+{
+    if (!set_device(device, volume))
+        return false;
+    int result = volume_probe(volume->device, &volume->geometry);
+    volume->exists = result == 0;
+    name_uuid(volume);
+    return volume->exists || setup_fail("cannot read a lunfs volume on %s: %s", volume->device,
+                                        volume_probe_error_text(result));
+}
+
+bool setup_volume_find(const char *device, const uint8_t uuid[16], struct setup_volume *volume)
+{
+    char found[PATH_MAX];
+    TEXT(tag, 64);
+    TEXT(why, 1024);
+    text_add(&tag, "UUID=");
+    text_add_uuid(&tag, uuid);
+    if (device == NULL && !volume_find(tag.bytes, found, &why))
+        return setup_fail("cannot find the cluster's LUN on this host: %s. Check that the array "
+                          "presents it to this host, or name the device after the token",
+                          why.bytes);
+    if (!setup_volume_read(device != NULL ? device : found, volume))
+        return setup_fail("name the cluster's LUN (%s), or omit the device", tag.bytes);
+    return memcmp(volume->geometry.uuid, uuid, sizeof(volume->geometry.uuid)) == 0 ||
+           setup_fail("%s is not the cluster's LUN (%s): it holds another lunfs volume (UUID=%s)",
+                      volume->device, tag.bytes, volume->uuid);
+}
+
+static bool sees_heartbeats(const struct setup_volume *volume)
+{
+    struct claim_users users = {0};
+    struct claim_config config = {
+        .geometry = &volume->geometry, .clock = claim_clock_system(), .purpose = CLAIM_MKFS};
+    if (block_device_file_open(volume->device, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
+                               &config.device) != 0)
+        return false;
+    int result = claim_watch_live(&config, &users);
+    block_device_close(config.device);
+    return result == -ERROR_CLAIM_HELD;
+}
+
+bool setup_volume_check_shared(const struct setup *setup, const struct setup_volume *volume)
+{
+    uint64_t first_user = setup_deadline(FIRST_USER_WAIT_MS);
+    uint64_t deadline = setup_deadline(setup->timeout_ms);
+    while (!sees_heartbeats(volume)) {
+        bool has_users = corosync_host_volume_users(volume->geometry.uuid) > 0;
+        if (!has_users && !setup_pause_until(first_user))
+            return true;
+        if (has_users && !setup_pause_until(deadline))
+            return setup_fail("other hosts use the volume, but their heartbeats do not appear on "
+                              "%s. It is a snapshot or a copy of their LUN, or their LUN is "
+                              "stalled ('lunfs nodes' on one of them shows that). Correct this and "
+                              "repeat the command",
+                              volume->device);
+    }
+    return true;
+}

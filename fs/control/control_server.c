@@ -34,7 +34,8 @@ enum {
     READER_WAITING_MAX = 4,    // unfinished queries, beyond which none that may wait is started
     READER_QUERIES_MAX = 8,    // unfinished queries in all
     READER_PAUSE_NS = 2000000, // for each connection and each request
-    READER_PAUSE_BYTES = 8192, // and for so much of an answer, whose size stands for its cost
+    READER_PAUSE_BYTES = 8192, // and for so much of an answer
+    READER_PAUSE_COST_NS_MAX = 200000000, // and for as long as the answer took, up to this
 };
 
 // Who owns a query: the core until it stores DONE; whoever of the two stores second frees it.
@@ -157,11 +158,19 @@ static void set_result(struct client *client, struct query *query)
 // --- requests --------------------------------------------------------------------------------
 
 // In short steps, because the core waits for this thread when the server ends.
-static void pause_for_readers(const struct control_server *server, size_t answer_bytes)
+static void pause_for_readers(const struct control_server *server, uint64_t ns)
 {
-    size_t steps = server->is_for_readers ? 1 + answer_bytes / READER_PAUSE_BYTES : 0;
+    uint64_t steps = server->is_for_readers ? ns / READER_PAUSE_NS : 0;
     for (; steps > 0 && !atomic_load(&server->is_ending); steps--)
         nanosleep(&(struct timespec){.tv_nsec = READER_PAUSE_NS}, NULL);
+}
+
+static uint64_t cost_of_answer_ns(const struct client *client)
+{
+    uint64_t asked_ns = client->deadline_ns - (uint64_t)CONTROL_PATIENCE_MS * 1000000;
+    uint64_t took_ns = environment_event_now_ns() - asked_ns;
+    return (took_ns < READER_PAUSE_COST_NS_MAX ? took_ns : READER_PAUSE_COST_NS_MAX) +
+           client->answer_bytes / READER_PAUSE_BYTES * READER_PAUSE_NS;
 }
 
 static void set_mount_point(struct client *client, const char *mount_point)
@@ -195,7 +204,7 @@ static void take_request(struct control_server *server, struct client *client, s
 {
     struct control_request request;
     const char *why;
-    pause_for_readers(server, 0);
+    pause_for_readers(server, READER_PAUSE_NS);
     if (!control_request_parse(client->line, length, &request, &why)) {
         set_error(client, -EINVAL, why);
         return;
@@ -225,7 +234,7 @@ static void take_line(struct control_server *server, struct client *client)
     if (newline == NULL) {
         if (client->received == sizeof(client->line)) {
             client->received = 0;
-            pause_for_readers(server, 0);
+            pause_for_readers(server, READER_PAUSE_NS);
             set_error(client, -EMSGSIZE, "the request is too long");
         }
         return;
@@ -278,7 +287,7 @@ static struct client *find_place(struct control_server *server)
 
 static void accept_client(struct control_server *server)
 {
-    pause_for_readers(server, 0);
+    pause_for_readers(server, READER_PAUSE_NS);
     int descriptor = accept4(server->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (descriptor < 0)
         return;
@@ -370,7 +379,7 @@ static void serve_client(struct control_server *server, struct client *client, s
     bool had_query = client->query != NULL;
     look_at_query(client, environment_event_now_ns());
     if (had_query && client->answer != NULL)
-        pause_for_readers(server, client->answer_bytes);
+        pause_for_readers(server, cost_of_answer_ns(client));
     if ((events & POLLIN) != 0)
         receive(client);
     else if ((events & (POLLHUP | POLLERR)) != 0)

@@ -28,7 +28,9 @@ void run_path(const uint8_t volume_id[16], const char *suffix, char path[RUN_PAT
 static int open_lock(const uint8_t volume_id[16])
 {
     char path[RUN_PATH_BYTES];
-    if (mkdir(RUN_DIRECTORY, 0755) != 0 && errno != EEXIST)
+    if (mkdir(RUN_DIRECTORY, 0755) == 0)
+        chmod(RUN_DIRECTORY, 0755); // whatever the umask: the read-only sockets are in it
+    else if (errno != EEXIST)
         return -errno;
     run_path(volume_id, ".lock", path);
     int descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);

@@ -100,48 +100,48 @@ static void add_unit_name(struct text *unit, const char *directory)
 
 static enum setup_outcome start_unit(const char *directory, uint64_t wait_ms)
 {
+    enum setup_outcome outcome = SETUP_FAILED;
     TEXT(unit, 4 * PATH_MAX);
     add_unit_name(&unit, directory);
     if (!setup_program_run(SETUP_WORDS("systemctl", "daemon-reload")))
         return SETUP_FAILED;
-    enum setup_outcome outcome =
-        wait_ms > 0
-            ? setup_program_start(SETUP_WORDS("systemctl", "start", "--", unit.bytes), wait_ms)
-        : setup_program_run(SETUP_WORDS("systemctl", "start", "--no-block", "--", unit.bytes))
-            ? SETUP_STILL_RUNNING
-            : SETUP_FAILED;
+    if (wait_ms > 0)
+        outcome = setup_program_start(SETUP_WORDS("systemctl", "start", "--", unit.bytes), wait_ms);
+    else if (setup_program_run(SETUP_WORDS("systemctl", "start", "--no-block", "--", unit.bytes)))
+        outcome = SETUP_STILL_RUNNING;
     if (outcome == SETUP_FAILED)
         setup_program_show(SETUP_WORDS("systemctl", "status", "--no-pager", "--", unit.bytes));
     return outcome;
 }
 
-static enum setup_outcome wait_for_earlier_mount(const char *directory, uint64_t wait_ms)
+static enum setup_outcome start_mount(const struct setup_volume *volume,
+                                      const struct fstab_entry *entry, const char *directory,
+                                      uint64_t wait_ms)
 {
     uint64_t deadline = setup_deadline(wait_ms);
-    while (!fuse_mount_is_lunfs(directory, NULL, 0)) {
+    // A mount that an earlier run left in the background either completes or gives way to ours.
+    while (setup_mount_is_started(volume, directory)) {
+        if (fuse_mount_is_lunfs(directory, NULL, 0))
+            return SETUP_DONE;
         if (!setup_pause_until(deadline))
             return SETUP_STILL_RUNNING;
     }
-    return SETUP_DONE;
+    if (setup_has_systemd())
+        return start_unit(directory, wait_ms);
+    return setup_program_start(
+        SETUP_WORDS("mount.lunfs", "-o", entry->options, "--", entry->source, directory),
+        wait_ms > 0 ? wait_ms : EARLY_FAILURE_MS);
 }
 
 bool setup_mount_start(struct setup *setup, const struct setup_volume *volume,
                        const struct fstab_entry *entry, const char *directory, bool waits)
 {
-    uint64_t wait_ms = waits ? setup->timeout_ms : 0;
-    enum setup_outcome outcome;
     if (fuse_mount_is_lunfs(directory, NULL, 0) || !setup_announce(setup, "mount %s", directory))
         return true;
     if (!setup_directory_make(directory))
         return false;
-    if (setup_mount_is_started(volume, directory))
-        outcome = wait_for_earlier_mount(directory, wait_ms);
-    else if (setup_has_systemd())
-        outcome = start_unit(directory, wait_ms);
-    else
-        outcome = setup_program_start(
-            SETUP_WORDS("mount.lunfs", "-o", entry->options, "--", entry->source, directory),
-            waits ? wait_ms : EARLY_FAILURE_MS);
+    enum setup_outcome outcome =
+        start_mount(volume, entry, directory, waits ? setup->timeout_ms : 0);
     if (outcome == SETUP_FAILED)
         return setup_fail("cannot mount %s. Correct the cause above and repeat this command; the "
                           "mount options are now in " FSTAB_PATH,

@@ -18,6 +18,7 @@
 #include "fs/tool/setup/setup.h"
 #include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_fstab.h"
+#include "fs/tool/setup/setup_mount.h"
 #include "fs/tool/setup/setup_programs.h"
 
 // "UUID DEVICE" of a volume that is being created and is not in fstab yet.
@@ -126,7 +127,9 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
         return false;
     volume->exists = volume_probe(volume->device, &volume->geometry) == 0;
     name_uuid(volume);
-    if (volume->exists && (is_recorded(volume) || setup_fstab_has_uuid(volume, request->directory)))
+    if (volume->exists &&
+        (is_recorded(volume) || setup_mount_is_started(volume, request->directory) ||
+         setup_fstab_has_uuid(volume, request->directory)))
         return true;
     if (volume->exists && !request->is_forced)
         return setup_fail("%s already holds a lunfs volume (UUID %s). If another host has set it "

@@ -18,6 +18,8 @@ HOST_KERNEL=${HOST_KERNEL:-stable}
 # nvmet has reservations from Linux 6.13 on.
 ARRAY_KERNEL=${ARRAY_KERNEL:-$([ "$TRANSPORT" = nvme ] && echo backports || echo stable)}
 HOST_COUNT=${HOST_COUNT:-3}
+# yes: the LUN is blank, and the hosts have neither lunfs nor a cluster (getting-started).
+BARE=${BARE:-no}
 
 VOLUME=/vm
 IMAGES=$BUILD/san
@@ -78,21 +80,28 @@ _kernel_prepare() {
 
 _archive() { (cd "$1" && find . | cpio --quiet --create --format=newc); }
 
-# What every VM gets: lunfs as `make install` leaves it, the libraries for it that the image lacks, and our tools.
-_common_files() {
-    local tree=$RUN_DIR/common/overlay library
+# _lunfs_files TREE: lunfs as `make install` leaves it, and the libraries for it that the image lacks.
+_lunfs_files() {
+    local tree=$1 library
     make -s -C "$REPOSITORY" --old-file=all install "BUILD=$BUILD" "DESTDIR=$tree" \
         UNITDIR=/usr/lib/systemd/system UDEVDIR=/usr/lib/udev/rules.d
     find "$tree/usr/sbin" -type f -exec strip --strip-debug {} +
-    mkdir -p "$tree"/{usr/local/sbin,usr/lib/x86_64-linux-gnu,etc/san}
+    mkdir -p "$tree/usr/lib/x86_64-linux-gnu"
     for library in $(ldd "$tree"/usr/sbin/* | awk '$2 == "=>" { print $3 }' | sort -u); do
         grep -qxF "${library##*/}" "$IMAGES/root/libraries" || cp "$library" "$tree/usr/lib/x86_64-linux-gnu/"
     done
+}
+
+# What every VM gets: lunfs and our tools.
+_common_files() {
+    local tree=$RUN_DIR/common/overlay
+    mkdir -p "$tree"/{usr/local/sbin,etc/san}
+    [ "$BARE" = yes ] || _lunfs_files "$tree"
     cp "$REPOSITORY/tests/hosts/serve" "$tree/usr/local/sbin/"
     # Static, because guests have no libraries.
     gcc -static -O2 -s -D_GNU_SOURCE -o "$tree/usr/local/sbin/records" "$REPOSITORY/tests/san/records.c" -lz
     cat > "$tree/etc/san/settings" << END
-TRANSPORT=$TRANSPORT RESERVATIONS=$RESERVATIONS NO_PATH=$NO_PATH HOSTS="${HOSTS[*]}"
+TRANSPORT=$TRANSPORT RESERVATIONS=$RESERVATIONS NO_PATH=$NO_PATH BARE=$BARE HOSTS="${HOSTS[*]}"
 TARGET=$([ "$TRANSPORT" = iscsi ] && echo iqn || echo nqn).2026-12.test.lunfs:array INITIATOR=iqn.2026-12.test.lunfs
 END
 }
@@ -106,23 +115,29 @@ _interfaces() {
     [ "$1" = array ] || echo "br0 port-$1 ${NODE_ADDRESS[$1]}"
 }
 
+_cluster_files() {
+    local tree=$1
+    mkdir -p "$tree$VOLUME" "$tree/etc/corosync"
+    _corosync_configure main > "$tree/etc/corosync/corosync.conf"
+    # Starting takes corosync 10 s of emulated CPU time. At real-time priority it would stop a host that has one CPU.
+    printf 'system {\n    sched_rr: no\n}\n' >> "$tree/etc/corosync/corosync.conf"
+    install -m 0400 "$RUN_DIR/main.authkey" "$tree/etc/corosync/authkey"
+    # On a busy machine an emulated boot takes longer than the 90 s that systemd waits for a device.
+    echo "LABEL=vms $VOLUME lunfs _netdev,nofail,x-systemd.after=corosync.service,x-systemd.device-timeout=10min${MOUNT_OPTIONS:+,$MOUNT_OPTIONS} 0 0" > "$tree/etc/fstab"
+}
+
 _host_files() {
     local host=$1 tree=$RUN_DIR/$1/files/overlay unit id
     id=$(printf '00000000-0000-4000-8000-%012d' "${host#h}")
     cp -r "$REPOSITORY/tests/san/host/." "$tree"
-    mkdir -p "$tree$VOLUME" "$tree"/etc/{corosync,iscsi,nvme,systemd/system/multi-user.target.wants}
+    mkdir -p "$tree"/etc/{iscsi,nvme,systemd/system/multi-user.target.wants}
     echo "$host" > "$tree/etc/hostname"
     echo "${id//-/}" > "$tree/etc/machine-id"
     echo "InitiatorName=iqn.2026-12.test.lunfs:$host" > "$tree/etc/iscsi/initiatorname.iscsi"
     echo "$id" > "$tree/etc/nvme/hostid"
     echo "nqn.2014-08.org.nvmexpress:uuid:$id" > "$tree/etc/nvme/hostnqn"
-    _corosync_configure main > "$tree/etc/corosync/corosync.conf"
-    # Starting takes corosync 10 s of emulated CPU time. At real-time priority it would stop a host that has one CPU.
-    printf 'system {\n    sched_rr: no\n}\n' >> "$tree/etc/corosync/corosync.conf"
-    install -m 0400 "$RUN_DIR/main.authkey" "$tree/etc/corosync/authkey"
     sed -i "s/no_path_retry queue/no_path_retry $NO_PATH/" "$tree/etc/multipath.conf"
-    # On a busy machine an emulated boot takes longer than the 90 s that systemd waits for a device.
-    echo "LABEL=vms $VOLUME lunfs _netdev,nofail,x-systemd.after=corosync.service,x-systemd.device-timeout=10min${MOUNT_OPTIONS:+,$MOUNT_OPTIONS} 0 0" > "$tree/etc/fstab"
+    [ "$BARE" = yes ] || _cluster_files "$tree"
     for unit in san-network san-connect; do
         ln -s "../$unit.service" "$tree/etc/systemd/system/multi-user.target.wants/"
     done

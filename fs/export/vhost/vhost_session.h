@@ -13,7 +13,7 @@
 #include "fs/export/queue/export_queue.h"
 #include "fs/export/vhost/vhost_memory.h"
 
-enum { VHOST_QUEUES_MAX = 64, VHOST_DESCRIPTORS_MAX = 8 };
+enum { VHOST_QUEUES_MAX = VHOST_USER_RING_MASK + 1, VHOST_DESCRIPTORS_MAX = 8 };
 
 // A message, and then its answer in the same place.
 struct vhost_message {
@@ -40,11 +40,12 @@ struct vhost_ring {
     struct virtio_ring_place place;
     int kick, call; // -1: none
     bool has_address, is_enabled;
+    bool is_retired; // it has stopped with all others, and was not set up again (vhost_owner.c)
 };
 
 struct vhost_session {
     struct export_disk *disk;
-    struct export_queue *const *queues;
+    struct export_queue *const *queues; // NULL until disk->make_queue has been called for it
     unsigned queue_count;
     uint64_t features, protocol_features;
     struct vhost_mappings memory;
@@ -72,6 +73,9 @@ void vhost_session_tell_change(struct vhost_session *session);
 
 #define VHOST_BIT(number) (UINT64_C(1) << (number))
 
+// The front end has sent all that the ring needs.
+bool vhost_session_is_ready(const struct vhost_session *session, unsigned index);
+bool vhost_session_is_served(const struct vhost_session *session, unsigned index);
 // Stops the ring, if it is served, while something of it changes.
 void vhost_session_pause(struct vhost_session *session, unsigned index);
 // The front end takes it back.

@@ -284,6 +284,8 @@ static bool inflight_exchange(struct front *front)
 {
     struct vhost_user_inflight asked = {.queues = (uint16_t)front->options.queues,
                                         .queue_size = (uint16_t)ring_size(front)};
+    if (front->options.announced_size != 0)
+        asked.queue_size = front->options.announced_size;
     struct vhost_user_inflight region = asked;
     if ((front->protocol_features >> VHOST_USER_PROTOCOL_F_INFLIGHT_SHMFD & 1) == 0)
         return true;

@@ -27,6 +27,8 @@ struct front_options {
     bool may_fail;       // front_ask returns false when the back end has hung up
     bool is_direct;      // no indirect descriptors
     uint64_t features;   // not to be asked for, though offered
+
+    uint16_t announced_size; // of a ring, for the inflight region; 0: the true size
 };
 
 struct front_queue {

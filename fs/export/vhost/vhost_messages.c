@@ -155,9 +155,22 @@ static const char *set_log_base(struct vhost_session *session, struct vhost_mess
 
 // --- what is in flight -------------------------------------------------------------------------
 
-static size_t inflight_bytes(const struct vhost_user_inflight *inflight)
+static size_t inflight_first_part_bytes(const struct vhost_user_inflight *inflight)
 {
     return virtio_inflight_bytes(inflight->queue_size) * inflight->queues;
+}
+
+// Of both parts (vhost_session.h). Areas that no ring uses take no memory.
+static size_t inflight_bytes(const struct vhost_user_inflight *inflight)
+{
+    return inflight_first_part_bytes(inflight) +
+           virtio_inflight_bytes(VIRTIO_RING_SIZE_MAX) * inflight->queues;
+}
+
+static size_t inflight_bytes_to_map(const struct vhost_user_inflight *inflight)
+{
+    return inflight->mmap_size >= inflight_bytes(inflight) ? inflight_bytes(inflight)
+                                                           : inflight_first_part_bytes(inflight);
 }
 
 // The front end keeps it over our death.
@@ -189,7 +202,7 @@ static const char *set_inflight_fd(struct vhost_session *session, struct vhost_m
         return "an inflight region is not of this disk";
     const char *why =
         vhost_mapping_make(&mapping, message->descriptor_count > 0 ? message->descriptors[0] : -1,
-                           inflight->mmap_offset, inflight_bytes(inflight));
+                           inflight->mmap_offset, inflight_bytes_to_map(inflight));
     if (why != NULL)
         return why;
     vhost_session_pause_all(session);

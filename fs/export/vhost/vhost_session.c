@@ -9,12 +9,23 @@
 
 // --- rings -------------------------------------------------------------------------------------
 
-static struct virtio_inflight *inflight_of(const struct vhost_session *session, unsigned index)
+// False if the ring is tracked, but fits neither part of the region (vhost_session.h).
+static bool find_inflight(const struct vhost_session *session, unsigned index,
+                          struct virtio_ring_place *place)
 {
-    size_t stride = virtio_inflight_bytes(session->inflight_size);
+    size_t stride = virtio_inflight_bytes(session->inflight_size), start = 0;
+    place->inflight = NULL;
     if (session->inflight.base == NULL || index >= session->inflight_queues)
-        return NULL;
-    return (struct virtio_inflight *)(void *)(session->inflight.bytes + index * stride);
+        return true;
+    if (place->size > session->inflight_size) {
+        start = stride * session->inflight_queues;
+        stride = virtio_inflight_bytes(VIRTIO_RING_SIZE_MAX);
+    }
+    size_t offset = start + index * stride;
+    if (offset + stride > session->inflight.shared_bytes)
+        return false;
+    place->inflight = (struct virtio_inflight *)(void *)(session->inflight.bytes + offset);
+    return true;
 }
 
 bool vhost_session_is_ready(const struct vhost_session *session, unsigned index)
@@ -70,8 +81,7 @@ const char *vhost_session_resume(struct vhost_session *session, unsigned index)
         return NULL;
     place.has_event_index = (session->features & VHOST_BIT(VIRTIO_RING_F_EVENT_IDX)) != 0;
     place.has_indirect = (session->features & VHOST_BIT(VIRTIO_RING_F_INDIRECT_DESC)) != 0;
-    place.inflight = inflight_of(session, index);
-    if (place.inflight != NULL && place.size > session->inflight_size)
+    if (!find_inflight(session, index, &place))
         return "a ring is larger than its inflight region";
     if (session->queues[index] == NULL)
         session->disk->make_queue(session->disk, index);

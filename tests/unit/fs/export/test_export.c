@@ -683,6 +683,49 @@ static void waiting_requests_outlive_a_pause(void **state)
     run(client_is_paused);
 }
 
+// As QEMU 10.0.13 does.
+static void client_understates_its_rings(void)
+{
+    struct front_options options = {
+        .path = world.socket, .queues = 2, .slots = 64, .buffer_bytes = BLOCK, .announced_size = 8};
+    struct front *front = front_open(&options);
+    front_start(front);
+    for (unsigned i = 0; i < options.slots; i++)
+        submit(front, VIRTIO_BLK_T_IN, 0, BLOCK);
+    expect_answers(front, options.slots, VIRTIO_BLK_S_OK);
+    EXPECT(front_do(&front->queues[1], &(struct front_request){VIRTIO_BLK_T_IN, 0, BLOCK}) ==
+           VIRTIO_BLK_S_OK);
+    front_stop(front);
+    front_close(front);
+}
+
+static void rings_may_be_larger_than_announced(void **state)
+{
+    (void)state;
+    run(client_understates_its_rings);
+}
+
+static void client_has_a_short_region(void)
+{
+    struct front_options options = {
+        .path = world.socket, .queues = 1, .slots = 64, .buffer_bytes = BLOCK};
+    struct front *front = front_open(&options);
+    front->inflight_bytes = virtio_inflight_bytes(64);
+    front->inflight_descriptor = memfd_create("inflight", MFD_CLOEXEC);
+    EXPECT(ftruncate(front->inflight_descriptor, (off_t)front->inflight_bytes) == 0);
+    front_start(front);
+    EXPECT(transfer(front, VIRTIO_BLK_T_IN, 0, BLOCK) == VIRTIO_BLK_S_OK);
+    front_stop(front);
+    front_close(front);
+}
+
+// A running VM keeps its region through an upgrade of lunfs.
+static void an_older_inflight_region_is_accepted(void **state)
+{
+    (void)state;
+    run(client_has_a_short_region);
+}
+
 static void client_loses_its_disk(void)
 {
     struct front *front = run_out_of_space();
@@ -824,6 +867,8 @@ int main(void)
         TEST(limits_are_kept),
         TEST(requests_wait_for_space),
         TEST(waiting_requests_outlive_a_pause),
+        TEST(rings_may_be_larger_than_announced),
+        TEST(an_older_inflight_region_is_accepted),
         TEST(waiting_requests_fail_with_their_disk),
         TEST(waiting_requests_do_not_move),
         TEST(a_disk_may_fail_instead),

@@ -3,6 +3,17 @@
 # Emulated guests under libvirt: source this file after hosts.sh. A guest is boot_sector.S, or Linux with
 # tests/vm/guest_init.c. Its serial output on each host goes to a log of that host.
 
+# emulator_workaround_xml MIB: without KVM, QEMU 7.2 loses some of the guest's own writes in a migration if the size of
+# its RAM is a multiple of 256 KiB (cpu_physical_memory_sync_dirty_bitmap). libvirt allows only whole MiB.
+emulator_workaround_xml() {
+    local size=$(($1 * 1024 + 8))k
+    [ "$HOST_SUITE" = bookworm ] || return 0
+    echo "<commandline xmlns='http://libvirt.org/schemas/domain/qemu/1.0'>"
+    printf "<arg value='%s'/>\n" -object "memory-backend-memfd,id=ram,size=$size,share=on" \
+        -machine memory-backend=ram -m "$size"
+    echo "</commandline>"
+}
+
 # domain_xml NAME VCPUS MORE_XML [OS_XML]
 domain_xml() {
     cat << END
@@ -19,6 +30,7 @@ domain_xml() {
     <memballoon model='none'/>
   </devices>
   $3
+  $(emulator_workaround_xml "${GUEST_MIB:-32}")
 </domain>
 END
 }

@@ -68,6 +68,8 @@ host_stop() {
 
 # hosts_start SUITE: nodes n1 and n2 with a new volume, as hosts of that Debian release.
 hosts_start() {
+    # shellcheck disable=SC2034 # for guests.sh
+    HOST_SUITE=$1
     "$REPOSITORY/tests/libvirt/build-root" "$1" "$LIBVIRT_ROOTS/$1"
     lunfs_start_all n1 n2
     host_start n1 "$1"

@@ -12,10 +12,11 @@ _guest_machine() {
 }
 
 # guest_command_exported FOLDER RECORDS SERIAL SOCKET: the same with the disk of an export; QEMU
-# comes back to the socket when the other side is gone.
+# comes back to the socket when the other side is gone. The RAM's size is no multiple of 256 KiB:
+# with one, QEMU 7.2 without KVM loses some of the guest's own writes in a migration.
 guest_command_exported() {
     _guest_machine "$@"
-    printf '%s\n' -object memory-backend-memfd,id=memory,size=256M,share=on -m 256 \
+    printf '%s\n' -object memory-backend-memfd,id=memory,size=262152K,share=on -m 262152K \
         -machine q35,memory-backend=memory -chardev "socket,id=disk,path=$4,reconnect=1" \
         -device vhost-user-blk-pci,chardev=disk,num-queues=1
 }

@@ -23,6 +23,7 @@ extern const struct cli_command tool_nodes_command;
 extern const struct cli_command tool_probe_command;
 extern const struct cli_command tool_protect_command;
 extern const struct cli_command tool_quota_command;
+extern const struct cli_command tool_report_command;
 extern const struct cli_command tool_restart_command;
 extern const struct cli_command tool_scrub_command;
 extern const struct cli_command tool_slots_command;
@@ -70,6 +71,7 @@ static const struct cli_command *const subcommands[] = {
 
     CLI_HEADING("Diagnose"),
     &tool_doctor_command,
+    &tool_report_command,
     &tool_scrub_command,
     &tool_probe_command,
     &tool_dump_command,
@@ -85,7 +87,8 @@ static const struct cli_program program = {
             .notes = "MOUNT is a mount point on this node, or a file beneath it. DEVICE is a block "
                      "device, an image file, UUID=UUID or LABEL=LABEL.\n"
                      "Exit status: 0 success, 1 failure, 2 usage error, 3 no lunfs volume (probe) "
-                     "or the offer is gone (export create), 4 damage was found (scrub).",
+                     "or the offer is gone (export create), 4 damage (scrub) or problems "
+                     "(doctor) were found, 5 some checks could not run (doctor).",
             .subcommands = subcommands,
         },
     .usage_exit_code = TOOL_EXIT_USAGE,

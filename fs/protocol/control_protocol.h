@@ -7,7 +7,8 @@
 //   <- {"ok": false, "error": "no such node", "errno": 2, "code": 0}
 //
 // `code` is a number of errors.def if a check of ours failed, else 0. Unknown members are ignored
-// on both sides, so that either may be newer. docs/internals/daemon.md lists verbs and members.
+// on both sides, so that either may be newer. docs/reference/control-protocol.md lists verbs and
+// members.
 //
 // A second socket speaks the same protocol to the members of CONTROL_GROUP. It takes only read-only
 // verbs (fs/control/control_readers.h), and "mount-point", whose result has the member "mount".

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Labels of the volume's further LUNs (docs/admin/volumes.md). Each stands there twice. With one
-// copy left the other one follows from it; with none the LUN is known by what stands on it, if that
-// is certain (fs/probe/lun_recognise.h). Labels are written again at the end, when the check has
-// found the volume sound with these LUNs.
+// Labels of the volume's further LUNs (docs/internals/volumes.md). Each stands there twice. With
+// one copy left the other one follows from it; with none the LUN is known by what stands on it, if
+// that is certain (fs/probe/lun_recognise.h). Labels are written again at the end, when the check
+// has found the volume sound with these LUNs.
 #pragma once
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The LUNs on which a volume is made, one behind the other: the first has superblock, slots and
-// journals, each of the others a label and then blocks of groups (docs/admin/volumes.md).
+// journals, each of the others a label and then blocks of groups (docs/internals/volumes.md).
 #pragma once
 
 #include "fs/format/lun_label.h"

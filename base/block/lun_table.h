@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where the blocks of an *indirect* LUN stand: one that has left the volume with no other in its
-// place (docs/admin/volumes.md). Its blocks keep their addresses. As many free blocks as it had are
-// set aside for ever, anywhere in the volume: those that stood on it need no place any more, and
-// the others give theirs to the rest of it.
+// place (docs/internals/volumes.md). Its blocks keep their addresses. As many free blocks as it had
+// are set aside for ever, anywhere in the volume: those that stood on it need no place any more,
+// and the others give theirs to the rest of it.
 //
 //   volume     │ a LUN that stays         │ the one that has left │
 //   set aside     xxxxx      yyy                   zzzzzz

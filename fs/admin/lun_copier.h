@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// One node's part while a LUN leaves the volume (rule 44; docs/admin/volumes.md has the timelines):
-// what the node writes to that LUN is noted, and copied to the one that takes its place.
+// One node's part while a LUN leaves the volume (rule 44; docs/internals/volumes.md has the
+// timelines): what the node writes to that LUN is noted, and copied to the one that takes its
+// place.
 //
 //   noted, once the write has ended ─► taken ─► read ─► written over there ─► read again: changed?
 //     ▲                                                                          └─ yes: noted ─┐

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A LUN leaves the volume, and another one takes its place, while nodes work (rule 44;
-// docs/admin/volumes.md has the timelines). One node leads:
+// docs/internals/volumes.md has the timelines). One node leads:
 //
 //   n1  superblock: data moves ─► all beats tell of the new LUN: all note what they write
 //       ─► all of it copied ─► frozen ─► superblock: exchanged ─► all beats tell ─► thawed

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Room for a LUN that leaves with no other in its place (rule 45; docs/admin/volumes.md has the
+// Room for a LUN that leaves with no other in its place (rule 45; docs/internals/volumes.md has the
 // timelines): as many free blocks as it has, and the table that makes an indirect LUN of them
 // (base/block/lun_table.h). From then on it leaves as for any other one (lun_move.h).
 //

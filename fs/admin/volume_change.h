@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an administrator changes of the volume itself while nodes have it mounted: its label and its
-// size (docs/admin/volumes.md has the timelines). The superblock is written in place, past the
+// size (docs/internals/volumes.md has the timelines). The superblock is written in place, past the
 // journal, under LOCK_SUPERBLOCK; the other nodes, which keep that lock SHARED, read it again at
 // once.
 //

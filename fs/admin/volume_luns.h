@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The LUNs of a mounted volume behind its first one (docs/admin/volumes.md has the timelines): this
-// node follows what the superblock names, and lets the volume have one more.
+// The LUNs of a mounted volume behind its first one (docs/internals/volumes.md has the timelines):
+// this node follows what the superblock names, and lets the volume have one more.
 //
 //   n1   opens the LUN ─► superblock names it ─► all beats tell of it? ─► superblock: larger
 //   n2                      └► opens it ─► its beat tells of it ─┘          └► uses it

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // More nodes than mkfs.lunfs planned for: slots that stand inside of allocation groups, each with
-// its journal behind it (docs/admin/volumes.md).
+// its journal behind it (docs/internals/volumes.md).
 //
 //   file without a name ─► space for all ─► their blocks and journals, durable ─► superblock ─►
 //   file closed: its end gives back what the superblock does not name (allocator_free)

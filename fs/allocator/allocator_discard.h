@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Free space goes back to a thin LUN, in the background (docs/admin/volumes.md). For allocator*.c
-// alone, but for the trim.
+// Free space goes back to a thin LUN, in the background (docs/internals/volumes.md). For
+// allocator*.c alone, but for the trim.
 //
 //   freed ─► durable ─► noted ······ some time later, one piece after the other:
 //     not frozen ─► LOCK_AG, if nobody has it ─► what is still free of it, and not busy ─► busy

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an administrator changes of a volume that exists: its label, its UUID, its size. Pure: the
 // geometry that is becomes the one that shall be; who writes it is fs/format/format_store.h's
-// matter, and what it means for nodes that have the volume mounted docs/admin/volumes.md's.
+// matter, and what it means for nodes that have the volume mounted docs/internals/volumes.md's.
 #pragma once
 
 #include <stdint.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Quotas on disk (docs/admin/quotas.md): the records of all owners, and what each slot's node may
-// use of their limits. Pure, and proof against any bytes, as fs/format/format_decode.h.
+// Quotas on disk (docs/internals/quotas.md): the records of all owners, and what each slot's node
+// may use of their limits. Pure, and proof against any bytes, as fs/format/format_decode.h.
 //
 //   slot table, block +3      quota bucket: a tree of records; each owner's in the bucket of one
 //   slot

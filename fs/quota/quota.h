@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Quotas: what users, groups and projects may use of the volume, in blocks and in inodes, kept for
-// the whole cluster (docs/admin/quotas.md has the protocol and its timelines).
+// the whole cluster (docs/internals/quotas.md has the protocol and its timelines).
 //
 //   record of an owner   limits, what is used, what is lent     LOCK_QUOTA of its bucket
 //         │ take ▲ settle

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What this node knows of the volume itself, kept true while others change it
-// (docs/admin/volumes.md).
+// (docs/internals/volumes.md).
 //
 //   n1   superblock: larger, durable ─► uses the new groups ─► an inode names a block in one
 //   n2   LOCK_SUPERBLOCK goes: reads the superblock again ─────► knows them

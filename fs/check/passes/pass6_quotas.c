@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The quotas of owners (docs/admin/quotas.md). Buckets and ledgers are read when groups were,
+// The quotas of owners (docs/internals/quotas.md). Buckets and ledgers are read when groups were,
 // because the buckets' trees use space; inodes add what they have in pass 3; at the end, when all
 // else is known, it is compared:
 //

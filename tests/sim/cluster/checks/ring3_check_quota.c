@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Limits hold for the cluster (docs/admin/quotas.md): an owner never has more than its hard limit,
-// and is refused only what would be more, whatever nodes have been lent of it.
+// Limits hold for the cluster (docs/internals/quotas.md): an owner never has more than its hard
+// limit, and is refused only what would be more, whatever nodes have been lent of it.
 #include "tests/sim/cluster/workload/ring3_quota.h"
 
 // A death takes back what was not durable, also a truncation.

@@ -140,7 +140,7 @@ static bool add(const struct cli_call *call, const struct node_entry *node, stru
     return host->pending[0] != '\0' || setup_host_invite(host, true);
 }
 
-int cluster_add(const struct cli_call *call, struct setup_host *host)
+int setup_cluster_add(const struct cli_call *call, struct setup_host *host)
 {
     struct node_entry node;
     TEXT(why, 512);

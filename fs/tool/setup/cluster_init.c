@@ -110,7 +110,7 @@ static bool set_up(const struct cli_call *call, const struct node_list *list,
     return setup_host_invite(host, list->count > 0 && list->count == corosync->conf.list.count);
 }
 
-int cluster_init(const struct cli_call *call, struct setup_host *host)
+int setup_cluster_init(const struct cli_call *call, struct setup_host *host)
 {
     struct node_list list = {0};
     int exit_code = take_cluster(call, &list);

@@ -113,7 +113,7 @@ static bool set_up(struct setup_host *host)
            setup_host_mount(host);
 }
 
-int cluster_join(const struct cli_call *call, struct setup_host *host)
+int setup_cluster_join(const struct cli_call *call, struct setup_host *host)
 {
     if (!open_invitation(call, host))
         return TOOL_EXIT_FAILURE;

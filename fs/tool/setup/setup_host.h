@@ -19,9 +19,9 @@ struct setup_host {
 };
 
 // Each returns a tool exit code. `host` is zeroed apart from `setup`.
-int cluster_init(const struct cli_call *call, struct setup_host *host);
-int cluster_join(const struct cli_call *call, struct setup_host *host);
-int cluster_add(const struct cli_call *call, struct setup_host *host);
+int setup_cluster_init(const struct cli_call *call, struct setup_host *host);
+int setup_cluster_join(const struct cli_call *call, struct setup_host *host);
+int setup_cluster_add(const struct cli_call *call, struct setup_host *host);
 
 // Checks -o and appends it to `host->invitation.options`. An exit code.
 int setup_host_take_options(const struct cli_call *call, struct setup_host *host);

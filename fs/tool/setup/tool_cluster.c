@@ -97,7 +97,7 @@ static int lock_host(void)
 static int run_locked(const struct cli_call *call, const struct setup *setup)
 {
     static int (*const subcommands[])(const struct cli_call *, struct setup_host *) = {
-        [INIT] = cluster_init, [JOIN] = cluster_join, [ADD] = cluster_add};
+        [INIT] = setup_cluster_init, [JOIN] = setup_cluster_join, [ADD] = setup_cluster_add};
     CLEANUP_FREE struct setup_host *host = memory_new(sizeof(*host));
     host->setup = *setup;
     host->setup.actions = json_object_new_array();

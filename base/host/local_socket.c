@@ -78,6 +78,16 @@ bool local_socket_find_access(const char *path, bool is_bound, struct local_sock
     return true;
 }
 
+// The kernel compares the types only after it has found a socket behind the name.
+bool local_socket_is_bound(const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    text_copy(address.sun_path, sizeof(address.sun_path), path);
+    CLEANUP_CLOSE int probe = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    return probe >= 0 && connect(probe, (struct sockaddr *)&address, sizeof(address)) != 0 &&
+           errno == EPROTOTYPE;
+}
+
 int local_socket_connect(const char *path)
 {
     struct sockaddr_un address;

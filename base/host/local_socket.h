@@ -21,6 +21,8 @@ int local_socket_listen_for(const char *path, int backlog,
 // Those of the socket at `path`. False if there is none, or if a user may have put it there.
 // `is_bound`: the caller has bound this name, which a sticky directory has protected since.
 bool local_socket_find_access(const char *path, bool is_bound, struct local_socket_access *access);
+// Whether a process has a stream socket bound at this path. That process does not notice the test.
+bool local_socket_is_bound(const char *path);
 // A descriptor, or -errno.
 int local_socket_connect(const char *path);
 // Whoever connected had root's rights then.

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -318,6 +319,22 @@ static int check_options(const struct exports *exports, const struct export_opti
     return 0;
 }
 
+// The new socket replaces what is at its path. A VM that was using the path would reconnect to the
+// wrong disk. A hypervisor that gives a lock file chooses its paths itself.
+static int check_socket_path(const struct export_options *options, const char **why)
+{
+    struct stat found;
+    if (options->path[0] == '\0' || lstat(options->path, &found) != 0 || S_ISLNK(found.st_mode))
+        return 0;
+    if (!S_ISSOCK(found.st_mode))
+        *why = "the path given with --socket exists and is not a socket: choose another";
+    else if (options->lock[0] == '\0' && local_socket_is_bound(options->path))
+        *why = "the socket is in use by another export or program: choose another path";
+    else
+        return 0;
+    return -EEXIST;
+}
+
 // What an earlier process served is not ours any more. After other errors the next mount tries
 // again.
 static bool is_lost(int result)
@@ -330,6 +347,8 @@ static int create(struct exports *exports, const struct export_options *options,
                   const struct disk_claim *resumed, struct export_status *status, const char **why)
 {
     int result = check_options(exports, options, why);
+    if (result == 0 && resumed == NULL)
+        result = check_socket_path(options, why);
     if (result == 0 && exports->volume->options.read_only && writes_to_volume(options))
         result = -EROFS;
     if (result == 0)

@@ -99,5 +99,6 @@ format:
 	bash -c '. tests/house/checks.sh && list_files "*.[ch]"' | xargs clang-format -i
 
 # Test runs, the Debian roots of tests/packages and the package build have *.d files that are not ours.
--include $(shell find $(BUILD) -mindepth 1 \( -name run -o -name packages -o -name deb \) -prune -o \
-                      -name '*.d' -type f -print 2>/dev/null)
+# Only the folders of objects: the tests keep whole Debian roots below $(BUILD).
+source_roots := tests $(sort $(foreach layer,$(LAYERS),$(firstword $(subst /, ,$(layer)))))
+-include $(shell find $(addprefix $(BUILD)/,$(source_roots)) -name '*.d' -type f 2>/dev/null)

@@ -131,6 +131,9 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
         (is_recorded(volume) || setup_mount_is_started(volume, request->directory) ||
          setup_fstab_has_uuid(volume, request->directory)))
         return true;
+    // Now, because plan_format replaces the UUID by which fstab names the volume.
+    if (volume->exists && !setup_fstab_check(volume, request->directory))
+        return false;
     if (volume->exists && !request->is_forced)
         return setup_fail("%s already holds a lunfs volume (UUID %s). If another host has set it "
                           "up, run 'lunfs cluster join' here with that host's token. Otherwise "

@@ -166,8 +166,8 @@ static const struct cli_option init_options[] = {
     {.name = "force",
      .letters = "f",
      .help = "Format DEVICE even if it holds data",
-     .details = "A volume that is in use, or that this command has set up before, is never "
-                "formatted."},
+     .details = "A volume that a host has mounted, or whose UUID is in this host's /etc/fstab, is "
+                "never formatted."},
     {0},
 };
 

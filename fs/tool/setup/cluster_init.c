@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
+#include "fs/tool/setup/setup_fstab.h"
 #include "fs/tool/setup/setup_host.h"
 #include "fs/tool/setup/setup_mount.h"
 
@@ -107,6 +108,9 @@ static bool set_up(const struct cli_call *call, const struct node_list *list,
         !check_existing_volume(host, was_there) || !setup_host_mount(host))
         return false;
     setup_volume_finish(&host->setup);
+    // A repeated command need not give -o again.
+    setup_fstab_options(&host->volume, host->invitation.directory, host->invitation.options,
+                        sizeof(host->invitation.options));
     return setup_host_invite(host, list->count > 0 && list->count == corosync->conf.list.count);
 }
 

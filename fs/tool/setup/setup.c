@@ -38,6 +38,16 @@ bool setup_fail(const char *format, ...)
     return false;
 }
 
+void setup_warn(const char *format, ...)
+{
+    TEXT(sentence, SENTENCE_BYTES);
+    va_list arguments;
+    va_start(arguments, format);
+    text_add_arguments(&sentence, format, arguments);
+    va_end(arguments);
+    tool_fail(TOOL_EXIT_OK, "%s", sentence.bytes);
+}
+
 uint64_t setup_deadline(uint64_t timeout_ms)
 {
     struct timespec now;

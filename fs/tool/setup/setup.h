@@ -21,6 +21,8 @@ bool setup_announce(struct setup *setup, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 // Prints an error and returns false.
 bool setup_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+// Prints a warning or a notice on standard error.
+void setup_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 // For polling loops: a deadline `timeout_ms` from now, and a short sleep that returns false once
 // the deadline has passed.

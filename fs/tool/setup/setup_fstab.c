@@ -174,11 +174,31 @@ static bool append(const struct fstab_entry *entry, const char *directory)
                             status.st_mode & ACCESSPERMS);
 }
 
+static void warn_of_missing(const struct fstab_entry *entry, const char *directory,
+                            const char *options)
+{
+    TEXT(present, sizeof(entry->options) + 2);
+    TEXT(wanted, sizeof(entry->options));
+    text_add(&present, ",%s,", entry->options);
+    text_add(&wanted, "%s", options);
+    for (char *rest = wanted.bytes, *option; (option = strsep(&rest, ",")) != NULL;) {
+        TEXT(item, sizeof(entry->options) + 2);
+        text_add(&item, ",%s,", option);
+        if (option[0] != '\0' && strstr(present.bytes, item.bytes) == NULL)
+            setup_warn(
+                "warning: option '%s' is not applied, because " FSTAB_PATH
+                " already has an entry for %s; add it there, then unmount and mount the volume",
+                option, directory);
+    }
+}
+
 bool setup_fstab_add(struct setup *setup, const struct setup_volume *volume, const char *directory,
                      const char *options, struct fstab_entry *entry)
 {
     struct findings found = search(volume, directory);
     *entry = found.entry;
+    if (found.has_entry)
+        warn_of_missing(entry, directory, options);
     if (found.has_entry || !setup_announce(setup, "add %s to " FSTAB_PATH, directory))
         return true;
     make_entry(volume, options, entry);

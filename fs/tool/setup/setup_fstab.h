@@ -23,6 +23,7 @@ bool setup_fstab_check(const struct setup_volume *volume, const char *directory)
 // The options of the volume's entry without those that setup_fstab_add supplies; empty if none.
 void setup_fstab_options(const struct setup_volume *volume, const char *directory, char *options,
                          size_t capacity);
-// Appends an entry unless there is one, which is left as it is. Fills in the entry that now holds.
+// Appends an entry unless there is one, which is left as it is, with a warning for each of
+// `options` that it lacks. Fills in the entry that now holds.
 bool setup_fstab_add(struct setup *setup, const struct setup_volume *volume, const char *directory,
                      const char *options, struct fstab_entry *entry);

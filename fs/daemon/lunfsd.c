@@ -42,7 +42,7 @@
 #include "fs/protocol/startup.h"
 #include "fs/protocol/supervisor_link.h"
 
-enum { LEAVE_PATIENCE_MS = 30000, RELEASE_PATIENCE_MS = 3000 };
+enum { SILENT_PATIENCE_MS = 2000, LEAVE_PATIENCE_MS = 30000, RELEASE_PATIENCE_MS = 3000 };
 
 struct invocation {
     struct mount_options options;
@@ -241,6 +241,11 @@ static void refuse_second(const struct invocation *invocation, const struct run_
              "%s has the UUID of %s, which is mounted on this node at %s: if it is a copy, give it "
              "a new UUID with lunfs uuid --new %s",
              invocation->device, source, holder->directory, invocation->device);
+    else if (!is_mount)
+        fail(0,
+             "%s: an earlier mount or unmount at %s (lunfsd %d) is still in progress, and "
+             "continues in the background",
+             invocation->device, holder->directory, (int)holder->pid);
     else
         fail(0, "%s is already mounted on this node, at %s (lunfsd %d)", invocation->device,
              holder->directory, (int)holder->pid);
@@ -250,8 +255,15 @@ static void refuse_second(const struct invocation *invocation, const struct run_
 static int take_run_lock(const struct invocation *invocation)
 {
     struct run_lock_holder holder;
-    int lock =
-        run_lock_take(invocation->geometry.uuid, invocation->directory, LEAVE_PATIENCE_MS, &holder);
+    const uint8_t *uuid = invocation->geometry.uuid;
+    int lock = run_lock_take(uuid, invocation->directory, SILENT_PATIENCE_MS, &holder);
+    if (lock == -EBUSY && !fuse_mount_is_lunfs(holder.directory, NULL, 0)) {
+        fail(0,
+             "waiting for another mount or unmount of this volume on this host; 'lunfs nodes %s' "
+             "shows what a mount is waiting for",
+             holder.directory);
+        lock = run_lock_take(uuid, invocation->directory, LEAVE_PATIENCE_MS, &holder);
+    }
     if (lock == -EBUSY)
         refuse_second(invocation, &holder);
     else if (lock < 0)

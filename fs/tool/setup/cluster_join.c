@@ -81,15 +81,15 @@ static bool plan_cluster(struct setup_host *host)
 // True also without quorum, if other hosts answer: too few of them have joined so far.
 static bool reach_other_hosts(const struct setup *setup)
 {
-    uint64_t deadline = setup_deadline(setup->timeout_ms);
+    struct setup_wait wait = setup_wait_begin(setup, "corosync to reach another host");
     struct corosync_votes votes = corosync_host_votes();
     for (; !votes.is_quorate && votes.present < 2; votes = corosync_host_votes()) {
-        if (!setup_pause_until(deadline))
+        if (!setup_wait_pause(&wait))
             return setup_fail("corosync reaches no other host. Check that they are running and "
                               "that UDP port 5405 is open between the hosts (one more port for "
                               "each further link), then repeat this command");
     }
-    deadline = setup_deadline(MEMBERS_SETTLE_MS);
+    uint64_t deadline = setup_deadline(MEMBERS_SETTLE_MS);
     while (!votes.is_quorate && setup_pause_until(deadline))
         votes = corosync_host_votes();
     return true;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/setup/setup.h"
 
+#include <inttypes.h>
 #include <json-c/json.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -10,7 +11,7 @@
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
 
-enum { SENTENCE_BYTES = 2 * PATH_MAX, PAUSE_NS = 100000000 };
+enum { SENTENCE_BYTES = 2 * PATH_MAX, PAUSE_NS = 100000000, SILENT_WAIT_MS = 3000 };
 
 bool setup_announce(struct setup *setup, const char *format, ...)
 {
@@ -61,4 +62,22 @@ bool setup_pause_until(uint64_t deadline)
         return false;
     nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
     return true;
+}
+
+struct setup_wait setup_wait_begin(const struct setup *setup, const char *what)
+{
+    return (struct setup_wait){.what = what,
+                               .deadline = setup_deadline(setup->timeout_ms),
+                               .notice_at = setup_deadline(SILENT_WAIT_MS)};
+}
+
+bool setup_wait_pause(struct setup_wait *wait)
+{
+    uint64_t now = setup_deadline(0);
+    if (now >= wait->notice_at && now < wait->deadline) {
+        setup_warn("waiting up to %" PRIu64 " s for %s", (wait->deadline - now + 999) / 1000,
+                   wait->what);
+        wait->notice_at = UINT64_MAX;
+    }
+    return setup_pause_until(wait->deadline);
 }

@@ -28,3 +28,13 @@ void setup_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 // the deadline has passed.
 uint64_t setup_deadline(uint64_t timeout_ms);
 bool setup_pause_until(uint64_t deadline);
+
+// A wait for other hosts, which says once what it waits for if it takes more than a few seconds.
+struct setup_wait {
+    const char *what;
+    uint64_t deadline, notice_at;
+};
+
+struct setup_wait setup_wait_begin(const struct setup *setup, const char *what);
+// As setup_pause_until.
+bool setup_wait_pause(struct setup_wait *wait);

@@ -206,12 +206,13 @@ static bool sees_heartbeats(const struct setup_volume *volume)
 bool setup_volume_check_shared(const struct setup *setup, const struct setup_volume *volume)
 {
     uint64_t first_user = setup_deadline(FIRST_USER_WAIT_MS);
-    uint64_t deadline = setup_deadline(setup->timeout_ms);
+    struct setup_wait wait =
+        setup_wait_begin(setup, "the other hosts' heartbeats to appear on the LUN");
     while (!sees_heartbeats(volume)) {
         bool has_users = corosync_host_volume_users(volume->geometry.uuid) > 0;
         if (!has_users && !setup_pause_until(first_user))
             return true;
-        if (has_users && !setup_pause_until(deadline))
+        if (has_users && !setup_wait_pause(&wait))
             return setup_fail("other hosts use the volume, but their heartbeats do not appear on "
                               "%s. It is a snapshot or a copy of their LUN, or their LUN is "
                               "stalled ('lunfs nodes' on one of them shows that). Correct this and "

@@ -70,6 +70,12 @@ static bool extend_configuration(struct setup_host *host, const struct node_entr
     TEXT(why, 512);
     if (known != NULL && node_entry_equals(known, node))
         return true;
+    if (known != NULL)
+        return setup_fail(
+            "host %s is already in " COROSYNC_CONF_PATH
+            " with other addresses (the first is %s). If they are wrong, delete its node section "
+            "on all hosts, run 'corosync-cfgtool -R' and repeat this command",
+            known->name, known->addresses[0]);
     if (!node_list_add(&list, node, &why))
         return setup_fail("%s", why.bytes);
     if (!check_all_present(&corosync->conf))

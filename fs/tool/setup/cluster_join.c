@@ -52,11 +52,17 @@ static bool check_same_cluster(const struct setup_host *host)
         SHA256(invitation->key, invitation->key_bytes, theirs);
     else
         memcpy(theirs, invitation->key, sizeof(theirs));
-    return memcmp(ours, theirs, sizeof(ours)) == 0 ||
-           setup_fail("this host is in the corosync cluster '%s', whose key differs from that of "
-                      "the token's cluster. A host can be in only one cluster; if the key was "
-                      "changed, repeat 'lunfs cluster init' for a new token",
-                      host->corosync.conf.cluster_name);
+    if (memcmp(ours, theirs, sizeof(ours)) == 0)
+        return true;
+    setup_fail("this host is in the corosync cluster '%s', whose key differs from that of "
+               "the token's cluster. A host can be in only one cluster; if the key was "
+               "changed, repeat 'lunfs cluster init' for a new token",
+               host->corosync.conf.cluster_name);
+    if (host->corosync.conf.origin == COROSYNC_OURS)
+        setup_fail("if 'lunfs cluster init' was run on this host by mistake, stop its lunfs mounts "
+                   "('systemctl stop DIRECTORY') and corosync, move " COROSYNC_CONF_PATH
+                   " away and repeat this command");
+    return false;
 }
 
 static bool plan_cluster(struct setup_host *host)

@@ -52,11 +52,17 @@ static bool check_same_cluster(const struct setup_host *host)
         SHA256(invitation->key, invitation->key_bytes, theirs);
     else
         memcpy(theirs, invitation->key, sizeof(theirs));
-    return memcmp(ours, theirs, sizeof(ours)) == 0 ||
-           setup_fail("this host is in the corosync cluster '%s', whose key differs from that of "
-                      "the token's cluster. A host can be in only one cluster; if the key was "
-                      "changed, repeat 'lunfs cluster init' for a new token",
-                      host->corosync.conf.cluster_name);
+    if (memcmp(ours, theirs, sizeof(ours)) == 0)
+        return true;
+    setup_fail("this host is in the corosync cluster '%s', whose key differs from that of "
+               "the token's cluster. A host can be in only one cluster; if the key was "
+               "changed, repeat 'lunfs cluster init' for a new token",
+               host->corosync.conf.cluster_name);
+    if (host->corosync.conf.origin == COROSYNC_OURS)
+        setup_fail("if 'lunfs cluster init' was run on this host by mistake, stop its lunfs mounts "
+                   "('systemctl stop DIRECTORY') and corosync, move " COROSYNC_CONF_PATH
+                   " away and repeat this command");
+    return false;
 }
 
 static bool plan_cluster(struct setup_host *host)
@@ -81,15 +87,15 @@ static bool plan_cluster(struct setup_host *host)
 // True also without quorum, if other hosts answer: too few of them have joined so far.
 static bool reach_other_hosts(const struct setup *setup)
 {
-    uint64_t deadline = setup_deadline(setup->timeout_ms);
+    struct setup_wait wait = setup_wait_begin(setup, "corosync to reach another host");
     struct corosync_votes votes = corosync_host_votes();
     for (; !votes.is_quorate && votes.present < 2; votes = corosync_host_votes()) {
-        if (!setup_pause_until(deadline))
+        if (!setup_wait_pause(&wait))
             return setup_fail("corosync reaches no other host. Check that they are running and "
                               "that UDP port 5405 is open between the hosts (one more port for "
                               "each further link), then repeat this command");
     }
-    deadline = setup_deadline(MEMBERS_SETTLE_MS);
+    uint64_t deadline = setup_deadline(MEMBERS_SETTLE_MS);
     while (!votes.is_quorate && setup_pause_until(deadline))
         votes = corosync_host_votes();
     return true;

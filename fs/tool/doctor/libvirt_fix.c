@@ -11,8 +11,8 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "fs/protocol/status_json.h"
+#include "fs/tool/client/config_replace.h"
 #include "fs/tool/client/tool.h"
-#include "fs/tool/doctor/config_replace.h"
 #include "fs/tool/doctor/facts.h"
 #include "fs/tool/doctor/json_lines.h"
 #include "fs/tool/doctor/libvirt_host.h"
@@ -94,7 +94,9 @@ static bool edit(struct fix *fix, const struct host_facts *host, enum libvirt_ki
         is_ok = share(fix, &host->volumes[i], why);
     if (!is_ok || !fix->is_changed)
         return is_ok;
-    if (!config_replace(LIBVIRT_QEMU_CONF, fix->config.content, fix->backup, why))
+    const struct config_content content = {
+        .bytes = fix->config.content, .length = strlen(fix->config.content), .mode = 0600};
+    if (!config_replace(LIBVIRT_QEMU_CONF, &content, fix->backup, why))
         return false;
     if (fix->backup[0] != '\0')
         say(fix, "The previous file is %s.", fix->backup);

@@ -2,7 +2,6 @@
 #include "fs/tool/setup/setup_files.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -11,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/tool/client/config_replace.h"
 #include "fs/tool/setup/setup.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
@@ -41,39 +41,14 @@ bool setup_directory_make(const char *path)
     return true;
 }
 
-static int write_draft(const char *draft, const void *bytes, size_t length, mode_t mode)
-{
-    unlink(draft); // left by a run that was killed
-    CLEANUP_CLOSE int file = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (file < 0)
-        return errno;
-    ssize_t written = write(file, bytes, length);
-    if (written != (ssize_t)length)
-        return written < 0 ? errno : ENOSPC;
-    return fchmod(file, mode) == 0 && fsync(file) == 0 ? 0 : errno;
-}
-
 bool setup_file_write(const char *path, const void *bytes, size_t length, mode_t mode)
 {
-    char target[PATH_MAX], parent[PATH_MAX];
-    TEXT(draft, PATH_MAX + 16);
-    if (realpath(path, target) == NULL)
-        text_copy(target, sizeof(target), path);
-    text_copy(parent, sizeof(parent), target);
-    const char *directory = dirname(parent);
-    if (!setup_directory_make(directory))
-        return false;
-    text_add(&draft, "%s.lunfs-new", target);
-    int error = write_draft(draft.bytes, bytes, length, mode);
-    if (error == 0 && rename(draft.bytes, target) != 0)
-        error = errno;
-    if (error != 0) {
-        unlink(draft.bytes);
-        return setup_fail("cannot write %s: %s", path, strerror(error));
-    }
-    CLEANUP_CLOSE int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return (folder >= 0 && fsync(folder) == 0) ||
-           setup_fail("cannot flush the directory %s: %s", directory, strerror(errno));
+    const struct config_content content = {bytes, length, mode, .is_secret = (mode & S_IROTH) == 0};
+    char parent[PATH_MAX];
+    TEXT(why, PATH_MAX + 128);
+    text_copy(parent, sizeof(parent), path);
+    return setup_directory_make(dirname(parent)) &&
+           (config_replace(path, &content, NULL, &why) || setup_fail("%s", why.bytes));
 }
 
 bool setup_file_back_up(struct setup *setup, const char *path, mode_t mode)

@@ -17,7 +17,7 @@ struct setup_file {
 // Refuses a file of more than 1 MiB. The caller frees `file->bytes`, also after an error.
 bool setup_file_read(const char *path, struct setup_file *file);
 // Replaces the file atomically and durably, following a symbolic link and creating the file's
-// directory if it is missing.
+// directory if it is missing. A file that exists keeps its attributes, unless `mode` is private.
 bool setup_file_write(const char *path, const void *bytes, size_t length, mode_t mode);
 // Copies a file that exists to PATH.before-lunfs, or to a numbered name if that has other content.
 bool setup_file_back_up(struct setup *setup, const char *path, mode_t mode);

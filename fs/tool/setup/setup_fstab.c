@@ -153,7 +153,6 @@ static void add_field(struct text *out, const char *field)
 static bool append(const struct fstab_entry *entry, const char *directory)
 {
     struct setup_file file;
-    struct stat status = {.st_mode = 0644};
     struct text out;
     bool is_read = setup_file_read(FSTAB_PATH, &file);
     CLEANUP_FREE char *old = file.bytes;
@@ -169,9 +168,7 @@ static bool append(const struct fstab_entry *entry, const char *directory)
     add_field(&out, "lunfs");
     add_field(&out, entry->options);
     text_add(&out, "0 0\n");
-    stat(FSTAB_PATH, &status);
-    return setup_file_write(FSTAB_PATH, bytes, file.length + out.length,
-                            status.st_mode & ACCESSPERMS);
+    return setup_file_write(FSTAB_PATH, bytes, file.length + out.length, 0644);
 }
 
 static void warn_of_missing(const struct fstab_entry *entry, const char *directory,

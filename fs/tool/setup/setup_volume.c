@@ -21,7 +21,7 @@
 #include "fs/tool/setup/setup_mount.h"
 #include "fs/tool/setup/setup_programs.h"
 
-// "UUID DEVICE" of a volume that is being created and is not in fstab yet.
+// "UUID DEVICE BOOT_ID" of a volume that is being created and is not in fstab yet.
 #define RECORD_PATH "/etc/lunfs/cluster-init.pending"
 
 enum {
@@ -54,16 +54,27 @@ static bool set_device(const char *what, struct setup_volume *volume)
 
 // --- formatting ------------------------------------------------------------------------------
 
+// After a reboot the device's name may belong to another LUN.
+static void describe_device(const struct setup_volume *volume, struct text *text)
+{
+    struct setup_file boot;
+    setup_file_read("/proc/sys/kernel/random/boot_id", &boot);
+    CLEANUP_FREE char *boot_id = boot.bytes;
+    text_add(text, " %s %s", volume->device, boot_id);
+}
+
 // `volume->uuid` is compared only if the volume exists.
 static bool is_recorded(const struct setup_volume *volume)
 {
     struct setup_file file;
+    TEXT(device, PATH_MAX + 64);
     setup_file_read(RECORD_PATH, &file);
     CLEANUP_FREE char *record = file.bytes;
     const char *blank = strchr(record, ' ');
     if (volume->exists)
         return strncmp(record, volume->uuid, strlen(volume->uuid)) == 0;
-    return blank != NULL && strcmp(blank + 1, volume->device) == 0;
+    describe_device(volume, &device);
+    return blank != NULL && strcmp(blank, device.bytes) == 0;
 }
 
 static bool is_sample_zero(int device, off_t offset, char *buffer)
@@ -145,12 +156,17 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
 bool setup_volume_format(struct setup *setup, const struct format_request *request,
                          struct setup_volume *volume)
 {
-    TEXT(record, PATH_MAX + 64);
+    TEXT(record, PATH_MAX + 128);
     if (volume->exists || !setup_announce(setup, "format %s", volume->device))
         return true;
-    text_add(&record, "%s %s", volume->uuid, volume->device);
-    return setup_file_write(RECORD_PATH, record.bytes, record.length, 0644) &&
-           run_mkfs(request, volume, false) && setup_volume_read(volume->device, volume);
+    text_add(&record, "%s", volume->uuid);
+    describe_device(volume, &record);
+    if (!setup_file_write(RECORD_PATH, record.bytes, record.length, 0644))
+        return false;
+    if (run_mkfs(request, volume, false))
+        return setup_volume_read(volume->device, volume);
+    unlink(RECORD_PATH); // what is on the LUN now may be another program's
+    return false;
 }
 
 void setup_volume_finish(const struct setup *setup)

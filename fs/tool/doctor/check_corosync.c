@@ -34,8 +34,8 @@ static void check_key(const struct host_facts *host, const struct volume_facts *
         return;
     }
     check_finding(CHECK_ERROR, "%s", error);
-    check_remedy(
-        "If the other hosts have a key, copy it from there. No mount succeeds without it.");
+    check_remedy("On a new host, run lunfs cluster init or join, which install a key. If the other "
+                 "hosts have a key, copy it from there. No mount succeeds without it.");
 }
 
 static void check_quorate(const struct host_facts *host, const struct volume_facts *volume)

@@ -65,8 +65,8 @@ static bool is_empty(const char *directory)
     bool has_entry = entry != NULL;
     closedir(folder);
     return !has_entry ||
-           setup_fail("%s is not empty, and the mount would hide its files; move them, or use "
-                      "another mount point",
+           setup_fail("%s is not empty, and the mount would hide its files; move them, or give "
+                      "'lunfs cluster init' another mount point",
                       directory);
 }
 
@@ -77,7 +77,7 @@ bool setup_mount_check(const struct setup_volume *volume, const char *directory)
         return true;
     if (fuse_mount_is_lunfs(directory, NULL, 0) || run_lock_find(directory, uuid))
         return setup_fail("%s is in use by another lunfs mount, or by one whose daemon has "
-                          "stopped; unmount it, or use another mount point",
+                          "stopped; unmount it, or give 'lunfs cluster init' another mount point",
                           directory);
     if (volume->exists && run_lock_wait(volume->geometry.uuid, 0) == -ETIMEDOUT)
         return setup_fail("the volume on %s is mounted elsewhere on this host; unmount it first",

@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/client/tool.h"
+#include "fs/tool/tool_export_checks.h"
 #include "fs/tool/tool_export_names.h"
 #include "fs/tool/tool_export_options.h"
 
@@ -154,9 +155,19 @@ static int undo_unmigratable(struct request *request)
                      request->what);
 }
 
+static bool check_paths(const struct request *request)
+{
+    struct tool_target target;
+    return find_target(request, &target) &&
+           tool_export_check_outside("--socket", tool_text(request->arguments, "socket"),
+                                     target.name) &&
+           tool_export_check_outside("--changes", tool_text(request->arguments, "changes"),
+                                     target.name);
+}
+
 static int create(struct request *request)
 {
-    if (!name_image(request))
+    if (!name_image(request) || !check_paths(request))
         return TOOL_EXIT_FAILURE;
     struct json_object *result =
         request->foreign != NULL ? ask_for_foreign(request) : ask(request, "export-create");

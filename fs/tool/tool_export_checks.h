@@ -1,0 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+// What `lunfs export create` checks itself, because the daemon cannot access its own mount.
+#pragma once
+
+#include <stdbool.h>
+
+// False, with a message, if the absolute `path` of this option leads through the volume at `mount`.
+// The daemon would wait for its own answer when it opens the path.
+bool tool_export_check_outside(const char *option, const char *path, const char *mount);

@@ -7,6 +7,7 @@
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/cli/json.h"
 #include "base/cli/value.h"
@@ -195,6 +196,22 @@ static bool take_mode(const struct cli_call *call, struct json_object *arguments
     return is_valid;
 }
 
+// The daemon has another working directory.
+static bool take_socket(const struct cli_call *call, struct json_object *arguments,
+                        const char *value)
+{
+    char here[PATH_MAX] = "";
+    TEXT(path, PATH_MAX);
+    if (*value != '/' && *value != '\0' && getcwd(here, sizeof(here)) == NULL) {
+        cli_refuse(call, "--socket %s: cannot find the working directory: use an absolute path",
+                   value);
+        return false;
+    }
+    text_add(&path, "%s%s%s", here, strlen(here) > 1 ? "/" : "", value);
+    cli_json_add_text(arguments, members[ID_SOCKET].name, path.bytes);
+    return true;
+}
+
 // A count may have a binary suffix, as in --iops 5K.
 static bool parse_quantity(const struct cli_given *given, uint64_t *number, struct text *why)
 {
@@ -235,6 +252,8 @@ static bool take_option(const struct cli_call *call, struct json_object *argumen
     int id = given->option->id;
     if (id == ID_NONE || id == CLI_ID_JSON)
         return true;
+    if (id == ID_SOCKET)
+        return take_socket(call, arguments, given->value);
     if (id == ID_OWNER)
         return take_owner(call, arguments, given->value);
     if (id == ID_MODE)

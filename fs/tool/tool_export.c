@@ -165,9 +165,17 @@ static bool check_paths(const struct request *request)
                                      target.name);
 }
 
+// A hypervisor that gives a generation or a lock file coordinates the disk's users itself.
+static bool check_writers(const struct request *request)
+{
+    return request->device != NULL || cli_has(request->call, "read-only") ||
+           cli_has(request->call, "generation") || cli_has(request->call, "while-locked") ||
+           tool_export_check_unused(request->file);
+}
+
 static int create(struct request *request)
 {
-    if (!name_image(request) || !check_paths(request))
+    if (!name_image(request) || !check_paths(request) || !check_writers(request))
         return TOOL_EXIT_FAILURE;
     struct json_object *result =
         request->foreign != NULL ? ask_for_foreign(request) : ask(request, "export-create");

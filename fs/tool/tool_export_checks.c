@@ -5,9 +5,16 @@
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
+#include "vhd/host/file_locks.h"
+
+// The locks of a program that has just exited are released a moment later.
+enum { RELEASE_LOOKS = 30, RELEASE_LOOK_US = 100000 };
 
 // The root of a suspended mount answers at once, because the kernel does not ask its daemon.
 static bool is_on_device(const char *path, const struct statx *volume)
@@ -38,5 +45,31 @@ bool tool_export_check_outside(const char *option, const char *path, const char 
         return true;
     tool_fail(0, "%s %s: the path must be outside the volume %s: choose one in /run", option, path,
               mount);
+    return false;
+}
+
+// QEMU shares the byte. An exclusive lock is that of an export, which may be a migration's source.
+static bool is_written_by_qemu(int descriptor)
+{
+    struct flock lock = {.l_type = F_WRLCK,
+                         .l_whence = SEEK_SET,
+                         .l_start = VHD_LOCK_DOES + VHD_LOCK_WRITE,
+                         .l_len = 1};
+    return fcntl(descriptor, F_OFD_GETLK, &lock) == 0 && lock.l_type == F_RDLCK &&
+           lock.l_start >= VHD_LOCK_DOES;
+}
+
+bool tool_export_check_unused(const char *file)
+{
+    CLEANUP_CLOSE int descriptor = path_named_open(file, O_RDONLY | O_NONBLOCK, 0);
+    for (unsigned look = 0; look < RELEASE_LOOKS; look++) {
+        if (descriptor < 0 || !is_written_by_qemu(descriptor))
+            return true;
+        usleep(RELEASE_LOOK_US);
+    }
+    tool_fail(0,
+              "%s: the file is open for writing in QEMU or qemu-img, on this node or another: stop "
+              "that VM or program first",
+              file);
     return false;
 }

@@ -7,3 +7,7 @@
 // False, with a message, if the absolute `path` of this option leads through the volume at `mount`.
 // The daemon would wait for its own answer when it opens the path.
 bool tool_export_check_outside(const char *option, const char *path, const char *mount);
+
+// False, with a message, if QEMU or one of its tools has the file open for writing on any node.
+// An export would make their writes fail.
+bool tool_export_check_unused(const char *file);

@@ -213,7 +213,7 @@ static void remember_access(struct export *export)
         export_state_save(export->exports->run_id, &export->options, &export->claim);
 }
 
-static int start_server(struct export *export, bool resumes)
+static int start_server(struct export *export, bool resumes, const char **why)
 {
     struct vhost_server_config config = {
         .disk = &export->served.disk,
@@ -228,7 +228,14 @@ static int start_server(struct export *export, bool resumes)
         .handle_event = export->migration != NULL ? export_migration_handle : NULL,
         .context = export,
     };
-    return vhost_server_start(&config, &export->server);
+    int result = vhost_server_start(&config, &export->server);
+    if (result != 0) {
+        snprintf(export->exports->why, sizeof(export->exports->why),
+                 "cannot create the socket %s: %s", config.path,
+                 result == -ENOENT ? "its directory does not exist" : error_text(result));
+        *why = export->exports->why;
+    }
+    return result;
 }
 
 static struct export *export_new(struct exports *exports, const struct export_options *options)
@@ -369,7 +376,7 @@ static int create(struct exports *exports, const struct export_options *options,
         result = export_state_save(exports->run_id, &export->options, &export->claim);
     }
     if (result == 0)
-        result = start_server(export, resumed != NULL);
+        result = start_server(export, resumed != NULL, why);
     if (result == 0) {
         status_of(export, status);
         return 0;

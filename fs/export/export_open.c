@@ -60,10 +60,13 @@ int export_claim(struct export *export, bool resumes, const char **why)
     if (result == -EBUSY && export_is_foreign(&export->options))
         *why = "another node owns the disk, and fencing does not cover other storage: if the VM is "
                "certainly off there, remove the disk's ownership file";
+    else if (result == -EBUSY && export->options.is_forced)
+        *why = "the disk is owned by a VM on another node (`lunfs stat` shows which), and --force "
+               "cannot take a disk that is being served: stop the VM and delete the export there";
     else if (result == -EBUSY)
-        *why = "the disk is owned by a VM on another node (`lunfs stat` shows which): delete the "
-               "export there; if that node no longer serves the disk and the VM is off, --force "
-               "takes it over";
+        *why = "the disk is owned by a VM on another node (`lunfs stat` shows which): stop the VM "
+               "and delete the export there; if that node no longer serves the disk and the VM is "
+               "off, --force takes it over";
     else if (result == -ETXTBSY)
         *why = "the file is open for writing on this node: stop the program that uses it";
     export->claim = wish.claim;

@@ -38,8 +38,9 @@ static bool find_target(const struct request *request, struct tool_target *targe
     TEXT(why, 512);
     // An inode number means something only on the volume that a symbolic link leads to.
     const char *what = request->file[0] != '\0' ? request->file : request->what;
-    bool is_found =
-        what != NULL ? tool_target_find(what, target, &why) : tool_target_only(target, &why);
+    bool is_found = request->file[0] != '\0' ? tool_target_of_file(what, target, &why)
+                    : what != NULL           ? tool_target_find(what, target, &why)
+                                             : tool_target_only(target, &why);
     if (is_found && !target->is_mounted)
         text_add(&why, "%s is not mounted on this node", target->name);
     if (why.length > 0)
@@ -50,8 +51,11 @@ static bool find_target(const struct request *request, struct tool_target *targe
 static struct json_object *ask(struct request *request, const char *verb)
 {
     struct tool_target target;
-    return find_target(request, &target) ? tool_target_ask(&target, verb, request->arguments)
-                                         : NULL;
+    if (!find_target(request, &target))
+        return NULL;
+    if (request->file[0] != '\0') // errors name the disk, not its mount
+        text_copy(target.name, sizeof(target.name), request->file);
+    return tool_target_ask(&target, verb, request->arguments);
 }
 
 static bool find(const struct request *request, const char *name, char path[PATH_MAX],

@@ -203,6 +203,8 @@ static int create(struct request *request)
         json_object_put(result);
         return TOOL_EXIT_FAILURE;
     }
+    if (!cli_has(request->call, "format"))
+        tool_export_warn_of_format(request->file);
     if (cli_has(request->call, "json"))
         return tool_print_json(result);
     escape_printf("%s\n", tool_text(result, "socket"));

@@ -2,6 +2,7 @@
 #include "fs/tool/tool_export_checks.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -72,4 +73,20 @@ bool tool_export_check_unused(const char *file)
               "that VM or program first",
               file);
     return false;
+}
+
+static bool is_named(const char *file, const char *pattern)
+{
+    return fnmatch(pattern, file, FNM_CASEFOLD) == 0;
+}
+
+// The flat extent of a VMware disk is raw.
+void tool_export_warn_of_format(const char *file)
+{
+    if (is_named(file, "*.qcow2") || (is_named(file, "*.vmdk") && !is_named(file, "*-flat.vmdk")))
+        tool_fail(0,
+                  "warning: %s is served as a raw disk, so a guest would see the image's header "
+                  "and could overwrite it: "
+                  "delete the export and convert the image with `qemu-img convert -O raw`",
+                  file);
 }

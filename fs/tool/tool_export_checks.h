@@ -11,3 +11,6 @@ bool tool_export_check_outside(const char *option, const char *path, const char 
 // False, with a message, if QEMU or one of its tools has the file open for writing on any node.
 // An export would make their writes fail.
 bool tool_export_check_unused(const char *file);
+
+// Warns if the name is that of an image format which an export serves as a raw disk.
+void tool_export_warn_of_format(const char *file);

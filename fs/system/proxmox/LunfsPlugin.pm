@@ -147,20 +147,30 @@ sub _clone {
     return;
 }
 
-# Returns a handle whose lock conflicts with QEMU's image lock on every node. The lock of a QEMU
-# that has just exited is released a moment later, so this waits.
-sub _lock_unused {
+# Returns a handle whose lock conflicts with QEMU's image lock on every node, or nothing if the
+# file is locked or another rollback has replaced it since it was opened.
+sub _try_lock {
     my ($path) = @_;
     sysopen(my $file, $path, O_RDWR) or die "cannot open '$path': $!\n";
     my $whole_file = pack 's s x4 q q i x4', F_WRLCK, SEEK_SET, 0, 0, 0;
-    my $deadline   = Time::HiRes::time() + $CLOSE_WAIT_S;
-    while (!fcntl($file, $F_OFD_SETLK, $whole_file)) {
+    if (!fcntl($file, $F_OFD_SETLK, $whole_file)) {
         die "cannot lock '$path': $!\n" if $! != EAGAIN && $! != EACCES;
-        die "cannot roll back '$path': the disk is in use; stop the VM first\n"
-            if Time::HiRes::time() > $deadline;
+        return;
+    }
+    return if ((stat $file)[1] // 0) != ((stat $path)[1] // -1);
+    return $file;
+}
+
+# The lock of a QEMU that has just exited is released a moment later, so this waits.
+sub _lock_unused {
+    my ($path) = @_;
+    my $deadline = Time::HiRes::time() + $CLOSE_WAIT_S;
+    while (Time::HiRes::time() < $deadline) {
+        my $file = _try_lock($path);
+        return $file if $file;
         Time::HiRes::sleep(0.1);
     }
-    return $file;
+    die "cannot roll back '$path': the disk is in use; stop the VM first\n";
 }
 
 # --- names ---------------------------------------------------------------------------------------

@@ -15,7 +15,7 @@ use strict;
 use warnings;
 
 use Cwd qw(abs_path);
-use Errno qw(EACCES EAGAIN ENOENT);
+use Errno qw(EACCES EAGAIN EEXIST ENOENT);
 use Fcntl qw(F_WRLCK O_DIRECTORY O_RDONLY O_RDWR SEEK_SET);
 use File::Basename qw(dirname);
 use IO::Handle;
@@ -102,7 +102,7 @@ sub _make_directory {
     my ($path) = @_;
     return if -d $path;
     _make_directory(dirname($path));
-    mkdir $path or -d $path or die "cannot create '$path': $!\n";
+    mkdir $path or $! == EEXIST or die "cannot create '$path': $!\n";
     return;
 }
 

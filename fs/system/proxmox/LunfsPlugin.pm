@@ -288,6 +288,15 @@ sub volume_has_feature {
     return $places->{ $snap ? 'snap' : $is_base ? 'base' : 'current' };
 }
 
+# The base class would create the directory, but never list it, because the format is not offered.
+sub alloc_image {
+    my ($class, @arguments) = @_;
+    my ($storeid, undef, undef, $format) = @arguments;
+    die "storage '$storeid' does not support container volumes of size 0: give the disk a size\n"
+        if ($format // '') eq 'subvol';
+    return $class->SUPER::alloc_image(@arguments);
+}
+
 # The new disk does not depend on its source, so its name does not mention it.
 sub clone_image {
     my ($class, @arguments) = @_;

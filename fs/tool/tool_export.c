@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/client/tool.h"
+#include "fs/tool/tool_export_checks.h"
 #include "fs/tool/tool_export_names.h"
 #include "fs/tool/tool_export_options.h"
 
@@ -37,8 +38,9 @@ static bool find_target(const struct request *request, struct tool_target *targe
     TEXT(why, 512);
     // An inode number means something only on the volume that a symbolic link leads to.
     const char *what = request->file[0] != '\0' ? request->file : request->what;
-    bool is_found =
-        what != NULL ? tool_target_find(what, target, &why) : tool_target_only(target, &why);
+    bool is_found = request->file[0] != '\0' ? tool_target_of_file(what, target, &why)
+                    : what != NULL           ? tool_target_find(what, target, &why)
+                                             : tool_target_only(target, &why);
     if (is_found && !target->is_mounted)
         text_add(&why, "%s is not mounted on this node", target->name);
     if (why.length > 0)
@@ -49,8 +51,11 @@ static bool find_target(const struct request *request, struct tool_target *targe
 static struct json_object *ask(struct request *request, const char *verb)
 {
     struct tool_target target;
-    return find_target(request, &target) ? tool_target_ask(&target, verb, request->arguments)
-                                         : NULL;
+    if (!find_target(request, &target))
+        return NULL;
+    if (request->file[0] != '\0') // errors name the disk, not its mount
+        text_copy(target.name, sizeof(target.name), request->file);
+    return tool_target_ask(&target, verb, request->arguments);
 }
 
 static bool find(const struct request *request, const char *name, char path[PATH_MAX],
@@ -154,9 +159,27 @@ static int undo_unmigratable(struct request *request)
                      request->what);
 }
 
+static bool check_paths(const struct request *request)
+{
+    struct tool_target target;
+    return find_target(request, &target) &&
+           tool_export_check_outside("--socket", tool_text(request->arguments, "socket"),
+                                     target.name) &&
+           tool_export_check_outside("--changes", tool_text(request->arguments, "changes"),
+                                     target.name);
+}
+
+// A hypervisor that gives a generation or a lock file coordinates the disk's users itself.
+static bool check_writers(const struct request *request)
+{
+    return request->device != NULL || cli_has(request->call, "read-only") ||
+           cli_has(request->call, "generation") || cli_has(request->call, "while-locked") ||
+           tool_export_check_unused(request->file);
+}
+
 static int create(struct request *request)
 {
-    if (!name_image(request))
+    if (!name_image(request) || !check_paths(request) || !check_writers(request))
         return TOOL_EXIT_FAILURE;
     struct json_object *result =
         request->foreign != NULL ? ask_for_foreign(request) : ask(request, "export-create");
@@ -180,6 +203,8 @@ static int create(struct request *request)
         json_object_put(result);
         return TOOL_EXIT_FAILURE;
     }
+    if (!cli_has(request->call, "format"))
+        tool_export_warn_of_format(request->file);
     if (cli_has(request->call, "json"))
         return tool_print_json(result);
     escape_printf("%s\n", tool_text(result, "socket"));

@@ -15,7 +15,7 @@ use strict;
 use warnings;
 
 use Cwd qw(abs_path);
-use Errno qw(EACCES EAGAIN ENOENT);
+use Errno qw(EACCES EAGAIN EEXIST ENOENT);
 use Fcntl qw(F_WRLCK O_DIRECTORY O_RDONLY O_RDWR SEEK_SET);
 use File::Basename qw(dirname);
 use IO::Handle;
@@ -102,7 +102,7 @@ sub _make_directory {
     my ($path) = @_;
     return if -d $path;
     _make_directory(dirname($path));
-    mkdir $path or -d $path or die "cannot create '$path': $!\n";
+    mkdir $path or $! == EEXIST or die "cannot create '$path': $!\n";
     return;
 }
 
@@ -147,20 +147,30 @@ sub _clone {
     return;
 }
 
-# Returns a handle whose lock conflicts with QEMU's image lock on every node. The lock of a QEMU
-# that has just exited is released a moment later, so this waits.
-sub _lock_unused {
+# Returns a handle whose lock conflicts with QEMU's image lock on every node, or nothing if the
+# file is locked or another rollback has replaced it since it was opened.
+sub _try_lock {
     my ($path) = @_;
     sysopen(my $file, $path, O_RDWR) or die "cannot open '$path': $!\n";
     my $whole_file = pack 's s x4 q q i x4', F_WRLCK, SEEK_SET, 0, 0, 0;
-    my $deadline   = Time::HiRes::time() + $CLOSE_WAIT_S;
-    while (!fcntl($file, $F_OFD_SETLK, $whole_file)) {
+    if (!fcntl($file, $F_OFD_SETLK, $whole_file)) {
         die "cannot lock '$path': $!\n" if $! != EAGAIN && $! != EACCES;
-        die "cannot roll back '$path': the disk is in use; stop the VM first\n"
-            if Time::HiRes::time() > $deadline;
+        return;
+    }
+    return if ((stat $file)[1] // 0) != ((stat $path)[1] // -1);
+    return $file;
+}
+
+# The lock of a QEMU that has just exited is released a moment later, so this waits.
+sub _lock_unused {
+    my ($path) = @_;
+    my $deadline = Time::HiRes::time() + $CLOSE_WAIT_S;
+    while (Time::HiRes::time() < $deadline) {
+        my $file = _try_lock($path);
+        return $file if $file;
         Time::HiRes::sleep(0.1);
     }
-    return $file;
+    die "cannot roll back '$path': the disk is in use; stop the VM first\n";
 }
 
 # --- names ---------------------------------------------------------------------------------------
@@ -276,6 +286,15 @@ sub volume_has_feature {
     my $is_base = ($class->parse_volname($volname))[$VOLUME_IS_BASE];
     my $places  = $RAW_FEATURES{$feature} // {};
     return $places->{ $snap ? 'snap' : $is_base ? 'base' : 'current' };
+}
+
+# The base class would create the directory, but never list it, because the format is not offered.
+sub alloc_image {
+    my ($class, @arguments) = @_;
+    my ($storeid, undef, undef, $format) = @arguments;
+    die "storage '$storeid' does not support container volumes of size 0: give the disk a size\n"
+        if ($format // '') eq 'subvol';
+    return $class->SUPER::alloc_image(@arguments);
 }
 
 # The new disk does not depend on its source, so its name does not mention it.

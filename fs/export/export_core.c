@@ -67,8 +67,8 @@ static int64_t run(const struct export_core *core, const struct export_request *
 // --- the next daemon -----------------------------------------------------------------------------
 
 // A guest outlives the daemon, and takes for written what it was told so: before the answer the
-// LUN, or a receipt, says where it is (docs/internals/exports.md). Where it is has changed with first
-// writes alone.
+// LUN, or a receipt, says where it is (docs/internals/exports.md). Where it is has changed with
+// first writes alone.
 static int settle(const struct export_core *core, const struct export_request *request)
 {
     if (request->block.kind != VIRTIO_BLOCK_WRITE && request->block.kind != VIRTIO_BLOCK_ZERO)

@@ -74,6 +74,7 @@ static int run_stat(const struct cli_call *call)
     CLEANUP_CLOSE int held = geteuid() != 0 && S_ISREG(found.st_mode)
                                  ? open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
                                  : -1;
+    (void)held;
     struct json_object *arguments = json_object_new_object();
     status_add_number(arguments, "inode", found.st_ino);
     status_add_number(arguments, "from", from);

@@ -123,7 +123,7 @@ static void visit_lun(struct walk *walk, const char *name, const glob_t *map_pat
     lun->is_map = map_paths != NULL;
     if (!lun->is_map)
         add_disk(lun, name);
-    for (size_t i = 0; lun->is_map && i < map_paths->gl_pathc; i++)
+    for (size_t i = 0; map_paths != NULL && i < map_paths->gl_pathc; i++)
         add_disk(lun, last_component(map_paths->gl_pathv[i]));
     if (!lun->is_map && lun->paths[0].transport == TRANSPORT_OTHER)
         return;

@@ -130,7 +130,7 @@ static void print_promised(const struct tool_target *target, struct json_object 
     TEXT(of_vms, 32);
     text_add_size(&of_vms, tool_number(result, "vm_promised_bytes"));
     if (tool_number(result, "vm_promised_bytes") > 0)
-        printf("provisioned in VM directories: %s\n", of_vms.bytes);
+        printf("provisioned in VM directories: %s (promised to their files)\n", of_vms.bytes);
 }
 
 static int run_df(const struct cli_call *call)

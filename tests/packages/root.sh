@@ -8,7 +8,7 @@
 . "$REPOSITORY/tests/lib/tap.sh"
 . "$REPOSITORY/tests/lib/systemd.sh"
 
-ROOT=$RUN_DIR/root
+ROOT=$RUN_DIR/root-$$ # a part runs several scripts in one container
 PACKAGES="lunfs lunvm lunfs-libvirt lunfs-proxmox"
 APT="apt-get -q -y --no-install-recommends"
 INSTALL="$APT install /debs/*.deb"
@@ -72,7 +72,7 @@ root_fetch_packages() {
 # root_boot: starts the root's systemd, without a network. on_host then runs commands in it.
 root_boot() {
     local cgroup
-    cgroup=$(_cgroup_root)/${RUN_ID//[^A-Za-z0-9-]/}
+    cgroup=$(_cgroup_root)/${RUN_ID//[^A-Za-z0-9-]/}-$$
     mkdir "$cgroup"
     echo "$cgroup" >> "$RUN_DIR/cgroups"
     (

@@ -326,16 +326,28 @@ static int check_options(const struct exports *exports, const struct export_opti
     return 0;
 }
 
+// An export is listed before it binds its socket, and opening its file can wait in between.
+static bool is_socket_taken(const struct exports *exports, const char *path)
+{
+    const struct export *export;
+    LIST_FOREACH (export, &exports->all, link) {
+        if (!export->is_ending && strcmp(export->options.path, path) == 0)
+            return true;
+    }
+    return local_socket_is_bound(path);
+}
+
 // The new socket replaces what is at its path. A VM that was using the path would reconnect to the
 // wrong disk. A hypervisor that gives a lock file chooses its paths itself.
-static int check_socket_path(const struct export_options *options, const char **why)
+static int check_socket_path(const struct exports *exports, const struct export_options *options,
+                             const char **why)
 {
     struct stat found;
-    if (options->path[0] == '\0' || lstat(options->path, &found) != 0 || S_ISLNK(found.st_mode))
+    if (options->path[0] == '\0')
         return 0;
-    if (!S_ISSOCK(found.st_mode))
+    if (lstat(options->path, &found) == 0 && !S_ISSOCK(found.st_mode) && !S_ISLNK(found.st_mode))
         *why = "the path given with --socket exists and is not a socket: choose another";
-    else if (options->lock[0] == '\0' && local_socket_is_bound(options->path))
+    else if (options->lock[0] == '\0' && is_socket_taken(exports, options->path))
         *why = "the socket is in use by another export or program: choose another path";
     else
         return 0;
@@ -355,7 +367,7 @@ static int create(struct exports *exports, const struct export_options *options,
 {
     int result = check_options(exports, options, why);
     if (result == 0 && resumed == NULL)
-        result = check_socket_path(options, why);
+        result = check_socket_path(exports, options, why);
     if (result == 0 && exports->volume->options.read_only && writes_to_volume(options))
         result = -EROFS;
     if (result == 0)

@@ -34,7 +34,7 @@ CFLAGS   += -std=gnu11 $(OPTIMISE) $(WARNINGS) -fno-strict-aliasing -fno-common 
             -D_FILE_OFFSET_BITS=64 -DFUSE_USE_VERSION=314 -I. -MMD -MP -ffunction-sections -fdata-sections
 LDFLAGS  += -pthread -Wl,--gc-sections,--as-needed
 # A program depends only on those that it calls.
-LDLIBS   += -lfuse3 -lseccomp -levent_core -ljson-c -laio -lcpg -lquorum -lvotequorum -lcmap -lssl \
+LDLIBS   += -lfuse3 -lseccomp -levent_core -ljson-c -laio -luring -lcpg -lquorum -lvotequorum -lcmap -lssl \
             -lcrypto -lzstd -lblkid
 ifneq ($(SAN),)
 CFLAGS   += -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all

@@ -20,6 +20,7 @@ extern const struct cli_command tool_image_command;
 extern const struct cli_command tool_info_command;
 extern const struct cli_command tool_label_command;
 extern const struct cli_command tool_locks_command;
+extern const struct cli_command tool_loop_command;
 extern const struct cli_command tool_nodes_command;
 extern const struct cli_command tool_probe_command;
 extern const struct cli_command tool_protect_command;
@@ -48,6 +49,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_clone_command,
     &tool_snapshot_command,
     &tool_export_command,
+    &tool_loop_command,
     &tool_stat_command,
     &tool_du_command,
     &tool_defrag_command,

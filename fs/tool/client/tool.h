@@ -13,7 +13,8 @@ enum tool_exit {
     TOOL_EXIT_OK = 0,
     TOOL_EXIT_FAILURE = 1, // said why on standard error
     TOOL_EXIT_USAGE = 2,
-    TOOL_EXIT_NOTHING = 3, // `probe`: no lunfs volume, quiet; `export`: the offer is gone
+    TOOL_EXIT_NOTHING =
+        3, // `probe`: no lunfs volume, quiet; `export`: the offer is gone; `loop`: not attached
     TOOL_EXIT_DAMAGED = 4, // `scrub` has found something, as fsck.lunfs -n
 };
 

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunfs loop: a disk image as a loop device, for hosts whose kernel cannot serve a block export.
+// QEMU locks only the local device node, so the device holds QEMU's image lock on the file. That
+// lock belongs to the open file, which the kernel keeps until the device is detached.
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/loop.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "fs/tool/client/tool.h"
+#include "fs/tool/client/tool_file_job.h"
+#include "vhd/host/file_locks.h"
+
+enum {
+    WRITES = VHD_LOCK_DOES + VHD_LOCK_WRITE,
+    FORBIDS_WRITING = VHD_LOCK_FORBIDS + VHD_LOCK_WRITE,
+    MARKS_LOOP = VHD_LOCK_END - 1, // QEMU has no permission with this number
+    SECTOR_BYTES = 512,
+    ATTACH_ATTEMPTS = 64,
+    // The locks of a device that has just been detached are released a moment later.
+    RELEASE_LOOKS = 30,
+    RELEASE_LOOK_US = 100000,
+};
+
+static bool share_byte(int descriptor, off_t byte)
+{
+    struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = byte, .l_len = 1};
+    return fcntl(descriptor, F_OFD_SETLK, &lock) == 0;
+}
+
+static bool is_ours_alone(int descriptor, off_t byte)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = byte, .l_len = 1};
+    return fcntl(descriptor, F_OFD_GETLK, &lock) == 0 && lock.l_type == F_UNLCK;
+}
+
+// Locks first and looks for others afterwards, so that of two simultaneous callers at most one
+// succeeds.
+static bool try_lock(int descriptor, bool is_read_only, bool is_incoming)
+{
+    if (!share_byte(descriptor, MARKS_LOOP) || !share_byte(descriptor, FORBIDS_WRITING) ||
+        (!is_read_only && !share_byte(descriptor, WRITES)))
+        return false;
+    if (is_read_only)
+        return is_ours_alone(descriptor, WRITES);
+    return is_incoming ||
+           (is_ours_alone(descriptor, WRITES) && is_ours_alone(descriptor, FORBIDS_WRITING));
+}
+
+static bool lock_image(int descriptor, bool is_read_only, bool is_incoming)
+{
+    const struct flock unlock = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
+    for (unsigned look = 0; look < RELEASE_LOOKS; look++) {
+        if (try_lock(descriptor, is_read_only, is_incoming))
+            return true;
+        (void)fcntl(descriptor, F_OFD_SETLK, &unlock);
+        usleep(RELEASE_LOOK_US);
+    }
+    return false;
+}
+
+// 0 or a negative errno; -EBUSY if another process has taken the free device first.
+static int attach_to_free_device(const struct loop_config *config, struct text *path)
+{
+    CLEANUP_CLOSE int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
+    int number = control < 0 ? -1 : ioctl(control, LOOP_CTL_GET_FREE);
+    if (number < 0)
+        return -errno;
+    text_add(path, "/dev/loop%d", number);
+    CLEANUP_CLOSE int device = open(path->bytes, O_RDWR | O_CLOEXEC);
+    return device >= 0 && ioctl(device, LOOP_CONFIGURE, config) == 0 ? 0 : -errno;
+}
+
+static int attach(const struct cli_call *call, const struct tool_file *file, bool is_read_only)
+{
+    const struct loop_config config = {
+        .fd = (unsigned)file->descriptor,
+        .block_size = SECTOR_BYTES,
+        .info.lo_flags = LO_FLAGS_DIRECT_IO | (is_read_only ? LO_FLAGS_READ_ONLY : 0),
+    };
+    int result = -EBUSY;
+    for (unsigned attempt = 0; attempt < ATTACH_ATTEMPTS && result == -EBUSY; attempt++) {
+        TEXT(path, 32);
+        result = attach_to_free_device(&config, &path);
+        if (result == 0)
+            return tool_report(call, tool_result_text("device", path.bytes), "%s", path.bytes);
+    }
+    return tool_fail(TOOL_EXIT_FAILURE, "%s: cannot set up a loop device: %s", file->name,
+                     strerror(-result));
+}
+
+// An export locks all of the bytes exclusively.
+static int run_is_attached(const struct cli_call *call)
+{
+    struct tool_file file;
+    if (!tool_file_open(call->operands[0], O_RDONLY, &file))
+        return TOOL_EXIT_FAILURE;
+    CLEANUP_CLOSE int descriptor = file.descriptor;
+    struct flock lock = {
+        .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = MARKS_LOOP, .l_len = 1};
+    if (fcntl(descriptor, F_OFD_GETLK, &lock) != 0)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", file.name, strerror(errno));
+    bool is_attached = lock.l_type == F_RDLCK;
+    tool_report(call, tool_result_flag("attached", is_attached), "%s", is_attached ? "yes" : "no");
+    return is_attached ? TOOL_EXIT_OK : TOOL_EXIT_NOTHING;
+}
+
+static int run_loop(const struct cli_call *call)
+{
+    if (cli_has(call, "is-attached"))
+        return run_is_attached(call);
+    struct tool_file file;
+    bool is_read_only = cli_has(call, "read-only");
+    if (!tool_file_open(call->operands[0], (is_read_only ? O_RDONLY : O_RDWR) | O_DIRECT, &file))
+        return TOOL_EXIT_FAILURE;
+    CLEANUP_CLOSE int descriptor = file.descriptor;
+    if (file.found.st_size == 0 || file.found.st_size % SECTOR_BYTES != 0)
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: a disk must have a whole number of 512-byte sectors, but the file "
+                         "has %lld bytes",
+                         file.name, (long long)file.found.st_size);
+    if (!lock_image(descriptor, is_read_only, cli_has(call, "incoming")))
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: the file is in use on this node or another: stop that VM or "
+                         "program first",
+                         file.name);
+    return attach(call, &file, is_read_only);
+}
+
+static const struct cli_option loop_options[] = {
+    {.name = "read-only", .help = "Attach the file read-only; several nodes may do so"},
+    {.name = "incoming",
+     .help = "Attach the file although it is in use, as the destination of a live migration",
+     .details = "A file that an export owns is still refused."},
+    {.name = "is-attached",
+     .help = "Only tell whether the file is attached on any node; exit with 3 if it is not"},
+    {0},
+};
+
+const struct cli_command tool_loop_command = {
+    .name = "loop",
+    .operands = "FILE",
+    .summary = "Attach a disk image to a loop device, with QEMU's image lock",
+    .notes = "Prints the device. Detach it with losetup --detach. Where the kernel has ublk, "
+             "'lunfs export create --block' is faster.",
+    .examples = "lunfs loop /vm/disk.raw\n",
+    .options = {loop_options, cli_json_options},
+    .run = run_loop,
+};

@@ -7,6 +7,7 @@
 #     images/100/vm-100-disk-0.raw                      a disk
 #     images/100/vm-100-disk-0.raw.snapshots/NAME.raw   its snapshots; Proxmox does not list them
 #
+# QEMU gets a VM's raw disk as a block export where the kernel has ublk, and as a file elsewhere.
 # Activating a disk takes no lock, because both hosts have it open during a live migration.
 # Proxmox's daemons run with taint checks, and the order of arguments differs between methods.
 package PVE::Storage::Custom::LunfsPlugin;    ## no critic (RequireFilenameMatchesPackage)
@@ -15,12 +16,12 @@ use strict;
 use warnings;
 
 use Cwd qw(abs_path);
-use Errno qw(EACCES EAGAIN EEXIST ENOENT);
+use Errno qw(EACCES EAGAIN EBUSY EEXIST ENOENT);
 use Fcntl qw(F_WRLCK O_DIRECTORY O_RDONLY O_RDWR SEEK_SET);
 use File::Basename qw(dirname);
 use IO::Handle;
 use JSON::PP qw(decode_json);
-use List::Util qw(min);
+use List::Util qw(first min);
 use Time::HiRes ();
 
 use PVE::Tools ();
@@ -30,6 +31,7 @@ use parent qw(PVE::Storage::DirPlugin);
 my $API_VERSION_MAX = 15;
 my $F_OFD_SETLK     = 37;
 my $CLOSE_WAIT_S    = 10;
+my $DEVICE_LINKS    = '/run/lunfs-proxmox';
 
 # The places in the result of parse_volname.
 my $VOLUME_TYPE    = 0;
@@ -148,10 +150,12 @@ sub _clone {
 }
 
 # Returns a handle whose lock conflicts with QEMU's image lock on every node, or nothing if the
-# file is locked or another rollback has replaced it since it was opened.
+# file is locked or another rollback has replaced it since it was opened. Proxmox's build of QEMU
+# takes that lock only when asked to, but a block export always makes the open fail.
 sub _try_lock {
     my ($path) = @_;
-    sysopen(my $file, $path, O_RDWR) or die "cannot open '$path': $!\n";
+    sysopen(my $file, $path, O_RDWR) or $! == EBUSY or die "cannot open '$path': $!\n";
+    return if !defined fileno $file;
     my $whole_file = pack 's s x4 q q i x4', F_WRLCK, SEEK_SET, 0, 0, 0;
     if (!fcntl($file, $F_OFD_SETLK, $whole_file)) {
         die "cannot lock '$path': $!\n" if $! != EAGAIN && $! != EACCES;
@@ -218,6 +222,74 @@ sub filesystem_path {
     return wantarray ? ($path, @owner_and_type) : $path;
 }
 
+# --- block exports -------------------------------------------------------------------------------
+
+# Templates are immutable, and Proxmox rewrites cloud-init and state files while they are attached.
+sub _can_be_exported {
+    my ($class, $volname) = @_;
+    return $class->_is_raw_disk($volname) && $volname =~ m{/vm-\d+-disk-\d+[.]raw\z};
+}
+
+sub _device_link {
+    my ($storeid, $volname) = @_;
+    my ($name) = "$storeid:$volname" =~ s{/}{_}gr =~ /\A([\w.:-]+)\z/a;
+    return defined $name ? "$DEVICE_LINKS/$name" : undef;
+}
+
+# The disk's export on this node, as `lunfs export list` describes it, or nothing.
+sub _find_export {
+    my ($storeid, $scfg, $volname) = @_;
+    my $link = _device_link($storeid, $volname);
+    return if !defined $link || !-l $link;
+    my $list = decode_json(_run_lunfs('export', 'list', '--json', '--', $scfg->{path}));
+    return first { ($_->{block} // '') eq $link } @{ $list->{exports} };
+}
+
+sub _delete_export {
+    my ($storeid, $scfg, $volname) = @_;
+    return if !_find_export($storeid, $scfg, $volname);
+    _run_lunfs('export', 'delete', '--block=' . _device_link($storeid, $volname),
+        '--', $scfg->{path});
+    return;
+}
+
+# Returns the device's link, or nothing if this node cannot serve the disk as a block device.
+sub _ensure_export {
+    my ($class, $storeid, $scfg, $volname) = @_;
+    my $link = _device_link($storeid, $volname) // return;
+    my $path = $class->filesystem_path($scfg, $volname);
+    my ($inode, $size) = (stat $path)[1, 7] or die "cannot read '$path': $!\n";
+    my $export = _find_export($storeid, $scfg, $volname);
+
+    # Another node may have replaced or resized the disk since this one last ran the VM.
+    return $link if $export && $export->{inode} == $inode && $export->{bytes} == $size;
+    _delete_export($storeid, $scfg, $volname);
+    return if !decode_json(_run_lunfs('info', '--json', '--', $scfg->{path}))->{block_exports};
+    _make_directory($DEVICE_LINKS);
+    _run_lunfs('export', 'create', "--block=$link", '--migratable', '--', $path);
+    return $link;
+}
+
+# Only QEMU's disks come through here. Containers and tools use the file that `path` names.
+sub qemu_blockdev_options {
+    my ($class, @arguments) = @_;
+    my ($scfg, $storeid, $volname, undef, $options) = @arguments;
+    my $link =
+           ($scfg->{'lunfs-block'} // 1)
+        && !$options->{'snapshot-name'}
+        && $class->_can_be_exported($volname)
+        && $class->_ensure_export($storeid, $scfg, $volname);
+    return { driver => 'host_device', filename => $link } if $link;
+    return $class->SUPER::qemu_blockdev_options(@arguments);
+}
+
+sub deactivate_volume {
+    my ($class, @arguments) = @_;
+    my ($storeid, $scfg, $volname, $snap) = @arguments;
+    _delete_export($storeid, $scfg, $volname) if !$snap;
+    return $class->SUPER::deactivate_volume(@arguments);
+}
+
 # --- the storage ---------------------------------------------------------------------------------
 
 # Proxmox refuses a version above its own, and warns about one below it.
@@ -237,14 +309,22 @@ sub plugindata {
     };
 }
 
-# Each property may be declared by one storage type only, and the directory type has them all.
-sub properties { return {} }
+# Each property may be declared by one storage type only, and the directory type has the others.
+sub properties {
+    return {
+        'lunfs-block' => {
+            description => 'Give raw disks to QEMU as block devices where the kernel has ublk.',
+            type        => 'boolean',
+            default     => 1,
+        },
+    };
+}
 
 sub options {
     my ($class) = @_;
     my %options = %{ $class->SUPER::options() };
     delete $options{'snapshot-as-volume-chain'};
-    return \%options;
+    return { %options, 'lunfs-block' => { optional => 1 } };
 }
 
 sub check_config {
@@ -316,8 +396,9 @@ sub clone_image {
 # Snapshots go first: after an interruption the disk is still listed and can be removed again.
 sub free_image {
     my ($class, @arguments) = @_;
-    my (undef, $scfg, $volname) = @arguments;
+    my ($storeid, $scfg, $volname) = @arguments;
     if ($class->_is_raw_disk($volname)) {
+        _delete_export($storeid, $scfg, $volname);
         my $directory = $class->_snapshot_directory($scfg, $volname);
         _remove_file("$directory/$_") for _list_directory($directory);
         rmdir $directory or $! == ENOENT or die "cannot remove '$directory': $!\n";
@@ -334,7 +415,8 @@ sub _move_snapshots {
 
 sub rename_volume {
     my ($class, @arguments) = @_;
-    my ($scfg, undef, $volname) = @arguments;
+    my ($scfg, $storeid, $volname) = @arguments;
+    _delete_export($storeid, $scfg, $volname);
     my $volid = $class->SUPER::rename_volume(@arguments);
     $class->_move_snapshots($scfg, $volname, $volid =~ s/\A[^:]+://r);
     return $volid;
@@ -342,7 +424,8 @@ sub rename_volume {
 
 sub create_base {
     my ($class, @arguments) = @_;
-    my (undef, $scfg, $volname) = @arguments;
+    my ($storeid, $scfg, $volname) = @arguments;
+    _delete_export($storeid, $scfg, $volname);
     my $base = $class->SUPER::create_base(@arguments);
     $class->_move_snapshots($scfg, $volname, $base);
     return $base;
@@ -350,8 +433,16 @@ sub create_base {
 
 sub volume_resize {
     my ($class, @arguments) = @_;
-    my (undef, undef, $volname, undef, undef, $snap) = @arguments;
+    my ($scfg, $storeid, $volname, $size, $is_running, $snap) = @arguments;
     die "cannot resize snapshot '$snap' of '$volname': snapshots are read-only\n" if $snap;
+
+    # QEMU grows a file by itself, but only takes note of a block device's new size.
+    if ($is_running && _find_export($storeid, $scfg, $volname)) {
+        my $path = $class->filesystem_path($scfg, $volname);
+        _run_lunfs('export', 'resize', "--size=$size", '--', $path);
+        return 1;
+    }
+    _delete_export($storeid, $scfg, $volname);
     return $class->SUPER::volume_resize(@arguments);
 }
 
@@ -387,12 +478,13 @@ sub volume_rollback_is_possible {
 # One rename replaces the disk, so an interruption leaves the old content or the new.
 sub volume_snapshot_rollback {
     my ($class, @arguments) = @_;
-    my ($scfg, undef, $volname, $snap) = @arguments;
+    my ($scfg, $storeid, $volname, $snap) = @arguments;
     return $class->SUPER::volume_snapshot_rollback(@arguments) if !$class->_is_raw_disk($volname);
     my $snapshot = $class->_existing_snapshot($scfg, $volname, $snap);
     my $disk     = $class->filesystem_path($scfg, $volname);
     my $staged   = dirname($snapshot) . '/rollback.partial';
-    my $lock     = -e $disk ? _lock_unused($disk) : undef;
+    _delete_export($storeid, $scfg, $volname);
+    my $lock = -e $disk ? _lock_unused($disk) : undef;
     _remove_file($staged);
     _clone($snapshot, $staged, 1);
     _rename($staged, $disk);

@@ -19,7 +19,8 @@ sub load {
     die "plugin has API " . $class->api . ", the host " . APIVER . "\n" if $class->api != APIVER;
     my $declared = PVE::Storage::DirPlugin->properties;
     $declared->{$_} and die "duplicate property '$_'\n" for keys %{ $class->properties };
-    $declared->{$_} or die "undefined property '$_'\n"  for keys %{ $class->options };
+    $declared = { %$declared, %{ $class->properties } };
+    $declared->{$_} or die "undefined property '$_'\n" for keys %{ $class->options };
     return $class;
 }
 

@@ -44,6 +44,14 @@ sub path {
     return $class->filesystem_path($scfg, $volname, $snap);
 }
 
+sub qemu_blockdev_options {
+    my ($class, $scfg, $storeid, $volname, @version_and_options) = @_;
+    my $snap = $version_and_options[1]{'snapshot-name'};
+    return { driver => 'file', filename => scalar $class->path($scfg, $volname, $storeid, $snap) };
+}
+
+sub deactivate_volume { return }
+
 sub status {
     my (undef, undef, $scfg) = @_;
     my $figures = _run(qw(df -B1), '--output=size,avail,used', $scfg->{path});

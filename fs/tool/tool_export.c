@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/client/tool.h"
+#include "fs/tool/tool_export_block.h"
 #include "fs/tool/tool_export_checks.h"
 #include "fs/tool/tool_export_names.h"
 #include "fs/tool/tool_export_options.h"
@@ -27,6 +28,7 @@ struct request {
     const char *what;    // a file, or for `list` and with a device a mount
     const char *device;  // of --device; NULL: the disk is a file
     const char *foreign; // of --foreign; NULL: the file is the disk, and no stand-in
+    const char *block;   // of --block; NULL: the export has a socket
     struct json_object *arguments;
     char file[PATH_MAX]; // `what` without symbolic links, once it is known to be a file; else ""
 };
@@ -121,7 +123,7 @@ static bool name_image(struct request *request)
     if (folder != NULL && stat(dirname(folder), &found) == 0)
         status_add_number(request->arguments, "folder", found.st_ino);
     if (!json_object_object_get_ex(request->arguments, "format", NULL))
-        status_add_text(request->arguments, "format", "auto");
+        status_add_text(request->arguments, "format", request->block != NULL ? "raw" : "auto");
     return true;
 }
 
@@ -165,6 +167,8 @@ static bool check_paths(const struct request *request)
     return find_target(request, &target) &&
            tool_export_check_outside("--socket", tool_text(request->arguments, "socket"),
                                      target.name) &&
+           tool_export_check_outside("--block", tool_text(request->arguments, "block"),
+                                     target.name) &&
            tool_export_check_outside("--changes", tool_text(request->arguments, "changes"),
                                      target.name);
 }
@@ -177,12 +181,21 @@ static bool check_writers(const struct request *request)
            tool_export_check_unused(request->file);
 }
 
+// An older daemon would ignore the member `block` of export-create.
+static struct json_object *ask_to_create(struct request *request)
+{
+    if (request->foreign != NULL)
+        return ask_for_foreign(request);
+    if (request->block == NULL)
+        return ask(request, "export-create");
+    return tool_export_block_check_host() ? ask(request, "export-block") : NULL;
+}
+
 static int create(struct request *request)
 {
     if (!name_image(request) || !check_paths(request) || !check_writers(request))
         return TOOL_EXIT_FAILURE;
-    struct json_object *result =
-        request->foreign != NULL ? ask_for_foreign(request) : ask(request, "export-create");
+    struct json_object *result = ask_to_create(request);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
     if (tool_flag(result, "taken")) {
@@ -203,11 +216,11 @@ static int create(struct request *request)
         json_object_put(result);
         return TOOL_EXIT_FAILURE;
     }
-    if (!cli_has(request->call, "format"))
+    if (!cli_has(request->call, "format") && request->block == NULL)
         tool_export_warn_of_format(request->file);
     if (cli_has(request->call, "json"))
         return tool_print_json(result);
-    escape_printf("%s\n", tool_text(result, "socket"));
+    escape_printf("%s\n", tool_text(result, request->block != NULL ? "block" : "socket"));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
@@ -224,33 +237,53 @@ static int resolve(struct request *request)
     return tool_print_json(result);
 }
 
-// A file that was removed has no name any more: its socket, which `list` shows, tells which it is.
-static bool name_by_socket(struct request *request, const char *socket)
+// A file that was removed has no name any more: its socket or link, which `list` shows, tells which
+// it is.
+static bool name_by_path(struct request *request, struct json_object *exports, const char *kind)
 {
-    struct json_object *exports = ask(request, "export-list"), *row = NULL;
-    if (exports == NULL)
-        return false;
-    for (unsigned i = 0; row == NULL && i < tool_count(exports, "exports"); i++) {
-        if (strcmp(tool_text(tool_element(exports, "exports", i), "socket"), socket) == 0)
+    const char *path = tool_text(request->arguments, kind);
+    struct json_object *row = NULL;
+    for (unsigned i = 0; row == NULL && *path != '\0' && i < tool_count(exports, "exports"); i++) {
+        if (strcmp(tool_text(tool_element(exports, "exports", i), kind), path) == 0)
             row = tool_element(exports, "exports", i);
     }
     const char *member = tool_number(row, "device") > 0 ? "device" : "inode";
     if (row != NULL)
         status_add_number(request->arguments, member, tool_number(row, member));
     else
-        tool_fail(0, "%s: no export has the socket %s", request->what, socket);
-    json_object_put(exports);
+        tool_fail(0, "%s: no export has the %s %s", request->what,
+                  request->block != NULL ? "link" : "socket", path);
     return row != NULL;
+}
+
+static void warn_of_user(const struct request *request, struct json_object *exports)
+{
+    for (unsigned i = 0; i < tool_count(exports, "exports"); i++) {
+        struct json_object *row = tool_element(exports, "exports", i);
+        if (tool_number(row, "inode") == tool_number(request->arguments, "inode") &&
+            tool_number(row, "user_pid") != 0)
+            tool_fail(0,
+                      "warning: the export is deleted, but process %llu still had %s open: its "
+                      "reads and writes now fail",
+                      tool_number(row, "user_pid"), tool_text(row, "block_device"));
+    }
 }
 
 static int delete (struct request *request)
 {
-    struct json_object *socket, *result = NULL;
-    bool is_named = json_object_object_get_ex(request->arguments, "socket", &socket)
-                        ? name_by_socket(request, json_object_get_string(socket))
-                        : name_file(request);
-    if (is_named)
+    const char *kind = request->block != NULL             ? "block"
+                       : cli_has(request->call, "socket") ? "socket"
+                                                          : NULL;
+    if (kind == NULL && !name_file(request))
+        return TOOL_EXIT_FAILURE;
+    struct json_object *exports = ask(request, "export-list"), *result = NULL;
+    if (exports != NULL && (kind == NULL || name_by_path(request, exports, kind))) {
+        tool_export_block_find_users(json_object_object_get(exports, "exports"));
         result = ask(request, "export-delete");
+    }
+    if (result != NULL)
+        warn_of_user(request, exports);
+    json_object_put(exports);
     json_object_put(result);
     return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
@@ -328,11 +361,15 @@ static void print_export(struct json_object *row)
         text_add(&size, ", %s", format);
     if (tool_flag(row, "name_is_outdated"))
         text_add(&size, ", renamed or removed");
-    escape_printf("%s: %s%s, %s\n  socket %s, queue limit %llu, serial %s\n",
-                  tool_text(row, "file"), size.bytes,
+    escape_printf("%s: %s%s, %s\n", tool_text(row, "file"), size.bytes,
                   tool_flag(row, "read_only") ? ", read-only" : "",
-                  tool_flag(row, "connected") ? "in use" : "not connected",
-                  tool_text(row, "socket"), tool_number(row, "queues"), tool_text(row, "serial"));
+                  tool_flag(row, "connected") ? "in use" : "not connected");
+    if (*tool_text(row, "block") != '\0')
+        escape_printf("  block device %s, link %s\n", tool_text(row, "block_device"),
+                      tool_text(row, "block"));
+    else
+        escape_printf("  socket %s, queue limit %llu, serial %s\n", tool_text(row, "socket"),
+                      tool_number(row, "queues"), tool_text(row, "serial"));
     printf("  fast path: reads %llu, writes %llu; slow path: requests %llu; errors %llu\n",
            tool_number(row, "lane_reads"), tool_number(row, "lane_writes"),
            tool_number(row, "core_requests"), tool_number(row, "lane_errors"));
@@ -349,6 +386,7 @@ static int list(struct request *request)
     struct json_object *result = ask(request, "export-list");
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
+    tool_export_block_find_users(json_object_object_get(result, "exports"));
     if (cli_has(request->call, "json"))
         return tool_print_json(result);
     tool_export_names_update(json_object_object_get(result, "exports"));
@@ -372,7 +410,8 @@ static int run_export(const struct cli_call *call)
     struct request request = {.call = call,
                               .what = call->operands[0],
                               .device = cli_value(call, "device"),
-                              .foreign = cli_value(call, "foreign")};
+                              .foreign = cli_value(call, "foreign"),
+                              .block = cli_value(call, "block")};
     if (request.what == NULL && request.device == NULL && call->command->id != LIST)
         return cli_refuse(call, "missing operand FILE, or --device");
     request.arguments = tool_export_arguments(call);
@@ -386,13 +425,14 @@ static int run_export(const struct cli_call *call)
 static const struct cli_command create_command = {
     .name = "create",
     .operands = "[FILE|MOUNT]",
-    .summary = "Export a disk and print the path of its socket",
+    .summary = "Export a disk and print the path of its socket or link",
     .notes = "The operand is the file to export. With --device it is the mount whose daemon serves "
              "the device, and is needed only if there are several.",
     .examples = "lunfs export create /vm/guest1.img\n"
                 "lunfs export create /vm/guest1.img --socket /run/guest1.sock --read-only\n"
                 "lunfs export create /vm/guest1.img --owner qemu:kvm --mode 0660\n"
                 "lunfs export create /vm/guest1.img --socket /run/guest1.sock --migratable\n"
+                "lunfs export create /vm/guest1.img --block /run/guest1.disk --migratable\n"
                 "lunfs export create /vm/guest1.img --iops 5000 --bandwidth 200M\n"
                 "lunfs export create --device /dev/disk/by-id/wwn-0x6001 /vm\n",
     .options = {tool_export_device_options, tool_export_create_options, cli_json_options},
@@ -457,7 +497,7 @@ static const struct cli_command resolve_command = {
 
 const struct cli_command tool_export_command = {
     .name = "export",
-    .summary = "Serve disks to VMs through vhost-user-blk",
+    .summary = "Serve disks to VMs through vhost-user-blk or as block devices",
     .subcommands = CLI_COMMANDS(&create_command, &list_command, &resize_command, &delete_command,
                                 &offer_command, &resolve_command),
 };

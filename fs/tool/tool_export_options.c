@@ -16,6 +16,7 @@
 enum {
     ID_NONE, // it becomes no member here
     ID_SOCKET,
+    ID_BLOCK,
     ID_OWNER,
     ID_MODE,
     ID_FORMAT,
@@ -44,13 +45,22 @@ const struct cli_option tool_export_create_options[] = {
      .value = "PATH",
      .help = "Path of the socket (default: chosen by the daemon)",
      .id = ID_SOCKET},
+    {.name = "block",
+     .value = "PATH",
+     .help = "Serve the file as a block device, and make this absolute path a link to it",
+     .details = "Needs Linux 6.12 or later with the module ublk_drv. The file is served as raw "
+                "bytes, whatever its name or content.",
+     .id = ID_BLOCK},
     {.name = "owner",
      .value = "USER[:GROUP]",
-     .help = "Owner and group of the socket (default: root)",
+     .help = "Owner and group of the socket or block device (default: root)",
      .details = "A user name without a group selects that user's login group. Owner and mode are "
                 "kept when the daemon restarts.",
      .id = ID_OWNER},
-    {.name = "mode", .value = "OCTAL", .help = "Mode of the socket (default: 0600)", .id = ID_MODE},
+    {.name = "mode",
+     .value = "OCTAL",
+     .help = "Mode of the socket or block device (default: 0600)",
+     .id = ID_MODE},
     {.name = "format",
      .value = "auto|raw|vhd|vhdx",
      .help = "Format of the file (default: auto, by its name)",
@@ -86,8 +96,10 @@ const struct cli_option tool_export_create_options[] = {
      .id = ID_BURST_MS},
     {.name = "no-space",
      .value = "wait|fail",
-     .help = "What a write does when the volume or a quota has no space (default: wait)",
-     .details = "With fail, the guest gets an error.",
+     .help = "What a write does when the volume or a quota has no space (default: wait; with "
+             "--block: fail)",
+     .details = "With fail, the guest gets an error. A block device returns ENOSPC, so that QEMU "
+                "can pause the VM.",
      .id = ID_NO_SPACE},
     {.name = "generation",
      .value = "N",
@@ -124,6 +136,7 @@ const struct cli_option tool_export_delete_options[] = {
      .value = "PATH",
      .help = "Select the export by its socket, for a file that was removed",
      .id = ID_SOCKET},
+    {.name = "block", .value = "PATH", .help = "Select the export by its link", .id = ID_BLOCK},
     {.name = "read-only", .id = ID_READ_ONLY, .is_hidden = true},
     {0},
 };
@@ -150,7 +163,7 @@ static const struct {
     [ID_BANDWIDTH] = {"bytes_per_s", KIND_RATE}, [ID_BURST_MS] = {"burst_ms", KIND_MS},
     [ID_NO_SPACE] = {"no_space", KIND_TEXT},     [ID_GENERATION] = {"generation", KIND_COUNT},
     [ID_TICKET] = {"ticket", KIND_COUNT},        [ID_WHILE_LOCKED] = {"while_locked", KIND_TEXT},
-    [ID_CHANGES] = {"changes", KIND_TEXT},
+    [ID_CHANGES] = {"changes", KIND_TEXT},       [ID_BLOCK] = {"block", KIND_TEXT},
 };
 
 static bool parse_number(const char *text, int base, uint64_t most, uint64_t *number)
@@ -266,8 +279,32 @@ static bool take_option(const struct cli_call *call, struct json_object *argumen
     return take_member(call, arguments, given);
 }
 
+static bool check_block(const struct cli_call *call)
+{
+    static const char *const excluded[] = {"socket", "device",     "foreign",
+                                           "serial", "generation", "while-locked"};
+    const char *link = cli_value(call, "block");
+    if (link == NULL)
+        return true;
+    if (*link != '/') {
+        cli_refuse(call, "--block %s: the path must be absolute", link);
+        return false;
+    }
+    for (int i = 0; i < call->given_count; i++) {
+        for (size_t j = 0; j < sizeof(excluded) / sizeof(excluded[0]); j++) {
+            if (strcmp(call->given[i].option->name, excluded[j]) == 0) {
+                cli_refuse(call, "--block cannot be combined with --%s", excluded[j]);
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 struct json_object *tool_export_arguments(const struct cli_call *call)
 {
+    if (!check_block(call))
+        return NULL;
     if (cli_has(call, "foreign") != cli_has(call, "changes")) {
         cli_refuse(call, "--foreign and --changes must be used together");
         return NULL;

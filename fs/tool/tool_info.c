@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/client/tool.h"
+#include "fs/tool/tool_export_block.h"
 
 static void print_line(const char *name, const char *value)
 {
@@ -77,8 +78,11 @@ static int run_info(const struct cli_call *call)
     }
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
-    if (cli_has(call, "json"))
+    if (cli_has(call, "json")) {
+        TEXT(why, 256);
+        status_add_flag(info, "block_exports", tool_export_block_is_available(&why));
         return tool_print_json(info);
+    }
     print_volume(info);
     if (target.is_mounted)
         print_mount(info);

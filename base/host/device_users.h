@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which processes have a device open, according to /proc. Other users' processes need root.
+//
+// F_OFD_GETLK cannot replace this: a lock belongs to a device node, and libvirt gives each QEMU
+// its own nodes in a private /dev.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+// Identifies a process even if its ID is reused. A `pid` of 0 means none.
+struct process_identity {
+    pid_t pid;
+    uint64_t start_ticks;
+};
+
+// One open descriptor.
+struct device_user {
+    struct process_identity process;
+    dev_t device;
+    bool is_writable;
+    bool has_lock; // an OFD lock covers the query's `lock_byte`
+};
+
+struct device_query {
+    mode_t type;  // S_IFBLK or S_IFCHR
+    dev_t device; // 0: any
+    pid_t pid;    // 0: any
+    uint64_t lock_byte;
+};
+
+typedef void device_user_visit(void *context, const struct device_user *user);
+
+// Never waits for a file system's server. 0, or -errno if /proc cannot be listed.
+int device_users_visit(const struct device_query *query, device_user_visit *visit, void *context);
+
+static inline bool process_is_same(const struct process_identity *a,
+                                   const struct process_identity *b)
+{
+    return a->pid == b->pid && a->start_ticks == b->start_ticks;
+}

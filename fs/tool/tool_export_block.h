@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// What `lunfs export` does itself for block exports.
+#pragma once
+
+#include <stdbool.h>
+
+struct json_object;
+struct text;
+
+// Loads the kernel's module if necessary. False, with the cause appended to `why`, if this host
+// cannot serve block exports.
+bool tool_export_block_is_available(struct text *why);
+// The same, but prints the error.
+bool tool_export_block_check_host(void);
+
+// For each block export among the rows of export-list: sets `connected` if a process has the device
+// open, and `user_pid` to one such process. The daemon cannot see other processes' descriptors.
+void tool_export_block_find_users(struct json_object *rows);

@@ -12,6 +12,7 @@
 #include "base/sabotage.h"
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/lock_types.h"
+#include "fs/locks/lock_watch.h"
 
 // Pages that the kernel keeps are read where nobody else writes.
 static bool suffices(const struct cluster_lock *lock, const struct lock_waiter *waiter)
@@ -84,6 +85,8 @@ static void on_blocking(struct lock_service_client *client, uint64_t cookie, enu
     struct cluster_lock *lock = by_cookie(client, cookie);
     if (lock == NULL || lock_right_kept(lock->right, keep) == lock->right)
         return; // it crossed our release or downward conversion
+    if (lock->watcher != NULL)
+        lock->watcher->asked(lock->watcher);
     if (!lock_type_of((uint32_t)lock->key.type)->yields)
         return;
     lock->keep = lock_right_kept(lock->is_blocking ? lock->keep : lock->right, keep);
@@ -95,6 +98,11 @@ static void on_blocking(struct lock_service_client *client, uint64_t cookie, enu
         lock->table->service->operations->cancel(lock->table->service, lock->cookie);
     }
     cluster_lock_pump(lock);
+}
+
+void cluster_lock_watch(struct cluster_lock *lock, struct lock_watcher *watcher)
+{
+    lock->watcher = watcher;
 }
 
 const struct lock_service_client cluster_lock_client = {on_granted, on_denied, on_blocking};

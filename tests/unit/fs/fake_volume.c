@@ -15,6 +15,7 @@
 #include "fs/files/open_file.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/operations/claim_exchange.h"
+#include "fs/operations/claim_request.h"
 #include "fs/operations/clone_group.h"
 #include "fs/operations/operation.h"
 #include "fs/operations/resume.h"
@@ -495,6 +496,16 @@ int operation_withdraw_offer(struct volume *volume, struct open_file *file,
 }
 
 void operation_expect_claim(struct volume *volume, uint64_t inode)
+{
+    (void)volume, (void)inode;
+}
+
+void operation_watch_claim(struct volume *volume, uint64_t inode, struct lock_watcher *watcher)
+{
+    (void)volume, (void)inode, (void)watcher;
+}
+
+void operation_request_claim(struct volume *volume, uint64_t inode)
 {
     (void)volume, (void)inode;
 }

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+// One node asks the owner of a disk for it (rule 63). This is only a signal: the ownership record
+// decides, and an owner that does not watch ignores it.
+#pragma once
+
+#include <stdint.h>
+
+struct lock_watcher;
+struct volume;
+
+// `watcher` is called when another node asks while this one holds the owner's lock. Each call with
+// a watcher is followed by one with NULL, which ends the watch.
+void operation_watch_claim(struct volume *volume, uint64_t inode, struct lock_watcher *watcher);
+
+// Waits until the owner's lock is free, for a tenth of a second at most. Holds nothing afterwards.
+void operation_request_claim(struct volume *volume, uint64_t inode);

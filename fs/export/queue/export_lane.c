@@ -43,6 +43,7 @@ struct export_lane {
     pthread_t thread;
     int epoll, wake, completed; // eventfds
     io_context_t aio;
+    struct export_waiter *waiter;
     uint64_t now_ns;
     TAILQ_HEAD(source_turns, export_source) active;
     TAILQ_HEAD(, export_source) unsettled;
@@ -325,12 +326,32 @@ static int sleep_ms(struct export_lane *lane)
     return ms;
 }
 
+void export_lane_set_waiter(struct export_lane *lane, struct export_waiter *waiter)
+{
+    CHECK(lane->waiter == NULL);
+    lane->waiter = waiter;
+}
+
+struct export_waiter *export_lane_waiter(const struct export_lane *lane)
+{
+    return lane->waiter;
+}
+
+static int wait_for_events(struct export_lane *lane, struct epoll_event events[EVENTS_MAX])
+{
+    if (lane->waiter == NULL)
+        return epoll_wait(lane->epoll, events, EVENTS_MAX, sleep_ms(lane));
+    if (!lane->waiter->wait(lane->waiter, lane->epoll, sleep_ms(lane)))
+        return 0;
+    return epoll_wait(lane->epoll, events, EVENTS_MAX, 0);
+}
+
 static void *run(void *argument)
 {
     struct export_lane *lane = argument;
     struct epoll_event events[EVENTS_MAX];
     while (!atomic_load_explicit(&lane->must_end, memory_order_relaxed)) {
-        int count = epoll_wait(lane->epoll, events, EVENTS_MAX, sleep_ms(lane));
+        int count = wait_for_events(lane, events);
         note_time(lane);
         for (int i = 0; i < count; i++) {
             if (events[i].data.ptr != NULL)
@@ -367,6 +388,8 @@ static int lane_open(struct export_lane *lane)
 
 static void lane_close(struct export_lane *lane)
 {
+    if (lane->waiter != NULL)
+        lane->waiter->free(lane->waiter);
     if (lane->aio != NULL)
         io_destroy(lane->aio);
     const int descriptors[] = {lane->epoll, lane->wake, lane->completed};

@@ -46,6 +46,13 @@ struct export_post {
     struct export_post *next;
 };
 
+// Takes the place of epoll_wait in a lane that also has other events (fs/export/ublk/ublk_ring.h).
+struct export_waiter {
+    // Waits for `epoll` or for its own events, which it handles. True if `epoll` is readable.
+    bool (*wait)(struct export_waiter *waiter, int epoll, int timeout_ms);
+    void (*free)(struct export_waiter *waiter); // after the thread has ended
+};
+
 // Starts the thread: 0 or -errno.
 int export_lane_new(unsigned number, struct export_lane **out);
 // Nothing is watched or in flight any more.
@@ -60,6 +67,10 @@ void export_lane_post(struct export_lane *lane, struct export_post *post);
 void export_lane_call(struct export_lane *lane, bool (*step)(void *argument), void *argument);
 
 // --- the lane's thread -------------------------------------------------------------------------
+
+// A lane gets at most one. NULL until then.
+void export_lane_set_waiter(struct export_lane *lane, struct export_waiter *waiter);
+struct export_waiter *export_lane_waiter(const struct export_lane *lane);
 
 // Whenever `eventfd` is written, `source` gets a turn. 0 or -errno.
 int export_lane_watch(struct export_lane *lane, int eventfd, struct export_source *source);

@@ -32,17 +32,32 @@ static struct lane_wait *wait_record(struct export_queue *queue, unsigned index)
     return &queue->waits[index];
 }
 
-// The next request of the ring; NULL: there is none, or the guest was cut off.
-static struct export_request *take(struct export_queue *queue)
+// NULL: all `depth` are in flight.
+static struct export_request *first_unused(struct export_queue *queue, unsigned depth)
 {
     // Their pages are touched when they are needed: most queues are shallow, and a guest that moves
     // waits for their start.
-    if (queue->unused == NULL && queue->in_flight < queue->ring.place.size) {
+    if (queue->unused == NULL && queue->in_flight < depth) {
         queue->unused = &queue->requests[queue->in_flight];
         *queue->unused = (struct export_request){
             .queue = queue, .disk = queue->disk, .wait = wait_record(queue, queue->in_flight)};
     }
-    struct export_request *request = queue->unused;
+    return queue->unused;
+}
+
+struct export_request *export_queue_take_request(struct export_queue *queue, unsigned depth)
+{
+    struct export_request *request = first_unused(queue, depth);
+    CHECK(request != NULL);
+    queue->unused = request->next_unused;
+    queue->in_flight++;
+    return request;
+}
+
+// The next request of the ring; NULL: there is none, or the guest was cut off.
+static struct export_request *take(struct export_queue *queue)
+{
+    struct export_request *request = first_unused(queue, queue->ring.place.size);
     if (request != NULL && virtio_ring_take(&queue->ring, &request->chain)) {
         queue->unused = request->next_unused;
         queue->in_flight++;
@@ -125,6 +140,26 @@ void export_queue_visit_waits(struct export_queue *queue, uint64_t boot_ns,
         if (lane_wait_read(&queue->waits[i], boot_ns, &wait))
             visit(context, &wait);
     }
+}
+
+void export_queue_attach(struct export_queue *queue, struct export_front *front,
+                         enum export_turn (*turn)(struct export_source *source), unsigned depth)
+{
+    CHECK(!queue->is_started && queue->waits == NULL);
+    queue->front = front;
+    queue->source.serve = turn;
+    queue->waits = memory_resize(NULL, depth, sizeof(*queue->waits));
+    queue->requests = memory_resize(NULL, depth, sizeof(*queue->requests));
+    queue->is_started = true;
+}
+
+void export_queue_detach(struct export_queue *queue)
+{
+    CHECK(queue->in_flight == 0);
+    free(queue->requests);
+    queue->requests = queue->unused = NULL;
+    queue->front = NULL;
+    queue->is_started = false;
 }
 
 static bool start_step(void *argument)

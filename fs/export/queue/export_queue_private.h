@@ -1,15 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
-// What export_queue.c and export_request.c share: the queue as its lane sees it.
+// What export_queue.c, export_request.c and a front end share: the queue as its lane sees it.
 #pragma once
 
 #include "fs/export/queue/export_queue.h"
 
 enum { EXPORT_PIECES_MAX = 32 }; // extents that one request may touch on the lane
 
+// A source of requests that takes the place of the virtio ring (fs/export/ublk/ublk_queue.c). Its
+// vectors need not be backed by memory until `load`.
+struct export_front {
+    // In the place of export_lane_submit.
+    void (*submit)(struct export_request *request, struct export_transfer *transfer);
+    // A transfer has failed. True if the front has put the request back, to begin it again.
+    bool (*retry)(struct export_request *request, int error);
+    // Before the core gets the request: 0 or -errno.
+    int (*load)(struct export_request *request);
+    // 0, -ENOSPC or -EIO. The request has been put back. Also called when the queue is broken.
+    void (*answer)(struct export_request *request, int error);
+};
+
 struct export_queue {
     struct export_source source; // first
     struct export_disk *disk;
     struct export_lane *lane;
+    struct export_front *front; // NULL: the ring. Otherwise only the ring's `problem` is used.
     struct virtio_ring ring;
     struct guest_memory const *memory;
     int kick, call;
@@ -28,7 +42,16 @@ struct export_queue {
     struct lane_counters counters;
 };
 
-// All on the lane's thread.
+// In the place of export_queue_start and export_queue_stop, for a front with at most `depth`
+// requests. `turn` serves the queue's source.
+void export_queue_attach(struct export_queue *queue, struct export_front *front,
+                         enum export_turn (*turn)(struct export_source *source), unsigned depth);
+void export_queue_detach(struct export_queue *queue);
+
+// All others on the lane's thread.
+
+// For a front: an unused request, which is in flight from now on.
+struct export_request *export_queue_take_request(struct export_queue *queue, unsigned depth);
 
 // Does what a request asks for, and answers it now or later.
 void export_request_begin(struct export_request *request);

@@ -80,6 +80,11 @@ void export_request_answer(struct export_request *request, uint8_t status, uint3
 {
     struct export_queue *queue = request->queue;
     export_request_put_back(request);
+    if (queue->front != NULL) {
+        int error = export_space_is_missing(request->result) ? -ENOSPC : -EIO;
+        queue->front->answer(request, status == VIRTIO_BLK_S_OK ? 0 : error);
+        return;
+    }
     if (status == VIRTIO_BLK_S_IOERR && gate_has_ended(queue->disk->volume->gate))
         export_queue_break(queue, "this node has lost access to the volume");
     if (queue->ring.problem != NULL)
@@ -153,7 +158,10 @@ static void forward(struct export_request *request)
 {
     count(&request->queue->counters.forwarded, 1);
     request->done = 0;
-    forward_step(request);
+    if (request->queue->front != NULL && request->queue->front->load(request) != 0)
+        export_request_answer(request, VIRTIO_BLK_S_IOERR, 0);
+    else
+        forward_step(request);
 }
 
 // The step's result is there.
@@ -204,6 +212,8 @@ static void transferred(struct export_request *request)
     else if (!is_read)
         lane_note_write(disk->pass);
     pass_leave(disk->pass);
+    if (error != 0 && request->queue->front != NULL && request->queue->front->retry(request, error))
+        return;
     // A device that wants buffers aligned in another way, or that will have space later.
     if (error == -EINVAL || (disk->space.is_of_lun && export_space_is_missing(error))) {
         forward(request);
@@ -272,10 +282,17 @@ static void prepare(struct iocb *iocb, const struct export_request *request, str
         io_prep_pwritev(iocb, descriptor, vectors, (int)vector_count, offset);
 }
 
+static void start_transfer(struct export_request *request, struct export_transfer *transfer)
+{
+    if (request->queue->front != NULL)
+        request->queue->front->submit(request, transfer);
+    else
+        export_lane_submit(request->queue->lane, transfer);
+}
+
 // Cuts the request's vectors at the ends of extents, and of LUNs.
 static void submit_pieces(struct export_request *request, const struct run *runs, unsigned count)
 {
-    struct export_lane *lane = request->queue->lane;
     const struct iovec *from = request->block.vectors;
     struct iovec *to = request->pieces->vectors;
     size_t skipped = 0;
@@ -297,7 +314,7 @@ static void submit_pieces(struct export_request *request, const struct run *runs
         piece->length = runs[i].length;
         piece->transfer.complete = on_piece;
         prepare(&piece->transfer.iocb, request, first, (unsigned)(to - first), &runs[i]);
-        export_lane_submit(lane, &piece->transfer);
+        start_transfer(request, &piece->transfer);
     }
 }
 
@@ -307,7 +324,7 @@ static void submit_whole(struct export_request *request, const struct run *run)
     request->transfer.complete = on_transfer;
     prepare(&request->transfer.iocb, request, request->block.vectors, request->block.vector_count,
             run);
-    export_lane_submit(request->queue->lane, &request->transfer);
+    start_transfer(request, &request->transfer);
 }
 
 // Where the file has what the disk has at `*offset`, and how much of `*length` from there on.

@@ -659,6 +659,7 @@ static const struct {
     {"scrub", handle_scrub, NEEDS_VOLUME},
     {"export-create", handle_export_create, NEEDS_VOLUME},
     {"export-foreign", handle_export_create, NEEDS_VOLUME},
+    {"export-block", handle_export_create, NEEDS_VOLUME},
     {"export-offer", handle_export_offer, NEEDS_VOLUME},
     {"export-expect", handle_export_expect, NEEDS_VOLUME},
     {"export-delete", handle_export_delete, NEEDS_VOLUME},

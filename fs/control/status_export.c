@@ -108,6 +108,12 @@ int status_export_resize(struct exports *exports, struct json_object *arguments,
     else if (error == -EOPNOTSUPP)
         *why = "an exported VHD or VHDX image, or a file on other storage, cannot be resized: stop "
                "the VM, then resize it (lunvhd resize for an image)";
+    else if (error == -ENOTTY)
+        *why =
+            "this kernel cannot resize a block export, which needs Linux 6.16 or later: stop the "
+            "VM, delete the export, and resize the file";
+    else if (error == -EDOM)
+        *why = "the size of a block export must be a multiple of 512 bytes";
     else if (error == -ENOSPC && (inode & EXPORT_DEVICE) != 0)
         *why = "the device is smaller than the requested size";
     return error;

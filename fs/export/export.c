@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "fs/export/export_block.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_device.h"
 #include "fs/export/export_migration.h"
@@ -50,12 +51,16 @@ static void lane_failed(void *context, int error)
 
 static void guest_broke(struct export_disk *disk, const char *why)
 {
-    vhost_server_cut(((struct export *)disk)->server, why);
+    struct export *export = (struct export *)disk;
+    if (!export_is_block(&export->options)) // a block device's requests wait for the next worker
+        vhost_server_cut(export->server, why);
 }
 
 static void tell_of_space(struct export_disk *disk)
 {
-    vhost_server_tell_change(((struct export *)disk)->server);
+    struct export *export = (struct export *)disk;
+    if (!export_is_block(&export->options))
+        vhost_server_tell_change(export->server);
 }
 
 static int end(struct export *export);
@@ -116,11 +121,16 @@ static struct export *find(const struct exports *exports, uint64_t inode)
     return NULL;
 }
 
+static bool has_server(const struct export *export)
+{
+    return export->server != NULL || (export->block != NULL && export_block_is_served(export));
+}
+
 // Not one that begins or ends.
 static struct export *find_served(const struct exports *exports, uint64_t inode)
 {
     struct export *export = find(exports, inode);
-    return export != NULL && export->server != NULL && !export->is_ending ? export : NULL;
+    return export != NULL && has_server(export) && !export->is_ending ? export : NULL;
 }
 
 // 0, or why it has not been offered. Until it is closed nobody else begins with its file.
@@ -238,6 +248,12 @@ static int start_server(struct export *export, bool resumes, const char **why)
     return result;
 }
 
+static int start_block(struct export *export, bool resumes, const char **why)
+{
+    make_queue(&export->served.disk, 0);
+    return export_block_start(export, resumes, server_ended, why);
+}
+
 static struct export *export_new(struct exports *exports, const struct export_options *options)
 {
     struct export *export = memory_new(sizeof(*export));
@@ -249,7 +265,12 @@ static struct export *export_new(struct exports *exports, const struct export_op
     export->served.core.name = export->options.file;
     if (exports->volume->options.read_only)
         export->options.is_read_only = true;
-    if (options->path[0] == '\0') {
+    if (export_is_block(options)) {
+        export->options.queues = 1;
+        if (options->block_tag == 0)
+            export->options.block_tag =
+                (uint32_t)environment_random_u64(exports->volume->environment) | 1;
+    } else if (options->path[0] == '\0') {
         snprintf(suffix, sizeof(suffix), ".%llu.disk", (unsigned long long)options->inode);
         run_path(exports->run_id, suffix, export->options.path);
     }
@@ -270,7 +291,7 @@ static void status_of(const struct export *export, struct export_status *status)
         .size_bytes = export->served.disk.block.size_bytes,
         .generation = atomic_load(&export->served.disk.is_standby) ? 0 : export->claim.generation,
         .ownership = ownership_of(export),
-        .is_connected = vhost_server_is_connected(export->server),
+        .is_connected = export->server != NULL && vhost_server_is_connected(export->server),
         .core_requests = atomic_load(&export->served.core.requests),
         .waiting_count = atomic_load(&export->served.disk.space.waiting_count),
     };
@@ -323,7 +344,7 @@ static int check_options(const struct exports *exports, const struct export_opti
         *why = "the disk is already exported on this node: `lunfs export list` shows its socket";
         return -EEXIST;
     }
-    return 0;
+    return export_is_block(options) ? export_block_check_options(options, why) : 0;
 }
 
 // An export is listed before it binds its socket, and opening its file can wait in between.
@@ -361,6 +382,22 @@ static bool is_lost(int result)
     return result == -EBUSY || result == -ENOENT || result == -ESTALE;
 }
 
+static void wait_for_server(struct export *export)
+{
+    while (!export->has_ended)
+        wait_queue_wait(export->exports->volume->scheduler, &export->exports->ended);
+}
+
+// A device that stays, for whatever reason, keeps its claim and its state.
+static int end_block(struct export *export, enum ublk_fate fate)
+{
+    export->is_ending = export->served.core.is_ending = true;
+    export_block_end(export, fate);
+    wait_for_server(export);
+    export->keeps = export_block_free(export) || fate == UBLK_KEEP_DEVICE;
+    return export_free(export);
+}
+
 // `resumed`: the claim of a process before this one; NULL: a new disk.
 static int create(struct exports *exports, const struct export_options *options,
                   const struct disk_claim *resumed, struct export_status *status, const char **why)
@@ -377,7 +414,8 @@ static int create(struct exports *exports, const struct export_options *options,
     struct export *export = export_new(exports, options);
     if (resumed != NULL) {
         export->claim = *resumed;
-        adopt_access(&export->options, false);
+        if (!export_is_block(options))
+            adopt_access(&export->options, false);
     }
     LIST_INSERT_HEAD(&exports->all, export, link); // nobody else begins with the file meanwhile
     result = options->is_migratable && !options->is_read_only
@@ -388,7 +426,8 @@ static int create(struct exports *exports, const struct export_options *options,
         result = export_state_save(exports->run_id, &export->options, &export->claim);
     }
     if (result == 0)
-        result = start_server(export, resumed != NULL, why);
+        result =
+            (export_is_block(options) ? start_block : start_server)(export, resumed != NULL, why);
     if (result == 0) {
         status_of(export, status);
         return 0;
@@ -396,7 +435,10 @@ static int create(struct exports *exports, const struct export_options *options,
     // A wish for an offer is repeated: what it has taken stays, and so does what an earlier one
     // left.
     export->keeps = resumed != NULL ? !is_lost(result) : options->after != 0 && result != -ESTALE;
-    export_free(export);
+    if (export->block != NULL)
+        end_block(export, UBLK_REMOVE_DEVICE);
+    else
+        export_free(export);
     return result;
 }
 
@@ -436,13 +478,15 @@ static void restore(void *context, const struct export_options *options,
     const char *why = NULL;
     int result = create(exports, options, claim, &status, &why);
     if (result == 0) {
-        log_notice(exports->volume->log, "export %s: restored for %s", options->path,
+        log_notice(exports->volume->log, "export %s: restored for %s", export_name(options),
                    options->file);
         return;
     }
     log_error(exports->volume->log, 0, "export %s: cannot restore the export of %s: %s",
-              options->path, options->file, why != NULL ? why : error_text(result));
-    if (is_lost(result))
+              export_name(options), options->file, why != NULL ? why : error_text(result));
+    if (is_lost(result) && export_is_block(options))
+        export_block_abandon(exports, options);
+    else if (is_lost(result))
         unlink(options->path);
 }
 
@@ -463,15 +507,15 @@ void exports_restore(struct exports *exports, int depot)
 
 static int end(struct export *export)
 {
-    struct exports *exports = export->exports;
+    if (export->block != NULL)
+        return end_block(export, export->keeps ? UBLK_KEEP_DEVICE : UBLK_REMOVE_DEVICE);
     export->is_ending = export->served.core.is_ending = true;
     if (!export->keeps)
         atomic_store(&export->served.disk.space.is_waited_for, false);
     else
         remember_access(export);
     vhost_server_end(export->server);
-    while (!export->has_ended)
-        wait_queue_wait(exports->volume->scheduler, &exports->ended);
+    wait_for_server(export);
     vhost_server_free(export->server);
     export->server = NULL;
     return export_free(export);
@@ -480,8 +524,8 @@ static int end(struct export *export)
 int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation)
 {
     struct export *export = find_served(exports, inode);
-    if (export == NULL || export->migration != NULL || export->claim.node_id == 0 ||
-        export->claim.generation != generation)
+    if (export == NULL || export->migration != NULL || export->block != NULL ||
+        export->claim.node_id == 0 || export->claim.generation != generation)
         return -ENOENT;
     export->offers = true;
     return end(export);
@@ -512,7 +556,7 @@ int exports_delete(struct exports *exports, uint64_t inode)
     struct export *export = find(exports, inode);
     if (export == NULL)
         return (inode & EXPORT_DEVICE) != 0 ? -ENOENT : end_claim(exports, inode);
-    if (export->server == NULL)
+    if (!has_server(export))
         return -ENOENT;
     if (export->is_ending)
         return -EALREADY;
@@ -533,6 +577,20 @@ static int settle_size(struct exports *exports, uint64_t inode)
     return result;
 }
 
+// The export may end meanwhile.
+static int resize_block(struct exports *exports, uint64_t inode)
+{
+    struct export *export = find_served(exports, inode);
+    export_block_tell_size(export);
+    while (export != NULL && export->block != NULL) {
+        if (export_block_resize_result(export) != -EINPROGRESS)
+            return export_block_resize_result(export);
+        wait_queue_wait(exports->volume->scheduler, &exports->ended);
+        export = find_served(exports, inode);
+    }
+    return 0;
+}
+
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
 {
     struct export *export = find_served(exports, inode);
@@ -546,9 +604,12 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
     struct virtio_block_disk *disk = &export->served.disk.block;
     if (size_bytes < disk->size_bytes)
         return -EINVAL;
-    int result = export_is_device(&export->options)
-                     ? export_device_grow(export->served.device, size_bytes)
-                     : operation_set_attributes(exports->volume, inode, &wanted, SET_SIZE, &out);
+    int result = export->block != NULL ? export_block_check_size(export, size_bytes) : 0;
+    if (result != 0)
+        return result;
+    result = export_is_device(&export->options)
+                 ? export_device_grow(export->served.device, size_bytes)
+                 : operation_set_attributes(exports->volume, inode, &wanted, SET_SIZE, &out);
     if (result != 0 || find_served(exports, inode) != export) // deleted while we waited
         return result;
     if (!export_is_device(&export->options))
@@ -556,6 +617,8 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
     if (result != 0 || find_served(exports, inode) != export)
         return result;
     __atomic_store_n(&disk->size_bytes, size_bytes, __ATOMIC_RELAXED);
+    if (export->block != NULL)
+        return resize_block(exports, inode);
     vhost_server_tell_change(export->server);
     return 0;
 }
@@ -565,6 +628,8 @@ void exports_fail(struct exports *exports)
     struct export *export;
     LIST_FOREACH (export, &exports->all, link) {
         export->served.core.is_ending = true;
+        if (export->block != NULL && has_server(export))
+            export_block_end(export, UBLK_KEEP_DEVICE);
         if (export->server == NULL)
             continue;
         remember_access(export);
@@ -582,8 +647,13 @@ void exports_stop(struct exports *exports)
 {
     struct export *export;
     while ((export = LIST_FIRST(&exports->all)) != NULL) {
-        if (export->is_ending || export->server == NULL) {
+        if (export->is_ending || !has_server(export)) {
             wait_queue_wait(exports->volume->scheduler, &exports->ended);
+            continue;
+        }
+        if (export->block != NULL) {
+            bool keeps = exports->keeps_all || volume_check(exports->volume) != 0;
+            end_block(export, keeps ? UBLK_KEEP_DEVICE : UBLK_KEEP_DEVICE_IF_OPEN);
             continue;
         }
         export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||
@@ -610,7 +680,7 @@ void exports_visit(const struct exports *exports,
     const struct export *export;
     struct export_status status;
     LIST_FOREACH (export, &exports->all, link) {
-        if (export->server == NULL)
+        if (!has_server(export))
             continue;
         status_of(export, &status);
         visit(context, &status);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The exported disks of a mount: files that hypervisors attach as vhost-user-blk disks, each
-// through a socket of its own. docs/internals/exports.md tells the whole way of a request, and what
-// happens when a process or a node dies.
+// through a socket of its own, or open as block devices (export_block.h). docs/internals/exports.md
+// tells the whole way of a request, and what happens when a process or a node dies.
 //
 //     QEMU ── socket ──► vhost_server (a thread): memory, rings ──► export_queue, on a lane
 //                                                                     │ libaio    │ the rest
@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/host/device_users.h"
 #include "base/host/local_socket.h"
 #include "fs/export/export_format.h"
 #include "fs/export/queue/virtio_block.h"
@@ -30,7 +31,8 @@ struct volume;
 // QEMU asks for a queue per vCPU, and vhost-user numbers rings with 8 bits. A queue costs memory
 // only once a front end has started it.
 enum { EXPORT_QUEUES_MAX = 256, EXPORT_QUEUES_DEFAULT = EXPORT_QUEUES_MAX };
-enum { EXPORT_PATH_BYTES = 108 };
+enum { EXPORT_PATH_BYTES = 108, EXPORT_LINK_BYTES = 1024 };
+#define EXPORT_NO_BLOCK_NUMBER UINT32_MAX
 
 struct exports_config {
     struct volume *volume;
@@ -40,6 +42,7 @@ struct exports_config {
     // Whether a node is out of the cluster; NULL: nobody knows.
     bool (*is_gone)(void *context, uint32_t node_id);
     void *context;
+    int block_helper; // the socket of fs/export/ublk/ublk_helper.h; not owned
 };
 
 struct export_options {
@@ -65,6 +68,13 @@ struct export_options {
     uint64_t ticket;      // of that wish: with the same one it may be repeated
     bool fails_when_full; // a write without space: an error; else it waits for space
     char serial[VIRTIO_BLOCK_SERIAL_BYTES + 1]; // "": made from the inode
+
+    // Not "": the disk is a block device with this link, and has no socket.
+    char block[EXPORT_LINK_BYTES];
+    // Chosen by the daemon, and saved for the next worker:
+    uint32_t block_number, block_tag; // of the device; EXPORT_NO_BLOCK_NUMBER: there is none yet
+    struct process_identity writer;   // of a migratable one (fs/export/ublk/ublk_users.h)
+    bool writer_uses_locks;
 };
 
 enum export_ownership {
@@ -108,7 +118,7 @@ int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation);
 void exports_expect(struct exports *exports, uint64_t inode);
 // The file and the disk grow to `size_bytes`; a guest that is connected hears of it. -ENOENT;
 // -EINVAL: a disk does not get smaller; -ENOSPC: its device is not so large; -EBUSY: the export is
-// in standby. Waits.
+// in standby; those of export_block_check_size. Waits.
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes);
 // Goes on with what an earlier process of this node served, if the claims are still ours: guests
 // that have waited come back to their sockets. What is not ours any more is gone for good, and

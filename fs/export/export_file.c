@@ -169,6 +169,14 @@ static int lock(struct image_file *image)
     return result != 0 ? result : ask(image, locks->operations->test, WRITES, WRITES + 1, true);
 }
 
+int export_file_test_writers(struct volume *volume, struct range_locks *locks, uint64_t inode)
+{
+    enum { WRITES = VHD_LOCK_DOES + VHD_LOCK_WRITE };
+    struct export_opener opener = {.volume = volume, .range_locks = locks};
+    struct image_file image = {.opener = &opener, .inode = inode};
+    return locks != NULL ? ask(&image, locks->operations->test, WRITES, WRITES + 1, true) : 0;
+}
+
 // --- opening and closing -------------------------------------------------------------------------
 
 static void close_file(struct vhd_file *file)

@@ -33,3 +33,7 @@ void export_opener_init(struct export_opener *opener, struct volume *volume,
 // 0 with *file, which does not outlive the opener; -ETXTBSY: another program uses it.
 int export_file_new(struct export_opener *opener, const struct export_opened *opened,
                     struct vhd_file **file);
+
+// -ETXTBSY if a program on any node has QEMU's write lock on the file; 0; another error. `locks`
+// may be NULL. Waits.
+int export_file_test_writers(struct volume *volume, struct range_locks *locks, uint64_t inode);

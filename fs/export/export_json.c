@@ -6,7 +6,18 @@
 
 #include "base/text.h"
 #include "fs/export/export.h"
+#include "fs/export/ublk/ublk_node.h"
 #include "fs/protocol/status_json.h"
+
+static void add_block(struct json_object *object, const struct export_options *options)
+{
+    char node[UBLK_NODE_PATH_BYTES];
+    status_add_text(object, "block", options->block);
+    if (options->block_number == EXPORT_NO_BLOCK_NUMBER)
+        return;
+    ublk_node_path(options->block_number, node);
+    status_add_text(object, "block_device", node);
+}
 
 void status_export_add_options(struct json_object *object, const struct export_options *options)
 {
@@ -18,6 +29,8 @@ void status_export_add_options(struct json_object *object, const struct export_o
     status_add_text(object, "format", export_format_name(options->format));
     status_add_number(object, "folder", options->folder);
     status_add_text(object, "socket", options->path);
+    if (options->block[0] != '\0')
+        add_block(object, options);
     if (options->has_access) {
         status_add_number(object, "socket_owner", options->access.owner);
         status_add_number(object, "socket_group", options->access.group);
@@ -78,6 +91,7 @@ static bool take_no_space(struct json_object *arguments, struct export_options *
                           const char **why)
 {
     struct json_object *member;
+    options->fails_when_full = options->block[0] != '\0';
     if (!json_object_object_get_ex(arguments, "no_space", &member))
         return true;
     const char *text = json_object_get_string(member);
@@ -114,8 +128,11 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
                                 const char **why)
 {
     struct json_object *member;
-    *options = (struct export_options){.queues = EXPORT_QUEUES_DEFAULT};
-    if (!status_export_take_inode(arguments, &options->inode, why) ||
+    *options = (struct export_options){.queues = EXPORT_QUEUES_DEFAULT,
+                                       .block_number = EXPORT_NO_BLOCK_NUMBER};
+    *why = "the path given with --block is too long: the limit is 1023 bytes";
+    if (!take_text(arguments, "block", options->block, sizeof(options->block)) ||
+        !status_export_take_inode(arguments, &options->inode, why) ||
         !take_no_space(arguments, options, why) || !take_access(arguments, options, why))
         return false;
     if (json_object_object_get_ex(arguments, "queues", &member))

@@ -150,7 +150,7 @@ static int enter_standby(struct export *export)
 static void log_obstacle(const struct export *export, int error, uint32_t holder, const char *why)
 {
     struct log *log = export->exports->volume->log;
-    const char *socket = export->options.path, *file = export->options.file;
+    const char *socket = export_name(&export->options), *file = export->options.file;
     if (error == -EBUSY)
         log_error(log, 0,
                   "export %s: the VM waits for %s, which a VM on node %u owns: stop one of the two "
@@ -189,10 +189,10 @@ static int on_starting(struct export_migration *migration)
         result = leave_standby(export, &why);
     if (result == 0)
         log_notice(export->exports->volume->log, "export %s: this node now owns %s",
-                   export->options.path, export->options.file);
+                   export_name(&export->options), export->options.file);
     else if (result != migration->obstacle)
         log_obstacle(export, result, holder, why);
-    if (export->served.disk.block.size_bytes != size_bytes)
+    if (export->served.disk.block.size_bytes != size_bytes && export->block == NULL)
         vhost_server_tell_change(export->server);
     migration->obstacle = result;
     return result;
@@ -213,7 +213,7 @@ static int on_stopped(struct export_migration *migration)
     if (result != 0)
         log_error(export->exports->volume->log, 0,
                   "export %s: cannot hand %s over, so the VM can continue only on this node: %s",
-                  export->options.path, export->options.file, error_text(result));
+                  export_name(&export->options), export->options.file, error_text(result));
     return result;
 }
 
@@ -246,7 +246,8 @@ static int on_connected(struct export_migration *migration)
     return result != 0 ? result : measure(migration->export, &why);
 }
 
-static void handle_event(void *argument)
+int export_migration_run(struct export *export, enum vhost_event event,
+                         const struct vhost_position *position)
 {
     static int (*const handlers[])(struct export_migration * migration) = {
         [VHOST_CONNECTED] = on_connected,
@@ -254,8 +255,15 @@ static void handle_event(void *argument)
         [VHOST_STOPPED] = on_stopped,
         [VHOST_HUNG_UP] = on_hung_up,
     };
+    export->migration->position = *position;
+    return handlers[event](export->migration);
+}
+
+static void handle_event(void *argument)
+{
     struct export_migration *migration = argument;
-    migration->result = handlers[migration->event](migration);
+    struct vhost_position position = migration->position;
+    migration->result = export_migration_run(migration->export, migration->event, &position);
     sem_post(&migration->handled);
 }
 
@@ -283,7 +291,7 @@ enum export_ownership export_migration_state(const struct export *export)
     int obstacle = export->migration->obstacle;
     if (!atomic_load(&export->served.disk.is_standby))
         return EXPORT_OWNER;
-    if (obstacle == 0 || !vhost_server_is_connected(export->server))
+    if (obstacle == 0 || (export->server != NULL && !vhost_server_is_connected(export->server)))
         return EXPORT_STANDBY;
     return obstacle == -ESTALE ? EXPORT_REFUSED : EXPORT_WAITING;
 }

@@ -21,5 +21,9 @@ int export_migration_close(struct export *export);
 
 enum export_ownership export_migration_state(const struct export *export);
 
+// Handles one event, with the result of a vhost_event_handler. Waits.
+int export_migration_run(struct export *export, enum vhost_event event,
+                         const struct vhost_position *position);
+
 // The server's thread; `context` is the export. Waits for the metadata thread.
 vhost_event_handler export_migration_handle;

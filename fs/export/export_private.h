@@ -21,6 +21,7 @@ struct export
     struct exports *exports;
     struct export_options options;
     struct vhost_server *server;
+    struct export_block *block;                     // in the place of `server`
     struct export_queue *queues[EXPORT_QUEUES_MAX]; // made by the server's thread, when needed
     unsigned first_lane, lane_count;                // the queues take the lanes in turn
     struct disk_claim claim;                        // of node 0: a read-only disk has none
@@ -62,6 +63,17 @@ static inline bool export_is_device(const struct export_options *options)
 static inline bool export_is_foreign(const struct export_options *options)
 {
     return options->changes[0] != '\0';
+}
+
+static inline bool export_is_block(const struct export_options *options)
+{
+    return options->block[0] != '\0';
+}
+
+// What the log calls an export.
+static inline const char *export_name(const struct export_options *options)
+{
+    return export_is_block(options) ? options->block : options->path;
 }
 
 // Of the claim that these options make: the same for the same ticket, else random. Never all 0.

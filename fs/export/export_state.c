@@ -19,7 +19,7 @@
 #include "fs/protocol/run_lock.h"
 #include "fs/protocol/status_json.h"
 
-enum { STATE_BYTES_MAX = 8192 };
+enum { STATE_BYTES_MAX = 16384 };
 
 #define STATE_SUFFIX    ".export"
 #define RECEIPTS_SUFFIX ".receipts"
@@ -40,6 +40,15 @@ static void add_claim(struct json_object *state, const struct disk_claim *claim)
     status_add_text(state, "claim_export", id);
     status_add_number(state, "claim_generation", claim->generation);
     status_add_number(state, "claim_node_id", claim->node_id);
+}
+
+static void add_block(struct json_object *state, const struct export_options *options)
+{
+    status_add_number(state, "block_number", options->block_number);
+    status_add_number(state, "block_tag", options->block_tag);
+    status_add_number(state, "writer_pid", (uint64_t)options->writer.pid);
+    status_add_number(state, "writer_start", options->writer.start_ticks);
+    status_add_number(state, "writer_uses_locks", options->writer_uses_locks);
 }
 
 // In one write, padded to the old length: a worker that is killed here leaves the old state or the
@@ -67,6 +76,8 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
     struct json_object *state = json_object_new_object();
     status_export_add_options(state, options);
     add_claim(state, claim);
+    if (options->block[0] != '\0')
+        add_block(state, options);
     status_add_number(state, "inode_generation", options->inode_generation);
     const char *text = json_object_to_json_string_ext(state, JSON_C_TO_STRING_PLAIN);
     int result = overwrite(path, text);
@@ -125,6 +136,15 @@ static bool take_claim(struct json_object *state, struct disk_claim *claim)
     return true;
 }
 
+static void take_block(struct json_object *state, struct export_options *options)
+{
+    options->block_number = (uint32_t)status_export_take_number(state, "block_number");
+    options->block_tag = (uint32_t)status_export_take_number(state, "block_tag");
+    options->writer.pid = (pid_t)status_export_take_number(state, "writer_pid");
+    options->writer.start_ticks = status_export_take_number(state, "writer_start");
+    options->writer_uses_locks = status_export_take_number(state, "writer_uses_locks") != 0;
+}
+
 static bool load(const char *path, struct export_options *options, struct disk_claim *claim)
 {
     char text[STATE_BYTES_MAX];
@@ -137,6 +157,8 @@ static bool load(const char *path, struct export_options *options, struct disk_c
     struct json_object *state = json_tokener_parse(text);
     bool is_good = json_object_is_type(state, json_type_object) &&
                    status_export_take_options(state, options, &why) && take_claim(state, claim);
+    if (is_good && options->block[0] != '\0')
+        take_block(state, options);
     json_object_put(state);
     return is_good;
 }

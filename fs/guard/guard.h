@@ -61,6 +61,7 @@ struct worker_context {
     int guard_socket;
     int helper_socket; // for guard_helper_mount
     int lun_socket;    // for guard_lun_find
+    int block_socket;  // for ublk_helper_ask
     // For startup_send: 'live' (MOUNT_EXIT_OK) or why not. Once.
     int report_descriptor;
     const struct supervision *supervision; // NULL: the mount ends with this worker

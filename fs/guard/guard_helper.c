@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -18,6 +19,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "fs/cluster/fencing/fence.h"
+#include "fs/export/ublk/ublk_helper.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/guard/guard_luns.h"
 #include "fs/protocol/fuse_mount.h"
@@ -31,6 +33,7 @@ struct helper {
     int signals;
     int worker;      // the worker's socket; -1: gone
     int luns;        // ... on which it asks for LUNs
+    int blocks;      // ... and for block devices
     pid_t unmounter; // 0: none runs
     bool has_mounted;
     bool is_over; // the guard is gone
@@ -289,6 +292,22 @@ static void hear_of_lun(struct helper *helper)
                                                                                              : 1);
 }
 
+// The child dies with the helper: its order must not reach a device that the next worker serves.
+static void hear_of_block(struct helper *helper)
+{
+    struct ublk_order order;
+    pid_t parent = getpid();
+    CLEANUP_CLOSE int reply = ublk_helper_hear(helper->blocks, &order);
+    if (reply == -EPIPE)
+        helper->blocks = -1;
+    if (reply < 0 || fork_apart(helper) != 0)
+        return;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() == parent)
+        ublk_helper_serve(reply, &order, helper->config->format_id);
+    _exit(0);
+}
+
 // --- its life --------------------------------------------------------------------------------
 
 static int open_signals(void)
@@ -308,11 +327,14 @@ static void wait_for_news(struct helper *helper)
         {.fd = helper->worker, .events = POLLIN},
         {.fd = helper->signals, .events = POLLIN},
         {.fd = helper->luns, .events = POLLIN},
+        {.fd = helper->blocks, .events = POLLIN},
     };
     if (poll(news, sizeof(news) / sizeof(news[0]), (int)wait_ms) <= 0)
         return;
     if (news[3].revents != 0)
         hear_of_lun(helper);
+    if (news[4].revents != 0)
+        hear_of_block(helper);
     if (news[0].revents != 0)
         hear_guard(helper);
     if (news[1].revents != 0)
@@ -323,8 +345,10 @@ static void wait_for_news(struct helper *helper)
 
 void guard_helper_run(const struct guard_helper_config *config)
 {
-    struct helper helper = {
-        .config = config, .worker = config->worker_socket, .luns = config->lun_socket};
+    struct helper helper = {.config = config,
+                            .worker = config->worker_socket,
+                            .luns = config->lun_socket,
+                            .blocks = config->block_socket};
     helper.has_mounted = config->is_mounted;
     guard_commands_init(&helper.commands, config->log);
     helper.signals = open_signals();

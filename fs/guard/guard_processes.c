@@ -25,8 +25,8 @@
 
 // The ends that the children get, and what of the guard's they must let go of.
 struct ends {
-    int worker_guard, worker_helper, worker_luns, worker_report;
-    int helper_guard, helper_worker, helper_luns;
+    int worker_guard, worker_helper, worker_luns, worker_blocks, worker_report;
+    int helper_guard, helper_worker, helper_luns, helper_blocks;
     int watchdog;
 };
 
@@ -90,7 +90,7 @@ static _Noreturn void become_helper(const struct guard_processes *processes,
                                     const struct guard_config *config, const struct ends *ends)
 {
     const int of_the_worker[] = {ends->worker_guard, ends->worker_helper, ends->worker_luns,
-                                 ends->worker_report};
+                                 ends->worker_blocks, ends->worker_report};
     close_the_guards(processes, config, ends);
     close_all(of_the_worker, sizeof(of_the_worker) / sizeof(of_the_worker[0]));
     if (config->supervision != NULL)
@@ -105,6 +105,7 @@ static _Noreturn void become_helper(const struct guard_processes *processes,
         .guard_socket = ends->helper_guard,
         .worker_socket = ends->helper_worker,
         .lun_socket = ends->helper_luns,
+        .block_socket = ends->helper_blocks,
         .luns = &processes->page->luns,
         .format_id = config->device->format_id,
     });
@@ -133,6 +134,7 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
     close(ends->helper_guard);
     close(ends->helper_worker);
     close(ends->helper_luns);
+    close(ends->helper_blocks);
     if (confine_worker(processes, config, ends->worker_report) != 0)
         _exit(MOUNT_EXIT_SYSTEM);
     struct worker_context context = {
@@ -144,6 +146,7 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
         .guard_socket = ends->worker_guard,
         .helper_socket = ends->worker_helper,
         .lun_socket = ends->worker_luns,
+        .block_socket = ends->worker_blocks,
         .report_descriptor = ends->worker_report,
         .supervision = config->supervision,
     };
@@ -175,6 +178,8 @@ static int make_ends(struct guard_processes *processes, struct ends *ends)
         result = make_pair(0, &ends->helper_worker, &ends->worker_helper);
     if (result == 0) // ... and for LUNs
         result = make_pair(0, &ends->helper_luns, &ends->worker_luns);
+    if (result == 0) // ... and for block devices
+        result = make_pair(0, &ends->helper_blocks, &ends->worker_blocks);
     if (result == 0 && pipe2(report, O_CLOEXEC) != 0)
         result = -errno;
     if (result != 0)
@@ -241,7 +246,7 @@ int guard_processes_start(struct guard_processes *processes, const struct guard_
         return processes->worker;
     const int of_the_children[] = {ends.worker_guard,  ends.worker_helper, ends.worker_luns,
                                    ends.worker_report, ends.helper_guard,  ends.helper_worker,
-                                   ends.helper_luns};
+                                   ends.helper_luns,   ends.worker_blocks, ends.helper_blocks};
     close_all(of_the_children, sizeof(of_the_children) / sizeof(of_the_children[0]));
     if (config->supervision != NULL)
         close(config->supervision->socket);

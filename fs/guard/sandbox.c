@@ -8,6 +8,7 @@
 #include <linux/capability.h>
 #include <linux/fs.h>
 #include <linux/fuse.h>
+#include <linux/io_uring.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <signal.h>
@@ -92,6 +93,8 @@ static const struct condition WITH_EMPTY_PATH = {.test_count = 1,
                                                  .tests = {{4, WHOLE, AT_EMPTY_PATH}}};
 static const struct condition LOCAL_FAMILY = {.test_count = 1, .tests = {{0, WHOLE, AF_UNIX}}};
 static const struct condition LIMITS_READ = {.test_count = 1, .tests = {{2, UINT64_MAX, 0}}};
+static const struct condition ENABLING_ALONE = {
+    .test_count = 1, .tests = {{1, WHOLE, IORING_REGISTER_ENABLE_RINGS}}};
 static const struct condition NO_SIGNAL = {.test_count = 1, .tests = {{1, WHOLE, 0}}};
 static const struct condition OWN_THREADS = {
     .of_this_process = true,

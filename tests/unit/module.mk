@@ -505,6 +505,16 @@ tests/unit/test_export_SOURCES   := tests/unit/fs/export/test_export.c tests/uni
 tests/unit/test_export_LIBRARIES := fs vhd base
 tests/unit/test_export_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_ublk_handover
+tests/unit/test_ublk_handover_SOURCES   := tests/unit/fs/export/test_ublk_handover.c fs/export/ublk/ublk_handover.c fs/export/ublk/ublk_users.c
+tests/unit/test_ublk_handover_LIBRARIES := base
+tests/unit/test_ublk_handover_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_ublk_ring
+tests/unit/test_ublk_ring_SOURCES   := tests/unit/fs/export/test_ublk_ring.c
+tests/unit/test_ublk_ring_LIBRARIES := fs/export/ublk fs/export/queue base
+tests/unit/test_ublk_ring_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_export_format
 tests/unit/test_export_format_SOURCES   := tests/unit/fs/export/test_export_format.c
 tests/unit/test_export_format_LIBRARIES := fs base

@@ -66,6 +66,7 @@ static void start_helper(void)
             .device = world.lun,
             .run_lock = -1,
             .lun_socket = luns[1],
+            .block_socket = -1,
             .format_id = format_id,
             .directory = world.mount,
             .log = &world.log,

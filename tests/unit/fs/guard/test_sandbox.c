@@ -176,6 +176,8 @@ static void asks_for_what_root_may(void)
     EXPECT_REFUSED(kill(getppid(), SIGKILL));
     EXPECT(kill(getppid(), 0) == 0);
     EXPECT_REFUSED(syscall(SYS_bpf, 0, NULL, 0));
+    EXPECT_REFUSED(syscall(SYS_io_uring_setup, 1, NULL));
+    EXPECT_REFUSED(syscall(SYS_io_uring_register, -1, 0, NULL, 0));
     EXPECT_REFUSED(syscall(SYS_init_module, NULL, 0, ""));
     EXPECT_REFUSED(syscall(SYS_process_vm_readv, getppid(), NULL, 0, NULL, 0, 0));
     EXPECT_REFUSED(chmod("/tmp", 0777));

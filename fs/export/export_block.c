@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/export/export_block.h"
+
+#include <errno.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "fs/export/export_block_owner.h"
+#include "fs/export/export_private.h"
+#include "fs/export/export_state.h"
+#include "fs/export/ublk/ublk_abi.h"
+#include "fs/locks/lock_watch.h"
+#include "fs/operations/claim_request.h"
+#include "fs/volume/volume.h"
+
+static_assert((int)EXPORT_LINK_BYTES == (int)UBLK_LINK_BYTES, "the helper gets the whole link");
+
+struct export_block {
+    struct ublk_host host; // first
+    struct export *export;
+    struct ublk_server *server;
+    struct lock_watcher watcher;
+    bool is_resumed, is_served;
+    struct ublk_report start; // its result is -EINPROGRESS until the server has reported
+    int resize_result;
+
+    // The report that the server's thread waits for.
+    struct environment_post post;
+    sem_t handled;
+    const struct ublk_report *report;
+    int result;
+};
+
+int export_block_check_options(const struct export_options *options, const char **why)
+{
+    if (options->block[0] != '/')
+        *why = "the path given with --block must be absolute";
+    else if (options->format != EXPORT_RAW)
+        *why = "--block serves the file as raw bytes: use --format raw, or no --format";
+    else if (options->path[0] != '\0' || options->lock[0] != '\0' || options->after != 0 ||
+             export_is_device(options) || export_is_foreign(options))
+        *why = "--block cannot be combined with --socket, --device, --foreign, --generation or "
+               "--while-locked";
+    else
+        return 0;
+    return -EINVAL;
+}
+
+// --- reports -------------------------------------------------------------------------------------
+
+static const char *explain_failure(const struct export_block *block)
+{
+    struct exports *exports = block->export->exports;
+    const char *link = block->export->options.block;
+    int error = block->start.result;
+    struct text why;
+    text_init(&why, exports->why, sizeof(exports->why));
+    if (block->start.is_of_link)
+        text_add(&why, "cannot create the link %s: %s", link,
+                 error == -ENOENT   ? "its directory does not exist"
+                 : error == -EEXIST ? "the path exists: choose another, or remove it if no export "
+                                      "uses it"
+                                    : error_text(error));
+    else if (error == -ENOENT)
+        text_add(&why, "LUNFS-%d: %s: the ublk devices are missing in /dev", ERROR_NO_BLOCK_EXPORTS,
+                 error_text(-ERROR_NO_BLOCK_EXPORTS));
+    else
+        text_add(&why, "cannot start the block device: %s", error_text(error));
+    return exports->why;
+}
+
+static int handle_report(struct export_block *block, const struct ublk_report *report)
+{
+    struct export *export = block->export;
+    struct exports *exports = export->exports;
+    switch (report->event) {
+    case UBLK_ADDED:
+        export->options.block_number = report->number;
+        return export_state_save(exports->run_id, &export->options, &export->claim);
+    case UBLK_STARTED:
+        block->start = *report;
+        if (report->result != 0 && block->is_resumed && !export->is_ending)
+            log_error(exports->volume->log, 0, "export %s: %s; delete the export",
+                      export->options.block, explain_failure(block));
+        break;
+    case UBLK_RESIZED:
+        if (report->size_bytes == export->served.disk.block.size_bytes)
+            block->resize_result = report->result;
+        break;
+    case UBLK_NOT_REMOVED:
+        log_error(exports->volume->log, 0, "export %s: cannot remove " UBLK_BLOCK_PREFIX "%u: %s",
+                  export->options.block, report->number, error_text(report->result));
+        break;
+    default:
+        return export_block_owner_handle(export, report);
+    }
+    wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
+    return 0;
+}
+
+static void handle_posted(void *argument)
+{
+    struct export_block *block = argument;
+    block->result = handle_report(block, block->report);
+    sem_post(&block->handled);
+}
+
+static void on_post(struct environment_post *post)
+{
+    struct export_block *block =
+        (struct export_block *)((char *)post - offsetof(struct export_block, post));
+    coroutine_start(block->export->exports->volume->scheduler, "export", handle_posted, block);
+}
+
+// On the server's thread.
+static int post_report(struct ublk_host *host, const struct ublk_report *report)
+{
+    struct export_block *block = (struct export_block *)host;
+    block->report = report;
+    environment_event_post(block->export->exports->volume->environment, &block->post);
+    while (sem_wait(&block->handled) != 0)
+        continue; // a signal
+    return block->result;
+}
+
+static void on_asked(struct lock_watcher *watcher)
+{
+    struct export_block *block =
+        (struct export_block *)((char *)watcher - offsetof(struct export_block, watcher));
+    ublk_server_tell_wanted(block->server);
+}
+
+// --- life ----------------------------------------------------------------------------------------
+
+static struct ublk_order order_of(const struct export_options *options)
+{
+    struct ublk_order order = {
+        .number = options->block_number,
+        .tag = options->block_tag,
+        .is_read_only = options->is_read_only,
+        .access = options->has_access ? options->access : (struct local_socket_access){0, 0, 0600}};
+    text_copy(order.link, sizeof(order.link), options->block);
+    return order;
+}
+
+static int start_server(struct export_block *block, void (*ended)(void *context, bool is_abandoned))
+{
+    struct export *export = block->export;
+    const struct ublk_server_config config = {
+        .requests = export->queues[0],
+        .helper = export->exports->config.block_helper,
+        .device = order_of(&export->options),
+        .resumes = export->options.block_number != EXPORT_NO_BLOCK_NUMBER,
+        .is_migratable = export->migration != NULL,
+        .writer = {export->options.writer, export->options.writer_uses_locks},
+        .host = &block->host,
+        .ended = ended,
+        .context = export,
+    };
+    return ublk_server_start(&config, &block->server);
+}
+
+static struct export_block *block_new(struct export *export, bool resumes)
+{
+    struct export_block *block = memory_new(sizeof(*block));
+    block->host.handle = post_report;
+    block->export = export;
+    block->watcher.asked = on_asked;
+    block->is_resumed = resumes;
+    block->start.result = -EINPROGRESS;
+    block->post.function = on_post;
+    sem_init(&block->handled, 0, 0);
+    return block;
+}
+
+static void block_free(struct export_block *block)
+{
+    sem_destroy(&block->handled);
+    free(block);
+}
+
+int export_block_start(struct export *export, bool resumes,
+                       void (*ended)(void *context, bool is_abandoned), const char **why)
+{
+    struct volume *volume = export->exports->volume;
+    uint64_t size_bytes = export->served.disk.block.size_bytes;
+    if (!resumes && (size_bytes == 0 || size_bytes % UBLK_SECTOR_BYTES != 0)) {
+        *why = "a block device needs a file whose size is a multiple of 512 bytes, and not 0: "
+               "extend the file with truncate, a qcow2 image to the size that it may grow to";
+        return -EINVAL;
+    }
+    struct export_block *block = block_new(export, resumes);
+    int result = start_server(block, ended);
+    if (result != 0) {
+        block_free(block);
+        return result;
+    }
+    export->block = block;
+    if (export->migration != NULL)
+        operation_watch_claim(volume, export->options.inode, &block->watcher);
+    if (resumes)
+        return 0;
+    while (block->start.result == -EINPROGRESS)
+        wait_queue_wait(volume->scheduler, &export->exports->ended);
+    if (block->start.result != 0)
+        *why = explain_failure(block);
+    block->is_served = block->start.result == 0;
+    wait_queue_wake_all(volume->scheduler, &export->exports->ended);
+    return block->start.result;
+}
+
+bool export_block_is_served(const struct export *export)
+{
+    return export->block->is_served || export->block->is_resumed;
+}
+
+void export_block_end(struct export *export, enum ublk_fate fate)
+{
+    ublk_server_end(export->block->server, fate);
+}
+
+bool export_block_free(struct export *export)
+{
+    if (export->migration != NULL)
+        operation_watch_claim(export->exports->volume, export->options.inode, NULL);
+    bool has_device = ublk_server_free(export->block->server);
+    block_free(export->block);
+    export->block = NULL;
+    return has_device;
+}
+
+void export_block_abandon(const struct exports *exports, const struct export_options *options)
+{
+    struct ublk_order order = order_of(options);
+    order.action = UBLK_DO_REMOVE;
+    if (options->block_number != EXPORT_NO_BLOCK_NUMBER)
+        ublk_helper_tell(exports->config.block_helper, &order);
+}
+
+// --- size ----------------------------------------------------------------------------------------
+
+int export_block_check_size(const struct export *export, uint64_t size_bytes)
+{
+    const struct ublk_report *start = &export->block->start;
+    if (start->result != 0)
+        return start->result == -EINPROGRESS ? -EAGAIN : -EIO;
+    if ((start->features & UBLK_FEATURE_UPDATE_SIZE) == 0)
+        return -ENOTTY;
+    return size_bytes % UBLK_SECTOR_BYTES == 0 ? 0 : -EDOM;
+}
+
+void export_block_tell_size(struct export *export)
+{
+    export->block->resize_result = -EINPROGRESS;
+    ublk_server_tell_size(export->block->server);
+}
+
+int export_block_resize_result(const struct export *export)
+{
+    return export->block->resize_result;
+}

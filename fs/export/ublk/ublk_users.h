@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// Who uses a migratable block export on this host, and what follows from that (rule 63).
+//
+// QEMU holds a lock on byte 101 of an image exactly while it may write. The source of a migration
+// drops it at the switchover. The destination takes it after that, and reads the image's metadata
+// again. A QEMU that is started by mistake takes it before it reads any metadata.
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/host/device_users.h"
+
+// The process for which the disk was taken, or refused.
+struct ublk_writer {
+    struct process_identity process;
+    bool uses_locks; // it had QEMU's lock then
+};
+
+struct ublk_users {
+    struct process_identity locker; // has QEMU's write lock; the known writer if that has it
+    struct process_identity opener; // has the device open for writing; the same preference
+    struct process_identity any;    // has it open
+    bool is_open_by_known;
+};
+
+// Looks only at `known` if `is_quick`. Needs root. 0 or -errno.
+int ublk_users_find(mode_t type, dev_t device, const struct process_identity *known, bool is_quick,
+                    struct ublk_users *users);
+
+// For requests that arrive in standby. False if they are only served as reads. Otherwise the disk
+// must be taken for `*writer`, whose process is none if no writer is visible.
+bool ublk_users_need_disk(const struct ublk_users *users, bool has_writes,
+                          struct ublk_writer *writer);
+
+enum ublk_verdict {
+    UBLK_KEEP,    // somebody may write
+    UBLK_OFFER,   // the writer has stopped for a migration; it may resume if nobody takes the disk
+    UBLK_RELEASE, // the writer is gone
+};
+
+// For the owner of the disk. With UBLK_KEEP, `*writer` may be replaced by its successor.
+enum ublk_verdict ublk_users_judge(const struct ublk_users *users, struct ublk_writer *writer);

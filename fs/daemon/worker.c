@@ -491,6 +491,7 @@ static int start_volume(struct worker *worker)
         .node_id = node_id,
         .is_gone = worker->cluster != NULL ? node_is_gone : NULL,
         .context = worker,
+        .rings = worker->context->rings,
         .block_helper = worker->context->block_socket,
     });
     worker->status.exports = worker->exports;

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "fs/export/export_block.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_device.h"
@@ -448,6 +449,34 @@ void exports_expect(struct exports *exports, uint64_t inode)
         operation_expect_claim(exports->volume, inode);
 }
 
+static bool is_same_request(const struct export *export, const struct export_options *options)
+{
+    return export != NULL && options->ticket != 0 && export->options.ticket == options->ticket;
+}
+
+// A caller that got no answer in time repeats its request with the same ticket.
+static int create_block(struct exports *exports, const struct export_options *options,
+                        struct export_status *status, const char **why)
+{
+    struct export_failure *failure = &exports->block_failure;
+    const struct export *export = find(exports, options->inode);
+    if (is_same_request(export, options) && !has_server(export))
+        return -EALREADY;
+    if (is_same_request(export, options)) {
+        status_of(export, status);
+        return 0;
+    }
+    if (options->ticket == 0 || failure->ticket != options->ticket) {
+        int result = create(exports, options, NULL, status, why);
+        if (result == 0)
+            return 0;
+        *failure = (struct export_failure){.ticket = options->ticket, .result = result};
+        text_copy(failure->why, sizeof(failure->why), *why != NULL ? *why : error_text(result));
+    }
+    *why = failure->why;
+    return failure->result;
+}
+
 // Who takes a disk back need not know how far its offer came, nor his own last try.
 int exports_create(struct exports *exports, const struct export_options *options,
                    struct export_status *status, const char **why)
@@ -456,6 +485,8 @@ int exports_create(struct exports *exports, const struct export_options *options
     const struct export *export;
     while ((export = find(exports, options->inode)) != NULL && export->is_ending)
         wait_queue_wait(exports->volume->scheduler, &exports->ended);
+    if (export_is_block(options))
+        return create_block(exports, options, status, why);
     if (options->after == 0)
         return create(exports, options, NULL, status, why);
     exports_expect(exports, options->inode);

@@ -23,6 +23,7 @@
 
 struct exports;
 struct range_locks;
+struct ublk_spare_ring;
 struct volume;
 
 // In the place of an inode, with the number of a block device: it is the disk, and no file.
@@ -42,7 +43,8 @@ struct exports_config {
     // Whether a node is out of the cluster; NULL: nobody knows.
     bool (*is_gone)(void *context, uint32_t node_id);
     void *context;
-    int block_helper; // the socket of fs/export/ublk/ublk_helper.h; not owned
+    struct ublk_spare_ring *rings; // for block exports, one for each I/O thread; not owned
+    int block_helper;              // the socket of fs/export/ublk/ublk_helper.h; not owned
 };
 
 struct export_options {

@@ -13,10 +13,12 @@
 #include "fs/export/export_private.h"
 #include "fs/export/export_state.h"
 #include "fs/export/ublk/ublk_abi.h"
+#include "fs/export/ublk/ublk_ring.h"
 #include "fs/locks/lock_watch.h"
 #include "fs/operations/claim_request.h"
 #include "fs/volume/volume.h"
 
+static_assert((int)EXPORT_LANES_MAX == (int)UBLK_RINGS_MAX, "each I/O thread has a ring");
 static_assert((int)EXPORT_LINK_BYTES == (int)UBLK_LINK_BYTES, "the helper gets the whole link");
 
 struct export_block {
@@ -152,6 +154,7 @@ static int start_server(struct export_block *block, void (*ended)(void *context,
     struct export *export = block->export;
     const struct ublk_server_config config = {
         .requests = export->queues[0],
+        .spare = &export->exports->config.rings[export->first_lane % export->lane_count],
         .helper = export->exports->config.block_helper,
         .device = order_of(&export->options),
         .resumes = export->options.block_number != EXPORT_NO_BLOCK_NUMBER,

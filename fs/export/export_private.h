@@ -35,6 +35,12 @@ struct export
     bool offers;       // the claim, at its end
 };
 
+struct export_failure {
+    uint64_t ticket;
+    int result;
+    char why[512];
+};
+
 struct exports {
     bool keeps_all;
     int depot; // if keeps_all: where front ends wait for the next worker; -1: nowhere
@@ -52,7 +58,8 @@ struct exports {
     struct wait_queue ended;
     struct environment_post shut_out_post;
     atomic_bool is_shut_out;
-    char why[512]; // the last image was refused
+    char why[512];                       // the last image was refused
+    struct export_failure block_failure; // the last one, for a caller that repeats its request
 };
 
 static inline bool export_is_device(const struct export_options *options)

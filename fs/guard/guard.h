@@ -24,6 +24,7 @@
 
 struct log_daemon;
 struct supervision;
+struct ublk_spare_ring;
 
 // Shared by guard and worker, mapped before the fork.
 struct guard_page {
@@ -59,9 +60,10 @@ struct worker_context {
     // worker says GUARD_IDENTITY once it has a slot, before its first write, and GUARD_LEFT after a
     // clean leave.
     int guard_socket;
-    int helper_socket; // for guard_helper_mount
-    int lun_socket;    // for guard_lun_find
-    int block_socket;  // for ublk_helper_ask
+    int helper_socket;             // for guard_helper_mount
+    int lun_socket;                // for guard_lun_find
+    int block_socket;              // for ublk_helper_ask
+    struct ublk_spare_ring *rings; // UBLK_RINGS_MAX, made before the sandbox
     // For startup_send: 'live' (MOUNT_EXIT_OK) or why not. Once.
     int report_descriptor;
     const struct supervision *supervision; // NULL: the mount ends with this worker

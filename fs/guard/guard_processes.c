@@ -17,6 +17,7 @@
 #include "base/host/descriptors.h"
 #include "base/log.h"
 #include "base/sanitizer.h"
+#include "fs/export/ublk/ublk_ring.h"
 #include "fs/guard/guard.h"
 #include "fs/guard/guard_helper.h"
 #include "fs/protocol/log_daemon.h"
@@ -135,6 +136,8 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
     close(ends->helper_worker);
     close(ends->helper_luns);
     close(ends->helper_blocks);
+    struct ublk_spare_ring rings[UBLK_RINGS_MAX];
+    ublk_rings_make(rings);
     if (confine_worker(processes, config, ends->worker_report) != 0)
         _exit(MOUNT_EXIT_SYSTEM);
     struct worker_context context = {
@@ -147,6 +150,7 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
         .helper_socket = ends->worker_helper,
         .lun_socket = ends->worker_luns,
         .block_socket = ends->worker_blocks,
+        .rings = rings,
         .report_descriptor = ends->worker_report,
         .supervision = config->supervision,
     };

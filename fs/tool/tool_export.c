@@ -29,6 +29,7 @@ struct request {
     const char *device;  // of --device; NULL: the disk is a file
     const char *foreign; // of --foreign; NULL: the file is the disk, and no stand-in
     const char *block;   // of --block; NULL: the export has a socket
+    bool is_block;       // the disk is a block export, or is to become one
     struct json_object *arguments;
     char file[PATH_MAX]; // `what` without symbolic links, once it is known to be a file; else ""
 };
@@ -57,7 +58,8 @@ static struct json_object *ask(struct request *request, const char *verb)
         return NULL;
     if (request->file[0] != '\0') // errors name the disk, not its mount
         text_copy(target.name, sizeof(target.name), request->file);
-    return tool_target_ask(&target, verb, request->arguments);
+    return request->is_block ? tool_export_block_ask(&target, verb, request->arguments)
+                             : tool_target_ask(&target, verb, request->arguments);
 }
 
 static bool find(const struct request *request, const char *name, char path[PATH_MAX],
@@ -188,6 +190,9 @@ static struct json_object *ask_to_create(struct request *request)
         return ask_for_foreign(request);
     if (request->block == NULL)
         return ask(request, "export-create");
+    request->is_block = true;
+    status_add_number(request->arguments, "ticket",
+                      (uint64_t)time(NULL) << 32 | (uint64_t)getpid());
     return tool_export_block_check_host() ? ask(request, "export-block") : NULL;
 }
 
@@ -256,17 +261,35 @@ static bool name_by_path(struct request *request, struct json_object *exports, c
     return row != NULL;
 }
 
-static void warn_of_user(const struct request *request, struct json_object *exports)
+// NULL if the disk is not a block export.
+static struct json_object *find_block_row(const struct request *request,
+                                          struct json_object *exports)
 {
     for (unsigned i = 0; i < tool_count(exports, "exports"); i++) {
         struct json_object *row = tool_element(exports, "exports", i);
         if (tool_number(row, "inode") == tool_number(request->arguments, "inode") &&
-            tool_number(row, "user_pid") != 0)
-            tool_fail(0,
-                      "warning: the export is deleted, but process %llu still had %s open: its "
-                      "reads and writes now fail",
-                      tool_number(row, "user_pid"), tool_text(row, "block_device"));
+            *tool_text(row, "block") != '\0')
+            return row;
     }
+    return NULL;
+}
+
+static int delete_listed(struct request *request, struct json_object *exports)
+{
+    struct json_object *row = find_block_row(request, exports);
+    request->is_block = row != NULL;
+    if (row != NULL)
+        tool_export_block_find_users(json_object_object_get(exports, "exports"));
+    struct json_object *result = ask(request, "export-delete");
+    if (result == NULL)
+        return TOOL_EXIT_FAILURE;
+    if (row != NULL && tool_number(row, "user_pid") != 0)
+        tool_fail(0,
+                  "warning: the export is deleted, but process %llu still had %s open: its reads "
+                  "and writes now fail",
+                  tool_number(row, "user_pid"), tool_text(row, "block_device"));
+    json_object_put(result);
+    return TOOL_EXIT_OK;
 }
 
 static int delete (struct request *request)
@@ -276,16 +299,11 @@ static int delete (struct request *request)
                                                           : NULL;
     if (kind == NULL && !name_file(request))
         return TOOL_EXIT_FAILURE;
-    struct json_object *exports = ask(request, "export-list"), *result = NULL;
-    if (exports != NULL && (kind == NULL || name_by_path(request, exports, kind))) {
-        tool_export_block_find_users(json_object_object_get(exports, "exports"));
-        result = ask(request, "export-delete");
-    }
-    if (result != NULL)
-        warn_of_user(request, exports);
+    struct json_object *exports = ask(request, "export-list");
+    bool is_named = exports != NULL && (kind == NULL || name_by_path(request, exports, kind));
+    int exit_code = is_named ? delete_listed(request, exports) : TOOL_EXIT_FAILURE;
     json_object_put(exports);
-    json_object_put(result);
-    return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    return exit_code;
 }
 
 static int change(struct request *request, const char *verb)
@@ -304,6 +322,7 @@ static bool find_exported_size(struct request *request, uint64_t *bytes)
     if (exports == NULL)
         return false;
     *bytes = 0;
+    request->is_block = find_block_row(request, exports) != NULL;
     for (unsigned i = 0; i < tool_count(exports, "exports"); i++) {
         struct json_object *row = tool_element(exports, "exports", i);
         if (tool_number(row, member) == tool_number(request->arguments, member))

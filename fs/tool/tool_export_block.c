@@ -2,9 +2,12 @@
 #include "fs/tool/tool_export_block.h"
 
 #include <json-c/json.h>
+#include <pthread.h>
 #include <spawn.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <time.h>
 
 #include "base/cleanup.h"
 #include "base/error.h"
@@ -13,8 +16,11 @@
 #include "base/text.h"
 #include "fs/export/ublk/ublk_abi.h"
 #include "fs/export/ublk/ublk_control.h"
+#include "fs/protocol/control_client.h"
 #include "fs/protocol/status_json.h"
 #include "fs/tool/client/tool.h"
+
+enum { PATIENCE_S = 120, REPEAT_US = 100000 };
 
 static void load_module(void)
 {
@@ -25,11 +31,21 @@ static void load_module(void)
         waitpid(child, NULL, 0);
 }
 
+static void *probe(void *why)
+{
+    return ublk_control_is_available(why) ? why : NULL;
+}
+
+// In a thread of its own: the end of an io_uring interrupts a later system call of its thread.
 bool tool_export_block_is_available(struct text *why)
 {
-    if (access(UBLK_CONTROL_PATH, F_OK) != 0 && geteuid() == 0)
+    pthread_t thread;
+    void *result;
+    if (ublk_control_is_kernel_recent() && access(UBLK_CONTROL_PATH, F_OK) != 0 && geteuid() == 0)
         load_module();
-    return ublk_control_is_available(why);
+    if (pthread_create(&thread, NULL, probe, why) != 0)
+        return ublk_control_is_available(why);
+    return pthread_join(thread, &result) == 0 && result != NULL;
 }
 
 bool tool_export_block_check_host(void)
@@ -41,6 +57,34 @@ bool tool_export_block_check_host(void)
         return true;
     tool_fail(0, "%s; use the file through the mount, or --socket", why.bytes);
     return false;
+}
+
+static bool is_unfinished(int error, const struct text *why)
+{
+    return error == -EALREADY || (error == -EBUSY && strstr(why->bytes, "in time") != NULL);
+}
+
+struct json_object *tool_export_block_ask(const struct tool_target *target, const char *verb,
+                                          struct json_object *arguments)
+{
+    time_t deadline = time(NULL) + PATIENCE_S;
+    for (bool is_repeated = false;; is_repeated = true) {
+        struct json_object *result = NULL;
+        TEXT(why, 512);
+        int error = control_client_call(target->socket, verb, arguments, &result, &why);
+        if (error == 0)
+            return result;
+        if (error == -ENOENT && is_repeated && strcmp(verb, "export-delete") == 0)
+            return json_object_new_object();
+        if (!is_unfinished(error, &why) || time(NULL) >= deadline) {
+            tool_fail(0, "%s: %s", target->name,
+                      error == -ENOSYS
+                          ? "the running daemon is too old for --block: run `lunfs restart`"
+                          : why.bytes);
+            return NULL;
+        }
+        usleep(REPEAT_US);
+    }
 }
 
 struct listing {

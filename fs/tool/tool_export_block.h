@@ -6,12 +6,18 @@
 
 struct json_object;
 struct text;
+struct tool_target;
 
 // Loads the kernel's module if necessary. False, with the cause appended to `why`, if this host
 // cannot serve block exports.
 bool tool_export_block_is_available(struct text *why);
 // The same, but prints the error.
 bool tool_export_block_check_host(void);
+
+// As tool_target_ask, but repeats the request for up to two minutes: the kernel and udev can take
+// longer than the daemon lets a caller wait. export-block needs a `ticket` for that.
+struct json_object *tool_export_block_ask(const struct tool_target *target, const char *verb,
+                                          struct json_object *arguments);
 
 // For each block export among the rows of export-list: sets `connected` if a process has the device
 // open, and `user_pid` to one such process. The daemon cannot see other processes' descriptors.

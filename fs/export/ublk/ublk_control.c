@@ -66,12 +66,17 @@ static int get_features(uint64_t *features)
 // --- availability --------------------------------------------------------------------------------
 
 // No feature bit stands for UBLK_DELETE_ASYNC, or for cancelling the commands of a dead server.
-bool ublk_control_is_available(struct text *why)
+bool ublk_control_is_kernel_recent(void)
 {
     struct utsname system;
+    return uname(&system) == 0 && strverscmp(system.release, "6.12") >= 0;
+}
+
+bool ublk_control_is_available(struct text *why)
+{
     uint64_t features;
-    if (uname(&system) == 0 && strverscmp(system.release, "6.12") < 0) {
-        text_add(why, "Linux %s is older than 6.12", system.release);
+    if (!ublk_control_is_kernel_recent()) {
+        text_add(why, "it is older than Linux 6.12");
         return false;
     }
     int result = get_features(&features);

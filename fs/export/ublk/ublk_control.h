@@ -18,6 +18,7 @@ struct ublk_disk {
     bool is_read_only;
 };
 
+bool ublk_control_is_kernel_recent(void);
 // False, with the cause appended to `why`, if this kernel cannot serve block exports or its module
 // is not loaded. Works without privileges.
 bool ublk_control_is_available(struct text *why);

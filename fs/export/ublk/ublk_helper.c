@@ -10,7 +10,6 @@
 #include "fs/export/ublk/ublk_abi.h"
 #include "fs/export/ublk/ublk_control.h"
 #include "fs/export/ublk/ublk_node.h"
-#include "fs/export/ublk/ublk_ring.h"
 
 // --- messages ------------------------------------------------------------------------------------
 
@@ -74,14 +73,13 @@ static int send_order(int helper, struct ublk_order order)
 
 int ublk_helper_ask(int helper, const struct ublk_order *order, struct ublk_reply *reply)
 {
-    int descriptor = -1;
+    int descriptor; // a reply has none
     CLEANUP_CLOSE int socket = send_order(helper, *order);
     int result =
         socket < 0 ? socket
                    : receive_message(socket, (struct iovec){reply, sizeof(*reply)}, 0, &descriptor);
     if (result != 0)
         *reply = (struct ublk_reply){.result = result};
-    reply->descriptor = descriptor;
     return reply->result;
 }
 
@@ -99,11 +97,6 @@ struct job {
     uint64_t label;
     struct ublk_info info;
 };
-
-static int make_ring(struct job *job)
-{
-    return ublk_ring_make(&job->reply.ring, &job->reply.descriptor);
-}
 
 static int add(struct job *job)
 {
@@ -195,20 +188,21 @@ void ublk_helper_serve(int reply_socket, const struct ublk_order *order,
                        const uint8_t format_id[16])
 {
     static int (*const actions[UBLK_ACTION_COUNT])(struct job * job) = {
-        [UBLK_DO_MAKE_RING] = make_ring,   [UBLK_DO_ADD] = add,
-        [UBLK_DO_START] = start,           [UBLK_DO_RECOVER] = recover,
-        [UBLK_DO_RESUME] = resume,         [UBLK_DO_RESIZE] = resize,
-        [UBLK_DO_FIND_USERS] = find_users, [UBLK_DO_REMOVE] = remove_device,
+        [UBLK_DO_ADD] = add,
+        [UBLK_DO_START] = start,
+        [UBLK_DO_RECOVER] = recover,
+        [UBLK_DO_RESUME] = resume,
+        [UBLK_DO_RESIZE] = resize,
+        [UBLK_DO_FIND_USERS] = find_users,
+        [UBLK_DO_REMOVE] = remove_device,
     };
     uint32_t volume;
     memcpy(&volume, format_id, sizeof(volume));
-    struct job job = {
-        .order = order, .reply.descriptor = -1, .label = (uint64_t)volume << 32 | order->tag};
-    bool needs_device = order->action != UBLK_DO_MAKE_RING && order->action != UBLK_DO_ADD;
+    struct job job = {.order = order, .label = (uint64_t)volume << 32 | order->tag};
+    bool needs_device = order->action != UBLK_DO_ADD;
     int result = needs_device ? ublk_control_find(order->number, job.label, &job.info) : 0;
     job.reply.result = result != 0 ? result : actions[order->action](&job);
     job.reply.number = job.info.number;
     job.reply.features = job.info.features;
-    send_message(reply_socket, (struct iovec){&job.reply, sizeof(job.reply)}, job.reply.descriptor);
-    cleanup_close_descriptor(&job.reply.descriptor);
+    send_message(reply_socket, (struct iovec){&job.reply, sizeof(job.reply)}, -1);
 }

@@ -7,7 +7,6 @@
 // to them.
 #pragma once
 
-#include <liburing.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -17,11 +16,10 @@
 enum { UBLK_LINK_BYTES = 1024 };
 
 enum ublk_action {
-    UBLK_DO_MAKE_RING, // see ublk_ring_make; the reply carries its descriptor
-    UBLK_DO_ADD,       // `number` is that of a former device, to which the link may still lead
-    UBLK_DO_START,     // once the worker has fetched all tags; creates the link
-    UBLK_DO_RECOVER,   // -EBUSY: the kernel has not noticed yet that the old worker is gone
-    UBLK_DO_RESUME,    // once the new worker has fetched all tags
+    UBLK_DO_ADD,     // `number` is that of a former device, to which the link may still lead
+    UBLK_DO_START,   // once the worker has fetched all tags; creates the link
+    UBLK_DO_RECOVER, // -EBUSY: the kernel has not noticed yet that the old worker is gone
+    UBLK_DO_RESUME,  // once the new worker has fetched all tags
     UBLK_DO_RESIZE,
     UBLK_DO_FIND_USERS,
     UBLK_DO_REMOVE,
@@ -47,8 +45,6 @@ struct ublk_reply {
     uint32_t number;
     uint64_t features;
     struct ublk_users users;
-    struct io_uring_params ring;
-    int descriptor; // the receiver closes it; -1: none
 };
 
 // --- in the worker, on any thread ----------------------------------------------------------------

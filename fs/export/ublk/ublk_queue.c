@@ -5,13 +5,12 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
-#include "base/cleanup.h"
 #include "base/memory.h"
 #include "fs/export/queue/export_queue_private.h"
 #include "fs/export/ublk/ublk_abi.h"
 #include "fs/export/ublk/ublk_control.h"
-#include "fs/export/ublk/ublk_helper.h"
 #include "fs/export/ublk/ublk_ring.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/volume/gate.h"
@@ -413,32 +412,19 @@ void ublk_queue_admit(struct ublk_queue *queue, bool serves_reads)
 // --- life ----------------------------------------------------------------------------------------
 
 struct ring_search {
-    struct export_lane *lane;
-    struct ublk_reply made; // its descriptor is -1 if there is no new ring
+    const struct ublk_queue_config *config;
     struct ublk_ring *ring;
+    int result;
 };
 
 static bool find_ring_step(void *argument)
 {
     struct ring_search *search = argument;
-    struct ublk_reply *made = &search->made;
-    if (ublk_ring_of(search->lane) != NULL)
-        cleanup_close_descriptor(&made->descriptor); // another export was faster
-    else if (made->descriptor >= 0)
-        made->result = ublk_ring_adopt(search->lane, made->descriptor, &made->ring);
-    search->ring = ublk_ring_of(search->lane);
+    struct export_lane *lane = search->config->requests->lane;
+    if (ublk_ring_of(lane) == NULL)
+        search->result = ublk_ring_adopt(lane, search->config->spare);
+    search->ring = ublk_ring_of(lane);
     return true;
-}
-
-static int find_ring(const struct ublk_queue_config *config, struct ublk_ring **ring)
-{
-    const struct ublk_order order = {.action = UBLK_DO_MAKE_RING};
-    struct ring_search search = {.lane = config->requests->lane, .made.descriptor = -1};
-    export_lane_call(search.lane, find_ring_step, &search);
-    if (search.ring == NULL && ublk_helper_ask(config->helper, &order, &search.made) == 0)
-        export_lane_call(search.lane, find_ring_step, &search);
-    *ring = search.ring;
-    return search.ring != NULL ? 0 : search.made.result != 0 ? search.made.result : -EMFILE;
 }
 
 // In one system call: Linux 6.12 cannot recover a device whose server died between two fetches.
@@ -457,8 +443,9 @@ static bool start_step(void *argument)
 
 int ublk_queue_start(const struct ublk_queue_config *config, struct ublk_queue **out)
 {
-    struct ublk_ring *ring;
-    int result = find_ring(config, &ring);
+    struct ring_search search = {.config = config};
+    export_lane_call(config->requests->lane, find_ring_step, &search);
+    int result = search.result;
     void *descriptions =
         result == 0 ? mmap(NULL, DESCRIPTIONS_BYTES, PROT_READ, MAP_SHARED, config->device, 0)
                     : MAP_FAILED;
@@ -471,7 +458,7 @@ int ublk_queue_start(const struct ublk_queue_config *config, struct ublk_queue *
     queue->front = (struct export_front){submit, retry, load, answer};
     queue->member.free = free_queue;
     queue->requests = config->requests;
-    queue->ring = ring;
+    queue->ring = search.ring;
     queue->device = config->device;
     queue->attention = config->attention;
     queue->descriptions = descriptions;

@@ -19,10 +19,11 @@
 
 struct export_queue;
 struct ublk_queue;
+struct ublk_spare_ring;
 
 struct ublk_queue_config {
     struct export_queue *requests; // not started; outlives the queue
-    int helper;                    // makes the thread's ring, if it has none yet
+    struct ublk_spare_ring *spare; // for its thread, if that has no ring yet
     int device;                    // the UBLK_QUEUE_PREFIX node; the queue takes it
     uint64_t features;
     int attention; // an eventfd, written when a request is held

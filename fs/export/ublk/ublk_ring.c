@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <liburing.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
@@ -17,7 +18,7 @@
 
 enum {
     SUBMISSIONS = 256,
-    COMPLETIONS = 4096,
+    COMPLETIONS = 1024,
     BANK_COUNT = UBLK_NO_BUFFER / UBLK_QUEUE_DEPTH, // the kernel's table is no larger
     TRANSFER_MARK = 1,                              // added to the address in a user_data
 };
@@ -30,7 +31,7 @@ struct ublk_ring {
     LIST_HEAD(, ublk_ring_member) members;
 };
 
-// --- in the helper -------------------------------------------------------------------------------
+// --- before the sandbox --------------------------------------------------------------------------
 
 // No flag of a submission is allowed either. Recent kernels restrict registrations only if the list
 // names one, so it names one that has no effect on an enabled ring.
@@ -56,22 +57,37 @@ static int restrict_ring(int descriptor)
                                           allowed, sizeof(operations) + 1);
 }
 
-int ublk_ring_make(struct io_uring_params *parameters, int *descriptor)
+void ublk_ring_make(struct ublk_spare_ring *spare)
 {
-    *parameters = (struct io_uring_params){
+    spare->parameters = (struct io_uring_params){
         .cq_entries = COMPLETIONS,
         .flags = IORING_SETUP_R_DISABLED | IORING_SETUP_CQSIZE | IORING_SETUP_SUBMIT_ALL |
                  IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN};
-    int ring = io_uring_setup(SUBMISSIONS, parameters);
-    if (ring < 0)
-        return ring;
-    int result = restrict_ring(ring);
+    spare->descriptor = io_uring_setup(SUBMISSIONS, &spare->parameters);
+    int result = spare->descriptor >= 0 ? restrict_ring(spare->descriptor) : 0;
     if (result < 0) {
-        close(ring);
-        return result;
+        close(spare->descriptor);
+        spare->descriptor = result;
     }
-    *descriptor = ring;
-    return 0;
+}
+
+static void *make_rings(void *argument)
+{
+    struct ublk_spare_ring *rings = argument;
+    long processors = sysconf(_SC_NPROCESSORS_ONLN);
+    for (int i = 0; i < UBLK_RINGS_MAX && (i == 0 || i < processors); i++)
+        ublk_ring_make(&rings[i]);
+    return NULL;
+}
+
+// In a thread that ends: closing a ring interrupts a system call of the thread that made it.
+void ublk_rings_make(struct ublk_spare_ring rings[UBLK_RINGS_MAX])
+{
+    pthread_t thread;
+    for (int i = 0; i < UBLK_RINGS_MAX; i++)
+        rings[i].descriptor = -ENOSYS;
+    if (ublk_control_is_kernel_recent() && pthread_create(&thread, NULL, make_rings, rings) == 0)
+        pthread_join(thread, NULL);
 }
 
 // --- submissions ---------------------------------------------------------------------------------
@@ -212,8 +228,12 @@ struct ublk_ring *ublk_ring_of(struct export_lane *lane)
     return (struct ublk_ring *)export_lane_waiter(lane);
 }
 
-int ublk_ring_enable(int descriptor, struct io_uring_params *parameters, struct io_uring *uring)
+int ublk_ring_enable(struct ublk_spare_ring *spare, struct io_uring *uring)
 {
+    struct io_uring_params *parameters = &spare->parameters;
+    int descriptor = spare->descriptor;
+    if (descriptor < 0)
+        return descriptor;
     int result = io_uring_register((unsigned)descriptor, IORING_REGISTER_ENABLE_RINGS, NULL, 0);
     if (result == 0)
         result = io_uring_queue_mmap(descriptor, parameters, uring);
@@ -228,12 +248,11 @@ int ublk_ring_enable(int descriptor, struct io_uring_params *parameters, struct 
     return 0;
 }
 
-int ublk_ring_adopt(struct export_lane *lane, int descriptor, struct io_uring_params *parameters)
+int ublk_ring_adopt(struct export_lane *lane, struct ublk_spare_ring *spare)
 {
     struct ublk_ring *ring = memory_new(sizeof(*ring));
-    int result = ublk_ring_enable(descriptor, parameters, &ring->uring);
+    int result = ublk_ring_enable(spare, &ring->uring);
     if (result != 0) {
-        close(descriptor);
         free(ring);
         return result;
     }

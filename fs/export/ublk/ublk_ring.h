@@ -3,18 +3,18 @@
 // which also watches its epoll descriptor, so that one system call answers requests, starts
 // transfers and waits.
 //
-// seccomp does not see what a ring does. The worker therefore cannot create one: the helper does,
-// and restricts it to driver commands, reads, writes and polling.
+// seccomp does not see what a ring does. The worker therefore makes its rings before it enters the
+// sandbox, which allows no further ones, and restricts them to driver commands, reads, writes and
+// polling. The helper cannot make them on demand: a ring cannot be sent over a socket.
 #pragma once
 
+#include <liburing.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 
 struct export_lane;
 struct export_transfer;
-struct io_uring;
-struct io_uring_params;
 struct ublk_answer;
 struct ublk_ring;
 
@@ -34,18 +34,27 @@ struct ublk_ring_member {
     unsigned first_buffer; // of UBLK_QUEUE_DEPTH in the ring's table, or UBLK_NO_BUFFER
 };
 
-// In the helper: a restricted ring that is not enabled yet. 0 or -errno.
-int ublk_ring_make(struct io_uring_params *parameters, int *descriptor);
-// Maps such a ring, and makes the calling thread its only submitter. 0 or -errno.
-int ublk_ring_enable(int descriptor, struct io_uring_params *parameters, struct io_uring *uring);
+enum { UBLK_RINGS_MAX = 8 };
+
+// A restricted ring that is not enabled yet.
+struct ublk_spare_ring {
+    int descriptor; // or -errno: why there is none
+    struct io_uring_params parameters;
+};
+
+// Makes one for each processor, if the kernel is recent enough for block exports. The descriptors
+// stay open until the process ends or a thread adopts them.
+void ublk_rings_make(struct ublk_spare_ring rings[UBLK_RINGS_MAX]);
+void ublk_ring_make(struct ublk_spare_ring *spare);
+// Maps the ring, and makes the calling thread its only submitter. 0 or -errno.
+int ublk_ring_enable(struct ublk_spare_ring *spare, struct io_uring *uring);
 
 // --- on the I/O thread ---------------------------------------------------------------------------
 
 // NULL if it has none yet.
 struct ublk_ring *ublk_ring_of(struct export_lane *lane);
-// Makes the result of ublk_ring_make the thread's ring, which ends with the thread. Takes the
-// descriptor. 0 or -errno.
-int ublk_ring_adopt(struct export_lane *lane, int descriptor, struct io_uring_params *parameters);
+// Makes it the thread's ring, which ends with the thread. 0 or -errno.
+int ublk_ring_adopt(struct export_lane *lane, struct ublk_spare_ring *spare);
 
 void ublk_ring_join(struct ublk_ring *ring, struct ublk_ring_member *member, bool wants_buffers);
 void ublk_ring_leave(struct ublk_ring *ring, struct ublk_ring_member *member);

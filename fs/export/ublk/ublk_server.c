@@ -76,7 +76,7 @@ static int start_queue(struct ublk_server *server)
     TEXT(path, 32);
     text_add(&path, UBLK_QUEUE_PREFIX "%u", config->device.number);
     const struct ublk_queue_config queue = {.requests = config->requests,
-                                            .helper = config->helper,
+                                            .spare = config->spare,
                                             .device = open(path.bytes, O_RDWR | O_CLOEXEC),
                                             .features = server->features,
                                             .attention = server->attention};

@@ -11,11 +11,13 @@
 
 struct export_queue;
 struct ublk_server;
+struct ublk_spare_ring;
 
 enum ublk_fate { UBLK_REMOVE_DEVICE, UBLK_KEEP_DEVICE, UBLK_KEEP_DEVICE_IF_OPEN };
 
 struct ublk_server_config {
     struct export_queue *requests;
+    struct ublk_spare_ring *spare; // of that queue's I/O thread
     int helper;
     // The device's tag, size, access and link, and its number if `resumes`, else UINT32_MAX.
     struct ublk_order device;

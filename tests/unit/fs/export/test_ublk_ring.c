@@ -17,14 +17,12 @@
 #include "fs/export/ublk/ublk_node.h"
 #include "fs/export/ublk/ublk_ring.h"
 
-static int make_ring(struct io_uring_params *parameters)
+static void make_ring(struct ublk_spare_ring *spare)
 {
-    int descriptor = -1;
-    int result = ublk_ring_make(parameters, &descriptor);
-    if (result == -EPERM || result == -ENOSYS)
+    ublk_ring_make(spare);
+    if (spare->descriptor == -EPERM || spare->descriptor == -ENOSYS)
         skip(); // io_uring is disabled on this host
-    assert_int_equal(result, 0);
-    return descriptor;
+    assert_true(spare->descriptor >= 0);
 }
 
 static int run_one(struct io_uring *ring, uint8_t operation, uint8_t flags)
@@ -41,10 +39,10 @@ static int run_one(struct io_uring *ring, uint8_t operation, uint8_t flags)
 static void test_ring_is_restricted(void **state)
 {
     (void)state;
-    struct io_uring_params parameters;
+    struct ublk_spare_ring spare;
     struct io_uring ring;
-    int descriptor = make_ring(&parameters);
-    assert_int_equal(ublk_ring_enable(descriptor, &parameters, &ring), 0);
+    make_ring(&spare);
+    assert_int_equal(ublk_ring_enable(&spare, &ring), 0);
     assert_int_equal(run_one(&ring, IORING_OP_POLL_ADD, 0), -EBADF);
     assert_int_equal(run_one(&ring, IORING_OP_OPENAT, 0), -EACCES);
     assert_int_equal(run_one(&ring, IORING_OP_SYMLINKAT, 0), -EACCES);
@@ -56,8 +54,8 @@ static void test_ring_is_restricted(void **state)
 struct trial {
     struct export_transfer transfer; // first
     struct export_lane *lane;
-    struct io_uring_params parameters;
-    int descriptor, adopted;
+    struct ublk_spare_ring spare;
+    int adopted;
     bool is_submitted, is_done;
     long result;
 };
@@ -65,7 +63,7 @@ struct trial {
 static bool adopt_step(void *argument)
 {
     struct trial *trial = argument;
-    trial->adopted = ublk_ring_adopt(trial->lane, trial->descriptor, &trial->parameters);
+    trial->adopted = ublk_ring_adopt(trial->lane, &trial->spare);
     return true;
 }
 
@@ -101,7 +99,7 @@ static void test_ring_never_queues_a_write(void **state)
     (void)state;
     struct trial trial = {0};
     int ends[2];
-    trial.descriptor = make_ring(&trial.parameters);
+    make_ring(&trial.spare);
     assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
     assert_int_equal(export_lane_new(0, &trial.lane), 0);
     export_lane_call(trial.lane, adopt_step, &trial);

@@ -21,6 +21,7 @@ struct export
     struct exports *exports;
     struct export_options options;
     struct vhost_server *server;
+    struct export_block *block;                     // in the place of `server`
     struct export_queue *queues[EXPORT_QUEUES_MAX]; // made by the server's thread, when needed
     unsigned first_lane, lane_count;                // the queues take the lanes in turn
     struct disk_claim claim;                        // of node 0: a read-only disk has none
@@ -32,6 +33,12 @@ struct export
     bool is_abandoned; // by its hypervisor, says its server
     bool keeps;        // the claim, and the file of its state, over its end
     bool offers;       // the claim, at its end
+};
+
+struct export_failure {
+    uint64_t ticket;
+    int result;
+    char why[512];
 };
 
 struct exports {
@@ -51,7 +58,8 @@ struct exports {
     struct wait_queue ended;
     struct environment_post shut_out_post;
     atomic_bool is_shut_out;
-    char why[512]; // the last image was refused
+    char why[512];                       // the last image was refused
+    struct export_failure block_failure; // the last one, for a caller that repeats its request
 };
 
 static inline bool export_is_device(const struct export_options *options)
@@ -62,6 +70,17 @@ static inline bool export_is_device(const struct export_options *options)
 static inline bool export_is_foreign(const struct export_options *options)
 {
     return options->changes[0] != '\0';
+}
+
+static inline bool export_is_block(const struct export_options *options)
+{
+    return options->block[0] != '\0';
+}
+
+// What the log calls an export.
+static inline const char *export_name(const struct export_options *options)
+{
+    return export_is_block(options) ? options->block : options->path;
 }
 
 // Of the claim that these options make: the same for the same ticket, else random. Never all 0.

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/tool/tool_export_block.h"
+
+#include <json-c/json.h>
+#include <pthread.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+#include "base/error.h"
+#include "base/host/device_users.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "fs/export/ublk/ublk_abi.h"
+#include "fs/export/ublk/ublk_control.h"
+#include "fs/protocol/control_client.h"
+#include "fs/protocol/status_json.h"
+#include "fs/tool/client/tool.h"
+
+enum { PATIENCE_S = 120, REPEAT_US = 100000 };
+
+static void load_module(void)
+{
+    char *arguments[] = {(char[]){"modprobe"}, (char[]){"-q"}, (char[]){"ublk_drv"}, NULL};
+    char *environment[] = {NULL};
+    pid_t child;
+    if (posix_spawn(&child, "/sbin/modprobe", NULL, NULL, arguments, environment) == 0)
+        waitpid(child, NULL, 0);
+}
+
+static void *probe(void *why)
+{
+    return ublk_control_is_available(why) ? why : NULL;
+}
+
+// In a thread of its own: the end of an io_uring interrupts a later system call of its thread.
+bool tool_export_block_is_available(struct text *why)
+{
+    pthread_t thread;
+    void *result;
+    if (ublk_control_is_kernel_recent() && access(UBLK_CONTROL_PATH, F_OK) != 0 && geteuid() == 0)
+        load_module();
+    if (pthread_create(&thread, NULL, probe, why) != 0)
+        return ublk_control_is_available(why);
+    return pthread_join(thread, &result) == 0 && result != NULL;
+}
+
+bool tool_export_block_check_host(void)
+{
+    TEXT(why, 512);
+    error_add_code(&why, -ERROR_NO_BLOCK_EXPORTS);
+    text_add(&why, "%s: ", error_text(-ERROR_NO_BLOCK_EXPORTS));
+    if (tool_export_block_is_available(&why))
+        return true;
+    tool_fail(0, "%s; use the file through the mount, or --socket", why.bytes);
+    return false;
+}
+
+static bool is_unfinished(int error, const struct text *why)
+{
+    return error == -EALREADY || (error == -EBUSY && strstr(why->bytes, "in time") != NULL);
+}
+
+struct json_object *tool_export_block_ask(const struct tool_target *target, const char *verb,
+                                          struct json_object *arguments)
+{
+    time_t deadline = time(NULL) + PATIENCE_S;
+    for (bool is_repeated = false;; is_repeated = true) {
+        struct json_object *result = NULL;
+        TEXT(why, 512);
+        int error = control_client_call(target->socket, verb, arguments, &result, &why);
+        if (error == 0)
+            return result;
+        if (error == -ENOENT && is_repeated && strcmp(verb, "export-delete") == 0)
+            return json_object_new_object();
+        if (!is_unfinished(error, &why) || time(NULL) >= deadline) {
+            tool_fail(0, "%s: %s", target->name,
+                      error == -ENOSYS
+                          ? "the running daemon is too old for --block: run `lunfs restart`"
+                          : why.bytes);
+            return NULL;
+        }
+        usleep(REPEAT_US);
+    }
+}
+
+struct listing {
+    struct json_object *rows;
+    size_t count;
+    dev_t *devices; // of each row; 0: none
+};
+
+static void note_user(void *context, const struct device_user *user)
+{
+    const struct listing *listing = context;
+    for (size_t i = 0; i < listing->count; i++) {
+        if (listing->devices[i] != user->device)
+            continue;
+        struct json_object *row = json_object_array_get_idx(listing->rows, i);
+        status_add_flag(row, "connected", true);
+        status_add_number(row, "user_pid", (uint64_t)user->process.pid);
+    }
+}
+
+void tool_export_block_find_users(struct json_object *rows)
+{
+    size_t count = json_object_is_type(rows, json_type_array) ? json_object_array_length(rows) : 0;
+    CLEANUP_FREE dev_t *devices = memory_new((count + 1) * sizeof(*devices));
+    bool has_device = false;
+    for (size_t i = 0; i < count; i++) {
+        struct stat found;
+        if (stat(tool_text(json_object_array_get_idx(rows, i), "block_device"), &found) != 0)
+            continue;
+        devices[i] = found.st_rdev;
+        has_device = true;
+    }
+    if (has_device)
+        device_users_visit(&(struct device_query){.type = S_IFBLK}, note_user,
+                           &(struct listing){rows, count, devices});
+}

@@ -336,6 +336,10 @@ static int check_options(const struct exports *exports, const struct export_opti
             "--generation and --foreign need a writable file, not a device or a read-only export";
         return -EINVAL;
     }
+    if (options->has_no_image_lock && (!options->is_migratable || options->block[0] == '\0')) {
+        *why = "--no-image-lock needs --block and --migratable";
+        return -EINVAL;
+    }
     if (options->is_migratable &&
         (export_is_device(options) || export_is_foreign(options) || options->after != 0)) {
         *why = "--migratable cannot be combined with --device, --foreign or --generation";

@@ -73,6 +73,7 @@ struct export_options {
 
     // Not "": the disk is a block device with this link, and has no socket.
     char block[EXPORT_LINK_BYTES];
+    bool has_no_image_lock; // its QEMU takes none, so another node's write moves the disk
     // Chosen by the daemon, and saved for the next worker:
     uint32_t block_number, block_tag; // of the device; EXPORT_NO_BLOCK_NUMBER: there is none yet
     struct process_identity writer;   // of a migratable one (fs/export/ublk/ublk_users.h)

@@ -13,6 +13,7 @@ static void add_block(struct json_object *object, const struct export_options *o
 {
     char node[UBLK_NODE_PATH_BYTES];
     status_add_text(object, "block", options->block);
+    status_add_flag(object, "no_image_lock", options->has_no_image_lock);
     if (options->block_number == EXPORT_NO_BLOCK_NUMBER)
         return;
     ublk_node_path(options->block_number, node);
@@ -141,6 +142,8 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
         options->is_read_only = json_object_get_boolean(member);
     if (json_object_object_get_ex(arguments, "migratable", &member))
         options->is_migratable = json_object_get_boolean(member);
+    if (json_object_object_get_ex(arguments, "no_image_lock", &member))
+        options->has_no_image_lock = json_object_get_boolean(member);
     options->inode_generation = status_export_take_number(arguments, "inode_generation");
     options->folder = status_export_take_number(arguments, "folder");
     options->requests_per_s = status_export_take_number(arguments, "requests_per_s");

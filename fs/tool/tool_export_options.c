@@ -22,6 +22,7 @@ enum {
     ID_FORMAT,
     ID_READ_ONLY,
     ID_MIGRATABLE,
+    ID_NO_IMAGE_LOCK,
     ID_QUEUES,
     ID_SERIAL,
     ID_FORCE,
@@ -73,6 +74,11 @@ const struct cli_option tool_export_create_options[] = {
      .details = "Use it on the source and on the destination. The export can be created while "
                 "another node owns the disk. It takes the disk over when the VM starts or resumes.",
      .id = ID_MIGRATABLE},
+    {.name = "no-image-lock",
+     .help = "With --block and --migratable: give the disk to the next node that writes",
+     .details = "For a QEMU that takes no image lock, as that of Proxmox VE. The VM manager must "
+                "make sure that the VM runs only once.",
+     .id = ID_NO_IMAGE_LOCK},
     {.name = "queues",
      .value = "N",
      .help = "Maximum number of queues, 1 to 256 (default: 256)",
@@ -156,14 +162,23 @@ static const struct {
     const char *name;
     enum kind kind;
 } members[] = {
-    [ID_SOCKET] = {"socket", KIND_TEXT},         [ID_FORMAT] = {"format", KIND_TEXT},
-    [ID_READ_ONLY] = {"read_only", KIND_FLAG},   [ID_MIGRATABLE] = {"migratable", KIND_FLAG},
-    [ID_QUEUES] = {"queues", KIND_COUNT},        [ID_SERIAL] = {"serial", KIND_TEXT},
-    [ID_FORCE] = {"force", KIND_FLAG},           [ID_IOPS] = {"requests_per_s", KIND_COUNT},
-    [ID_BANDWIDTH] = {"bytes_per_s", KIND_RATE}, [ID_BURST_MS] = {"burst_ms", KIND_MS},
-    [ID_NO_SPACE] = {"no_space", KIND_TEXT},     [ID_GENERATION] = {"generation", KIND_COUNT},
-    [ID_TICKET] = {"ticket", KIND_COUNT},        [ID_WHILE_LOCKED] = {"while_locked", KIND_TEXT},
-    [ID_CHANGES] = {"changes", KIND_TEXT},       [ID_BLOCK] = {"block", KIND_TEXT},
+    [ID_SOCKET] = {"socket", KIND_TEXT},
+    [ID_FORMAT] = {"format", KIND_TEXT},
+    [ID_READ_ONLY] = {"read_only", KIND_FLAG},
+    [ID_MIGRATABLE] = {"migratable", KIND_FLAG},
+    [ID_NO_IMAGE_LOCK] = {"no_image_lock", KIND_FLAG},
+    [ID_QUEUES] = {"queues", KIND_COUNT},
+    [ID_SERIAL] = {"serial", KIND_TEXT},
+    [ID_FORCE] = {"force", KIND_FLAG},
+    [ID_IOPS] = {"requests_per_s", KIND_COUNT},
+    [ID_BANDWIDTH] = {"bytes_per_s", KIND_RATE},
+    [ID_BURST_MS] = {"burst_ms", KIND_MS},
+    [ID_NO_SPACE] = {"no_space", KIND_TEXT},
+    [ID_GENERATION] = {"generation", KIND_COUNT},
+    [ID_TICKET] = {"ticket", KIND_COUNT},
+    [ID_WHILE_LOCKED] = {"while_locked", KIND_TEXT},
+    [ID_CHANGES] = {"changes", KIND_TEXT},
+    [ID_BLOCK] = {"block", KIND_TEXT},
 };
 
 static bool parse_number(const char *text, int base, uint64_t most, uint64_t *number)

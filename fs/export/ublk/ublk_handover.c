@@ -63,7 +63,8 @@ static enum ublk_verdict judge(struct ublk_handover *handover, bool is_quick)
         return UBLK_KEEP;
     enum ublk_verdict verdict = ublk_users_judge(&users, &writer);
     set_writer(handover, &writer);
-    return verdict;
+    bool yields = handover->has_no_image_lock && !writer.uses_locks;
+    return verdict == UBLK_KEEP && yields ? UBLK_OFFER : verdict;
 }
 
 // The look that counts is made with the queue closed: a source that resumes after a cancelled
@@ -149,6 +150,10 @@ static int serve_in_standby(struct ublk_handover *handover)
     bool has_writes;
     if (!ublk_queue_survey(handover->queue, &has_writes))
         return -1;
+    if (handover->has_no_image_lock && !has_writes) { // no lock to look for while a guest boots
+        admit(handover, true);
+        return -1;
+    }
     const struct process_identity *known =
         handover->writer.process.pid != 0 ? &handover->writer.process : &handover->candidate;
     if (handover->find_users(handover, known, false, &users) != 0) {

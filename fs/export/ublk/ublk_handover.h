@@ -17,6 +17,9 @@ struct ublk_handover {
     int (*find_users)(struct ublk_handover *handover, const struct process_identity *known,
                       bool is_quick, struct ublk_users *users);
     void *context;
+    // Set by the caller too. Nothing shows when such a QEMU stops, but a VM manager lets the
+    // destination write only afterwards. So the owner obeys a request for the disk.
+    bool has_no_image_lock;
     struct ublk_host *host;
     struct ublk_queue *queue;
     struct ublk_writer writer;

@@ -146,6 +146,7 @@ static void serve(struct ublk_server *server)
     ublk_handover_init(handover, server->config.host, server->queue, &server->config.writer);
     handover->find_users = find_users;
     handover->context = server;
+    handover->has_no_image_lock = server->config.has_no_image_lock;
     while (!must_end(server)) {
         int timeout_ms = -1;
         if (server->config.is_migratable)

@@ -22,7 +22,7 @@ struct ublk_server_config {
     // The device's tag, size, access and link, and its number if `resumes`, else UINT32_MAX.
     struct ublk_order device;
     bool resumes;
-    bool is_migratable;
+    bool is_migratable, has_no_image_lock;
     struct ublk_writer writer; // as the previous worker saved it
     struct ublk_host *host;
     // On the server's thread, its last action.

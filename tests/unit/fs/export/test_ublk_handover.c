@@ -133,6 +133,26 @@ static void test_incoming_qemu_reads_in_standby(void **state)
     assert_string_equal(request(false), "close release take open ");
 }
 
+static void test_qemu_without_a_lock_yields_when_asked(void **state)
+{
+    (void)state;
+    world.handover.has_no_image_lock = true;
+    assert_string_equal(request(false), "reads ");
+    become_owner(false);
+    assert_string_equal(step(false), "");
+    assert_string_equal(step(true), "close offer ");
+    world.take_result = -ESTALE;
+    assert_string_equal(request(true), "close take reads ");
+}
+
+static void test_a_lock_counts_even_if_none_is_expected(void **state)
+{
+    (void)state;
+    world.handover.has_no_image_lock = true;
+    become_owner(true);
+    assert_string_equal(step(true), "");
+}
+
 static void test_running_qemu_keeps_its_disk(void **state)
 {
     (void)state;
@@ -225,6 +245,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_incoming_qemu_reads_in_standby),
+        TEST(test_qemu_without_a_lock_yields_when_asked),
+        TEST(test_a_lock_counts_even_if_none_is_expected),
         TEST(test_running_qemu_keeps_its_disk),
         TEST(test_stopped_source_offers_when_asked),
         TEST(test_source_that_resumes_in_time_keeps_its_disk),

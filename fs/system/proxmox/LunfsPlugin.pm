@@ -245,9 +245,12 @@ sub _find_export {
     return first { ($_->{block} // '') eq $link } @{ $list->{exports} };
 }
 
+# Deleting an export would fail the I/O of a QEMU that has its device open.
 sub _delete_export {
     my ($storeid, $scfg, $volname) = @_;
-    return if !_find_export($storeid, $scfg, $volname);
+    my $export = _find_export($storeid, $scfg, $volname) or return;
+    die "'$volname': the disk is in use by process $export->{user_pid}; stop the VM first\n"
+        if $export->{user_pid};
     _run_lunfs('export', 'delete', '--block=' . _device_link($storeid, $volname),
         '--', $scfg->{path});
     return;
@@ -262,11 +265,11 @@ sub _ensure_export {
     my $export = _find_export($storeid, $scfg, $volname);
 
     # Another node may have replaced or resized the disk since this one last ran the VM.
-    return $link if $export && $export->{inode} == $inode && $export->{bytes} == $size;
+    return $link if $export && $export->{inode} == $inode && $export->{size_bytes} == $size;
     _delete_export($storeid, $scfg, $volname);
     return if !decode_json(_run_lunfs('info', '--json', '--', $scfg->{path}))->{block_exports};
     _make_directory($DEVICE_LINKS);
-    _run_lunfs('export', 'create', "--block=$link", '--migratable', '--', $path);
+    _run_lunfs('export', 'create', "--block=$link", qw(--migratable --no-image-lock --), $path);
     return $link;
 }
 
@@ -286,7 +289,10 @@ sub qemu_blockdev_options {
 sub deactivate_volume {
     my ($class, @arguments) = @_;
     my ($storeid, $scfg, $volname, $snap) = @arguments;
-    _delete_export($storeid, $scfg, $volname) if !$snap;
+
+    # Proxmox also deactivates the disks of a running VM, for example after cloning them.
+    my $export = $snap ? undef : _find_export($storeid, $scfg, $volname);
+    _delete_export($storeid, $scfg, $volname) if $export && !$export->{user_pid};
     return $class->SUPER::deactivate_volume(@arguments);
 }
 

@@ -142,7 +142,7 @@ RING3_SIM_SOURCES := tests/sim/cluster/checks/ring3_check.c tests/sim/cluster/ch
                      tests/sim/cluster/checks/ring3_check_journals.c tests/sim/cluster/checks/ring3_check_quota.c tests/sim/cluster/checks/ring3_check_replay.c \
                      tests/sim/cluster/checks/ring3_check_rights.c tests/sim/cluster/workload/ring3_client.c \
                      tests/sim/cluster/workload/ring3_content.c tests/sim/cluster/workload/ring3_copy.c tests/sim/lib/still_device.c \
-                     tests/sim/cluster/ring3_corosync.c tests/sim/cluster/faults/ring3_faults.c \
+                     tests/sim/cluster/ring3_corosync.c tests/sim/cluster/ring3_costs.c tests/sim/cluster/faults/ring3_faults.c \
                      tests/sim/cluster/faults/ring3_faults_disk.c tests/sim/cluster/faults/ring3_faults_network.c \
                      tests/sim/cluster/faults/ring3_faults_outage.c tests/sim/cluster/faults/ring3_faults_nodes.c tests/sim/cluster/workload/ring3_files.c \
                      tests/sim/cluster/ring3_freeze.c tests/sim/cluster/ring3_grow.c tests/sim/cluster/ring3_guard.c tests/sim/cluster/faults/ring3_harm.c \

@@ -39,6 +39,7 @@
 #include "fs/format/format.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/io_retry.h"
+#include "tests/sim/cluster/ring3_costs.h"
 #include "tests/sim/cluster/workload/ring3_model.h"
 #include "tests/sim/lib/reservations.h"
 #include "tests/sim/lib/world.h"
@@ -56,8 +57,8 @@ struct sim_disk_options;
 struct volume;
 
 enum {
-    RING3_MACHINES_MAX = 6,
-    RING3_CLIENTS_MAX = 6,
+    RING3_MACHINES_MAX = 64,
+    RING3_CLIENTS_MAX = RING3_MACHINES_MAX,
     RING3_FAILURE_BYTES = 400,
     RING3_COPIES_MAX = 3,
 };
@@ -91,6 +92,7 @@ struct ring3_options {
     bool has_guest;           // ring3_guest.c
     bool has_open_files;      // ring3_rejoin.c
     bool has_removal;         // ring3_removal.c
+    bool has_costs;           // ring3_costs.h
     bool has_drills;          // ring3_drills.h
     bool is_short;            // a few seconds, some operations, one fault
     bool is_lean;             // short, and as cheap as can be: for very many (ring3_has_extras)
@@ -310,7 +312,7 @@ struct ring3_machine {
     struct ring3_path path;        // to the LUN
     uint64_t lun_bytes;            // that it sees of it
     uint32_t luns;                 // mask of 1 << id: that it has (ring3_luns.c)
-    uint32_t deaf_to;              // mask of 1 << node id: what they send does not come
+    uint32_t deaf_to;              // a node id: what it sends does not come; 0: none
     uint64_t delay_ns_max;         // that messages from it take more than usual
     int lun;                       // a file that stands for it where byte locks are concerned
     struct sim_host host;          // to the LUN's reservations
@@ -392,6 +394,7 @@ struct ring3_fenced {
 struct ring3 {
     struct ring3_options options;
     struct ring3_result result;
+    struct ring3_costs costs;
     struct random work_random, fault_random;
     struct ring3_totem *totem;
     struct world *world; // the totem's

@@ -42,7 +42,7 @@ struct ring3_totem {
     struct ring3 *ring3;
     struct ring3_node nodes[TOTEM_NODES_MAX];
     uint8_t key;      // changes with each new key
-    uint32_t removed; // mask of 1 << node id: not in the node list
+    uint64_t removed; // of totem_node_bit: not in the node list
     LIST_HEAD(corosync_watches, corosync_watch) watches;
 };
 
@@ -97,7 +97,7 @@ int corosync_config_read(struct corosync_config *config, struct log *log)
     };
     config->cluster_id[15] = totem->key;
     for (uint32_t id = 1; id <= life->ring3->machine_count; id++) {
-        if ((totem->removed >> id & 1) != 0 && id != config->node_id)
+        if ((totem->removed & totem_node_bit(id)) != 0 && id != config->node_id)
             continue;
         struct transport_node *node = &config->nodes[config->node_count++];
         node->node_id = id;
@@ -203,9 +203,10 @@ void corosync_close(struct corosync *corosync)
 void corosync_multicast(struct corosync *corosync, const uint8_t *bytes, size_t length)
 {
     const struct ring3_life *life = corosync->life;
-    if (!life->is_killed && !corosync->has_left)
-        totem_send(&node_of(life->machine)->totem, corosync_self(corosync), TOTEM_BYTES, bytes,
-                   length);
+    if (life->is_killed || corosync->has_left)
+        return;
+    life->ring3->costs.membership_messages++;
+    totem_send(&node_of(life->machine)->totem, corosync_self(corosync), TOTEM_BYTES, bytes, length);
 }
 
 void corosync_leave(struct corosync *corosync)
@@ -216,7 +217,7 @@ void corosync_leave(struct corosync *corosync)
 bool corosync_sees(const struct corosync *corosync, uint32_t node_id)
 {
     const struct totem_ring *ring = node_of(corosync->life->machine)->totem.ring;
-    return ring != NULL && (ring->nodes >> node_id & 1) != 0;
+    return ring != NULL && (ring->nodes & totem_node_bit(node_id)) != 0;
 }
 
 bool corosync_is_connected(const struct corosync *corosync)
@@ -278,16 +279,16 @@ void ring3_totem_remove(struct ring3_machine *machine)
 {
     CHECK(!machine->is_up);
     ring3_trace(machine->ring3, "n%u is removed from the node list", machine->node_id);
-    machine->ring3->totem->removed |= 1u << machine->node_id;
+    machine->ring3->totem->removed |= totem_node_bit(machine->node_id);
     reload(machine->ring3);
 }
 
 static void add_if_removed(struct ring3_machine *machine)
 {
-    if ((machine->ring3->totem->removed >> machine->node_id & 1) == 0)
+    if ((machine->ring3->totem->removed & totem_node_bit(machine->node_id)) == 0)
         return;
     ring3_trace(machine->ring3, "n%u is added to the node list", machine->node_id);
-    machine->ring3->totem->removed &= ~(1u << machine->node_id);
+    machine->ring3->totem->removed &= ~totem_node_bit(machine->node_id);
     reload(machine->ring3);
 }
 

@@ -57,6 +57,8 @@ uint64_t ring3_between(struct ring3 *ring3, uint64_t low_ns, uint64_t high_ns)
 
 bool ring3_has_extras(const struct ring3 *ring3)
 {
+    if (ring3->options.has_costs)
+        return false;
     return !ring3->options.is_lean || (ring3->options.seed % 25 == 0 && !ring3->options.has_drills);
 }
 
@@ -67,11 +69,21 @@ void ring3_arm_in(struct ring3 *ring3, struct world_event *event, uint64_t in_ns
 
 // --- beginning ---------------------------------------------------------------------------------
 
+#define JOIN_NS (250 * RING3_MS)
+
+// Larger than any cluster that a seed chooses.
+static bool is_large(const struct ring3 *ring3)
+{
+    return ring3->machine_count > 6;
+}
+
 // Plenty, so that who comes back needs not wait for its old one; or just enough, so that all can be
 // left behind (fs/cluster/slot_takeover.h).
 static uint32_t draw_slot_count(struct ring3 *ring3)
 {
     struct random *random = &ring3->world->random;
+    if (is_large(ring3))
+        return ring3->machine_count;
     if (!ring3_has_extras(ring3))
         return ring3->machine_count + (uint32_t)random_below(random, 3);
     return random_one_in(random, 4) ? ring3->machine_count : 12 + (uint32_t)random_below(random, 8);
@@ -121,7 +133,8 @@ static uint64_t promised_ns(const struct ring3 *ring3)
     uint64_t expel_ns = lease.lease_ns > link_ns ? lease.lease_ns : link_ns;
     uint64_t fence_ns = lease_silence_ns(&lease) + 2 * lease.beat_ns;
     uint64_t claim_ns = 2 * lease.beat_ns + lease.io_max_ns;
-    return RING3_RING_NS + expel_ns + fence_ns + RING3_MOUNT_NS + claim_ns;
+    uint64_t joins_ns = is_large(ring3) ? ring3->machine_count * JOIN_NS : 0; // one at a time
+    return RING3_RING_NS + expel_ns + fence_ns + RING3_MOUNT_NS + claim_ns + joins_ns;
 }
 
 static void begin(struct ring3 *ring3, const struct ring3_options *options)
@@ -154,6 +167,7 @@ static void begin(struct ring3 *ring3, const struct ring3_options *options)
     ring3->client_count = ring3->machine_count < 4 ? 4 : ring3->machine_count;
     ring3->result.machine_count = ring3->machine_count;
     ring3_drills_plan(ring3);
+    ring3_costs_plan(ring3);
     LIST_INIT(&ring3->lives);
     LIST_INIT(&ring3->sequels);
     ring3_memories_init(&ring3->memories);
@@ -381,6 +395,7 @@ static void run_parts(struct ring3 *ring3)
     if (!do_in_coroutine(ring3, ring3->machines[0].life, "making the shared files", set_up))
         return;
     uint64_t began_ns = ring3->world->now_ns;
+    ring3->costs.mounted = ring3_costs_so_far(ring3);
     ring3->clients_at_work += ring3->client_count;
     for (unsigned i = 0; i < ring3->client_count; i++)
         coroutine_start(ring3->scheduler, "client", ring3_client_work, ring3->clients[i]);
@@ -398,6 +413,9 @@ static void run_parts(struct ring3 *ring3)
         ring3_say_who_waits(ring3, "all is well and somebody waits for ever");
         return;
     }
+    ring3->costs.worked = ring3_costs_so_far(ring3);
+    if (!ring3_costs_measure(ring3))
+        return;
     if (ring3_has_moves(ring3) &&
         !do_in_coroutine(ring3, ring3->machines[0].life, "a LUN leaves", move))
         return;

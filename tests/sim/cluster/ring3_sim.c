@@ -2,7 +2,7 @@
 // ring3-sim: seeded histories of whole nodes on one LUN (tests/sim/lib/seeds.h).
 //   ring3-sim [--short|--lean] [--machines N] [--operations N] [--faults N] [--only FAULT,...]
 //             [--reservations] [--guest] [--open-files] [--removal] [--table] [--no-empty-cell]
-//             [--sabotage SWITCH]
+//             [--costs] [--sabotage SWITCH]
 // A line of the corpus may say "short", --lean, --reservations and --only behind its seed. --table
 // prints how the histories are spread and which fault came in which phase of a recovery;
 // --no-empty-cell fails if one never did. With
@@ -81,6 +81,10 @@ static bool take(void *context, int option, char *argument)
         options->has_drills = options->is_short = options->is_lean = true;
         options->fault_count = 0;
         return true;
+    case 'C':
+        options->has_costs = true;
+        options->fault_count = 0;
+        return true;
     case 't':
         program->prints_table = true;
         return true;
@@ -144,7 +148,7 @@ static void describe(const void *context, const char *line, char text[SEEDS_OPTI
         snprintf(operations, sizeof(operations), " --operations %u", options->operation_count);
     if (options->fault_count != UINT_MAX)
         snprintf(faults, sizeof(faults), " --faults %u", options->fault_count);
-    snprintf(text, SEEDS_OPTIONS_BYTES, "%s%s%s%s%s%s%s%s",
+    snprintf(text, SEEDS_OPTIONS_BYTES, "%s%s%s%s%s%s%s%s%s", options->has_costs ? " --costs" : "",
              options->has_drills ? " --drills"
              : options->is_lean  ? " --lean"
                                  : size,
@@ -182,21 +186,15 @@ static bool report(const void *context, const void *sum, uint64_t first, uint64_
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"short", no_argument, NULL, 'b'},
-                                            {"lean", no_argument, NULL, 'l'},
-                                            {"machines", required_argument, NULL, 'm'},
-                                            {"operations", required_argument, NULL, 'o'},
-                                            {"faults", required_argument, NULL, 'f'},
-                                            {"only", required_argument, NULL, 'y'},
-                                            {"sabotage", required_argument, NULL, 'x'},
-                                            {"reservations", no_argument, NULL, 'z'},
-                                            {"guest", no_argument, NULL, 'G'},
-                                            {"removal", no_argument, NULL, 'R'},
-                                            {"open-files", no_argument, NULL, 'O'},
-                                            {"drills", no_argument, NULL, 'D'},
-                                            {"table", no_argument, NULL, 't'},
-                                            {"no-empty-cell", no_argument, NULL, 'e'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"short", no_argument, NULL, 'b'},          {"lean", no_argument, NULL, 'l'},
+        {"machines", required_argument, NULL, 'm'}, {"operations", required_argument, NULL, 'o'},
+        {"faults", required_argument, NULL, 'f'},   {"only", required_argument, NULL, 'y'},
+        {"sabotage", required_argument, NULL, 'x'}, {"reservations", no_argument, NULL, 'z'},
+        {"guest", no_argument, NULL, 'G'},          {"removal", no_argument, NULL, 'R'},
+        {"open-files", no_argument, NULL, 'O'},     {"drills", no_argument, NULL, 'D'},
+        {"costs", no_argument, NULL, 'C'},          {"table", no_argument, NULL, 't'},
+        {"no-empty-cell", no_argument, NULL, 'e'},  {NULL, 0, NULL, 0}};
     struct program context = {.options = {.fault_count = UINT_MAX,
                                           .faults = RING3_FAULTS_ALL,
                                           .scheduler = ring3_scheduler_new()}};
@@ -204,7 +202,7 @@ int main(int argc, char **argv)
         .name = "ring3-sim",
         .usage = "[--short|--lean] [--machines N] [--operations N]\n"
                  "       [--faults N] [--only FAULT,...] [--reservations] [--drills] [--table]\n"
-                 "       [--no-empty-cell] [--sabotage SWITCH]",
+                 "       [--costs] [--no-empty-cell] [--sabotage SWITCH]",
         .options = options,
         .context = &context,
         .count_default = 20,

@@ -12,6 +12,7 @@
 #include "dlm/session.h"
 #include "fs/cluster/cluster_state.h"
 #include "tests/sim/cluster/ring3.h"
+#include "tests/sim/lib/totem.h"
 
 enum { UNACKED_BYTES_MAX = 64 << 20 };
 
@@ -32,7 +33,7 @@ struct transport {
     TAILQ_HEAD(peers, peer) peers;
     TAILQ_HEAD(frames, frame) held; // in order
     uint64_t connects;
-    uint32_t listed; // mask of 1 << node id
+    uint64_t listed; // of totem_node_bit
 };
 
 // A frame, or (no length, no header sequence) nothing: it is in no list, and finds its ends again.
@@ -233,8 +234,8 @@ static bool accept_each_other(const struct transport *a, const struct transport 
         ring3_fail(first->ring3, "lives %u and %u are members with different cluster ids",
                    first->number, second->number);
     if (memcmp(a->config.key, b->config.key, sizeof(a->config.key)) == 0 &&
-        (a->listed >> second->machine->node_id & 1) != 0 &&
-        (b->listed >> first->machine->node_id & 1) != 0)
+        (a->listed & totem_node_bit(second->machine->node_id)) != 0 &&
+        (b->listed & totem_node_bit(first->machine->node_id)) != 0)
         return true;
     if (!ring3_totem_is_reloading(first) && !ring3_totem_is_reloading(second))
         ring3_fail(first->ring3, "lives %u and %u refuse each other after a reload", first->number,
@@ -332,7 +333,7 @@ void transport_set_nodes(struct transport *transport, const struct transport_nod
 {
     transport->listed = 0;
     for (uint32_t i = 0; i < node_count; i++)
-        transport->listed |= 1u << nodes[i].node_id;
+        transport->listed |= totem_node_bit(nodes[i].node_id);
 }
 
 int transport_new(const struct transport_config *config, struct transport **out)
@@ -416,6 +417,7 @@ void transport_send(struct transport *transport, struct dlm_node to, const uint8
     struct peer *peer = find_peer(transport, to);
     if (peer == NULL || transport->life->is_killed)
         return;
+    ring3_costs_note_frame(transport->life->ring3, bytes, length);
     if (session_send(peer->session, bytes, length) == 0)
         pump(peer);
     else

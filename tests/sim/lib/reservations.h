@@ -9,7 +9,7 @@
 
 #include "base/block/reservation.h"
 
-enum { SIM_NEXUS_NONE, SIM_NEXUS_MAX = 16 }; // numbers from 1; NONE: a host that registers nothing
+enum { SIM_NEXUS_NONE, SIM_NEXUS_MAX = 65 }; // numbers from 1; NONE: a host that registers nothing
 
 struct sim_reservations {
     uint64_t keys[SIM_NEXUS_MAX]; // 0: not registered

@@ -48,6 +48,13 @@ static bool has_listener(const struct totem_node *node)
     return node->totem->host->worker(node, &worker) && worker.is_connected;
 }
 
+// One rotation of the token carries a message from each node, so a large ring delivers more
+// messages in the same time.
+static uint64_t gap_ns(struct totem *totem, uint64_t most_ns)
+{
+    return between(totem, 0, most_ns / (1 + totem->node_count / 8));
+}
+
 // --- queues to the worker ----------------------------------------------------------------------
 
 static void message_release(struct totem_message *message)
@@ -112,7 +119,7 @@ static void queue_wake(struct world_event *wake)
     if (queue->begin == queue->end)
         queue->begin = queue->end = 0;
     else
-        world_event_arm(totem->world, wake, totem->world->now_ns + between(totem, 0, 2 * MS));
+        world_event_arm(totem->world, wake, totem->world->now_ns + gap_ns(totem, 2 * MS));
     if (has_worker && worker.is_connected)
         totem->host->event(queue->node, &event);
     event_release(&event);
@@ -150,9 +157,9 @@ static void tell_quorum(struct totem_node *node)
     struct totem *totem = node->totem;
     if (!has_listener(node) || node->ring == NULL)
         return;
-    bool is_quorate = totem->is_two_node
-                          ? node->has_seen_all
-                          : 2 * (uint32_t)__builtin_popcount(node->ring->nodes) > totem->node_count;
+    bool is_quorate = totem->is_two_node ? node->has_seen_all
+                                         : 2 * (uint32_t)__builtin_popcountll(node->ring->nodes) >
+                                               totem->node_count;
     struct membership_event event = {.type = MEMBERSHIP_EVENT_QUORUM,
                                      .quorum = {.ring = node->ring->id, .is_quorate = is_quorate}};
     uint64_t delay_ns = one_in(totem, 3) ? between(totem, 0, 400 * MS) : 2 * MS;
@@ -234,7 +241,7 @@ static void deliver_next(struct world_event *event)
     if (totem->host->delivered != NULL)
         totem->host->delivered(node);
     if (node->delivered < node->ring->count)
-        world_event_arm(totem->world, event, totem->world->now_ns + between(totem, 0, 5 * MS));
+        world_event_arm(totem->world, event, totem->world->now_ns + gap_ns(totem, 5 * MS));
 }
 
 void totem_send(struct totem_node *node, struct membership_process from, int type,
@@ -349,7 +356,7 @@ static void tell_who_came(struct totem_node *node, const struct totem_ring *ring
                           const struct membership_process *own, const bool *has_own)
 {
     for (uint32_t i = 0; i < node->totem->node_count; i++) {
-        if (!(ring->nodes & (1u << (i + 1))) || !has_own[i] || i + 1 == node->node_id)
+        if (!(ring->nodes & totem_node_bit(i + 1)) || !has_own[i] || i + 1 == node->node_id)
             continue;
         uint32_t before = node->process_count;
         process_add(node, own[i]);
@@ -358,14 +365,14 @@ static void tell_who_came(struct totem_node *node, const struct totem_ring *ring
     }
 }
 
-static struct totem_ring *ring_new(struct totem *totem, uint32_t nodes)
+static struct totem_ring *ring_new(struct totem *totem, uint64_t nodes)
 {
     struct totem_ring *ring = calloc(1, sizeof(*ring));
     CHECK(ring != NULL);
     ring->nodes = nodes;
-    ring->id.node_id = (uint32_t)__builtin_ctz(nodes);
+    ring->id.node_id = (uint32_t)__builtin_ctzll(nodes) + 1;
     for (uint32_t i = 0; i < totem->node_count; i++)
-        if ((nodes & (1u << (i + 1))) && totem->nodes[i]->ring_sequence > ring->id.sequence)
+        if ((nodes & totem_node_bit(i + 1)) && totem->nodes[i]->ring_sequence > ring->id.sequence)
             ring->id.sequence = totem->nodes[i]->ring_sequence;
     ring->id.sequence += 4; // totem keeps it on disk and never goes back
     return ring;
@@ -375,7 +382,7 @@ static void enter_ring(struct totem *totem, struct totem_ring *ring, struct tote
 {
     for (uint32_t i = 0; i < totem->node_count; i++) {
         struct totem_node *node = totem->nodes[i];
-        if (!(ring->nodes & (1u << (i + 1))))
+        if (!(ring->nodes & totem_node_bit(i + 1)))
             continue;
         old[i] = node->ring;
         node->ring = ring;
@@ -386,13 +393,13 @@ static void enter_ring(struct totem *totem, struct totem_ring *ring, struct tote
     }
 }
 
-static uint32_t component_nodes(const struct totem *totem, const uint32_t *component,
+static uint64_t component_nodes(const struct totem *totem, const uint32_t *component,
                                 uint32_t wanted)
 {
-    uint32_t nodes = 0;
+    uint64_t nodes = 0;
     for (uint32_t i = 0; i < totem->node_count; i++)
         if (totem->nodes[i]->has_corosync && component[i] == wanted)
-            nodes |= 1u << (i + 1);
+            nodes |= totem_node_bit(i + 1);
     return nodes;
 }
 
@@ -412,7 +419,7 @@ void totem_reform(struct totem *totem, const uint32_t *component)
                 has_own[i] = true;
             }
     for (uint32_t i = 0; i < TOTEM_COMPONENTS_MAX; i++) {
-        uint32_t nodes = component_nodes(totem, component, i);
+        uint64_t nodes = component_nodes(totem, component, i);
         if (nodes != 0)
             enter_ring(totem, ring_new(totem, nodes), old);
     }
@@ -421,13 +428,13 @@ void totem_reform(struct totem *totem, const uint32_t *component)
         if (!node->has_corosync)
             continue;
         node->restarted = false;
-        if ((uint32_t)__builtin_popcount(node->ring->nodes) == totem->node_count)
+        if ((uint32_t)__builtin_popcountll(node->ring->nodes) == totem->node_count)
             node->has_seen_all = true;
         tell_who_came(node, node->ring, own, has_own);
         tell_ring(node);
         tell_quorum(node);
-        trace(totem, "n%u enters ring %u.%llu nodes %x", node->node_id, node->ring->id.node_id,
-              (unsigned long long)node->ring->id.sequence, node->ring->nodes);
+        trace(totem, "n%u enters ring %u.%llu nodes %llx", node->node_id, node->ring->id.node_id,
+              (unsigned long long)node->ring->id.sequence, (unsigned long long)node->ring->nodes);
     }
     for (uint32_t i = 0; i < totem->node_count; i++)
         ring_release(old[i]);

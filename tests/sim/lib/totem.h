@@ -7,7 +7,13 @@
 #include "fs/cluster/membership/membership.h"
 #include "tests/sim/lib/world.h"
 
-enum { TOTEM_NODES_MAX = 6, TOTEM_COMPONENTS_MAX = 16 };
+enum { TOTEM_NODES_MAX = MEMBERSHIP_NODES_MAX, TOTEM_COMPONENTS_MAX = 2 * TOTEM_NODES_MAX + 1 };
+
+// A node's bit in a set of nodes. Ids are 1 to TOTEM_NODES_MAX.
+static inline uint64_t totem_node_bit(uint32_t node_id)
+{
+    return UINT64_C(1) << (node_id - 1);
+}
 
 struct totem;
 struct totem_node;
@@ -22,7 +28,7 @@ struct totem_message {
 
 struct totem_ring {
     struct membership_ring id;
-    uint32_t nodes; // bit node_id
+    uint64_t nodes; // of totem_node_bit
     struct totem_message **log;
     size_t count, capacity;
     uint32_t references; // nodes that are in it

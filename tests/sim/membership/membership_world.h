@@ -24,7 +24,7 @@
 #include "tests/sim/lib/world.h"
 
 enum {
-    SIM_NODES_MAX = TOTEM_NODES_MAX,
+    SIM_NODES_MAX = 6,
     SIM_SLOTS = 8,
     SIM_LIVES_MAX = 256,
     SIM_EPOCHS_MAX = 4096,

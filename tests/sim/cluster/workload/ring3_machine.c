@@ -26,7 +26,7 @@ bool ring3_machines_reach(const struct ring3_machine *a, const struct ring3_mach
 
 bool ring3_machine_hears(const struct ring3_machine *machine, const struct ring3_machine *from)
 {
-    return ring3_machines_reach(machine, from) && !(machine->deaf_to >> from->node_id & 1);
+    return ring3_machines_reach(machine, from) && machine->deaf_to != from->node_id;
 }
 
 int ring3_machine_open_lun(const struct ring3_machine *machine)
@@ -73,7 +73,7 @@ void ring3_network_heal(struct ring3 *ring3)
 void ring3_network_deafen(struct ring3 *ring3, struct ring3_machine *machine,
                           const struct ring3_machine *to)
 {
-    machine->deaf_to = to != NULL ? 1u << to->node_id : 0;
+    machine->deaf_to = to != NULL ? to->node_id : 0;
     ring3_transport_network_changed(ring3);
 }
 

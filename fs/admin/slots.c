@@ -74,6 +74,26 @@ int slot_survey_read(struct slot_survey *survey, struct block_device *device,
     return result;
 }
 
+int slot_survey_read_some(struct slot_survey *survey, struct block_device *device,
+                          struct scheduler *scheduler, const struct geometry *geometry,
+                          uint64_t slots, uint64_t *block)
+{
+    uint8_t *buffer = block_buffer_new(BLOCK_BYTES);
+    int result = 0;
+    *survey = (struct slot_survey){.slot_count = geometry->slot_count};
+    for (uint32_t slot = 0; slot < survey->slot_count && result == 0; slot++) {
+        struct heartbeat_content *heartbeat = &survey->slots[slot].heartbeat;
+        if ((slots >> slot & 1) == 0)
+            continue;
+        *block = geometry_heartbeat_block(geometry, slot);
+        result = slot_read_heartbeat(device, scheduler, geometry, slot, buffer, heartbeat);
+        survey->slots[slot].is_in_use = result == 0 && heartbeat->state != HEARTBEAT_FREE;
+        survey->in_use_count += survey->slots[slot].is_in_use;
+    }
+    free(buffer);
+    return result;
+}
+
 int slot_survey_choose(const struct slot_survey *survey, uint32_t node_id, uint32_t *slot)
 {
     uint32_t found = survey->slot_count;

@@ -25,6 +25,12 @@ struct slot_survey {
 int slot_survey_read(struct slot_survey *survey, struct block_device *device,
                      struct scheduler *scheduler, const struct geometry *geometry, uint64_t *block);
 
+// The same for the heartbeats of the slots in the mask `slots`; the others appear as free, and the
+// maxima are not filled in.
+int slot_survey_read_some(struct slot_survey *survey, struct block_device *device,
+                          struct scheduler *scheduler, const struct geometry *geometry,
+                          uint64_t slots, uint64_t *block);
+
 // The heartbeat block of one slot, as slot_survey_read reads it.
 int slot_read_heartbeat(struct block_device *device, struct scheduler *scheduler,
                         const struct geometry *geometry, uint32_t slot, uint8_t *buffer,

@@ -8,9 +8,9 @@
 //                n4's slot is not free and shows a life that n1 knows not: a stranger, which is
 //                fenced and recovered first
 //
-// So all slots are read before a resume, and every few seconds. What a look says counts only if it
-// began after the last change of the state: a joiner beats as soon as it is let in, and here that
-// may be told later.
+// So all slots are read before a resume, and those without a member every few seconds. What a look
+// says counts only if it began after the last change of the state: a joiner beats as soon as it is
+// let in, and here that may be told later.
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -51,16 +51,39 @@ static void conclude(struct cluster *cluster, const struct slot_survey *survey, 
     cluster_simple_event(cluster, MEMBERSHIP_EVENT_MAILBOX_CLEAN);
 }
 
+// All but those in which the heartbeat thread sees a member (rule 76).
+static uint64_t unexplained_slots(const struct cluster *cluster)
+{
+    uint64_t slots = UINT64_MAX;
+    for (uint32_t i = 0; i < cluster->peer_count; i++) {
+        const struct cluster_peer *peer = &cluster->peers[i];
+        struct heartbeat_slot_info info;
+        heartbeat_slot_get(presence_heartbeat(cluster->presence), peer->node.slot, &info);
+        if (peer->is_in_view && info.sighting.is_valid &&
+            info.sighting.incarnation == peer->node.incarnation)
+            slots &= ~(UINT64_C(1) << peer->node.slot);
+    }
+    return slots;
+}
+
+// Also while we are suspended: the resume waits for it, and relies on no earlier read.
+static int read_slots(const struct cluster *cluster, struct slot_survey *survey, uint64_t *block)
+{
+    struct volume *volume = cluster->config.volume;
+    if (cluster->checks_mailbox || cluster->presence == NULL)
+        return slot_survey_read(survey, volume->recovery_device, volume->scheduler,
+                                &volume->geometry, block);
+    return slot_survey_read_some(survey, volume->recovery_device, volume->scheduler,
+                                 &volume->geometry, unexplained_slots(cluster), block);
+}
+
 static void look(void *argument)
 {
     struct cluster *cluster = argument;
-    struct volume *volume = cluster->config.volume;
     struct slot_survey *survey = calloc(1, sizeof(*survey));
     CHECK(survey != NULL);
     uint64_t began_ns = environment_boot_ns(cluster->config.environment), block = 0;
-    // Also while we are suspended: the resume waits for it.
-    int result = slot_survey_read(survey, volume->recovery_device, volume->scheduler,
-                                  &volume->geometry, &block);
+    int result = read_slots(cluster, survey, &block);
     if (result == 0)
         conclude(cluster, survey, began_ns);
     else if (cluster->failure == 0)

@@ -77,6 +77,24 @@ static void forget_peer(struct cluster *cluster, uint32_t index)
         watch_slot(cluster, node.slot, false);
 }
 
+static bool has_dead_in_slot(const struct membership_view *view, uint32_t slot)
+{
+    for (uint32_t i = 0; i < view->dead_count; i++) {
+        if (view->dead[i].slot == slot)
+            return true;
+    }
+    return false;
+}
+
+// A joiner watches every slot until it is a member, because it does not know where the members are.
+static void unwatch_unused_slots(struct cluster *cluster, const struct membership_view *view)
+{
+    for (uint32_t slot = 0; slot < cluster->survey.slot_count; slot++) {
+        if (!has_peer_in_slot(cluster, slot) && !has_dead_in_slot(view, slot))
+            watch_slot(cluster, slot, false);
+    }
+}
+
 // The dead stay until they are recovered and a view without them comes.
 void cluster_peers_set_view(struct cluster *cluster, const struct membership_view *view)
 {
@@ -104,6 +122,8 @@ void cluster_peers_set_view(struct cluster *cluster, const struct membership_vie
             transport_peer_remove(cluster->transport,
                                   (struct dlm_node){peer->node.node_id, peer->node.incarnation});
     }
+    if (!cluster->has_view)
+        unwatch_unused_slots(cluster, view);
 }
 
 // --- links -----------------------------------------------------------------------------------

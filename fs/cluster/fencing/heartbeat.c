@@ -153,6 +153,8 @@ static void check_core(struct heartbeat *heartbeat, uint64_t now_ns)
 {
     uint64_t patience_ns = heartbeat->config.core_patience_ns;
     if (!atomic_load(&heartbeat->ping.is_under_way)) {
+        if (now_ns < heartbeat->ping_sent_ns + heartbeat->config.heartbeat.watch_ns / 2)
+            return; // one for each I/O would wake the core once for each member
         heartbeat->ping_sent_ns = now_ns;
         signal_send(&heartbeat->ping);
         return;

@@ -239,13 +239,33 @@ static const struct heartbeat_io *next_order(struct heartbeat_machine *machine, 
     return NULL;
 }
 
+// How long a steady slot may go unread. The more there are, the longer, so that a node's reads do
+// not grow with the cluster (rule 76). A late read only delays a verdict: silence counts from the
+// first read that showed the last heartbeat.
+static uint64_t steady_pause_ns(const struct heartbeat_machine *machine)
+{
+    uint32_t watched = 0;
+    for (uint32_t i = 0; i < machine->config.geometry->slot_count; i++)
+        watched += machine->slots[i].is_watched;
+    if (watched <= HEARTBEAT_STEADY_READS_MAX)
+        return 0;
+    return machine->config.watch_ns * watched / HEARTBEAT_STEADY_READS_MAX;
+}
+
+static bool look_is_due(const struct heartbeat_slot *slot, uint64_t pause_ns, uint64_t now_ns)
+{
+    return slot->is_watched &&
+           (!slot->is_steady || slot->fences || now_ns >= slot->watch.seen_ns + pause_ns);
+}
+
 static const struct heartbeat_io *next_look(struct heartbeat_machine *machine, uint64_t now_ns)
 {
     if (now_ns < machine->next_watch_ns)
         return NULL;
+    uint64_t pause_ns = steady_pause_ns(machine);
     while (machine->watch_cursor < machine->config.geometry->slot_count) {
         uint32_t slot = machine->watch_cursor++;
-        if (machine->slots[slot].is_watched)
+        if (look_is_due(&machine->slots[slot], pause_ns, now_ns))
             return ask(machine, HEARTBEAT_IO_READ_SLOT, slot, now_ns);
     }
     machine->watch_cursor = 0;
@@ -679,6 +699,8 @@ static void completed_look(struct heartbeat_machine *machine, int result, uint64
         memcpy(slot->node_name, content.node_name, sizeof(slot->node_name));
     }
     lease_watch_observe(&slot->watch, &sighting, machine->io_submitted_ns, now_ns);
+    slot->is_steady = sighting.is_valid && sighting.state == HEARTBEAT_RUNNING &&
+                      slot->watch.change_count >= 2 && lease_watch_silent_ns(&slot->watch) == 0;
     judge_fence(machine, slot);
 }
 
@@ -798,6 +820,7 @@ void heartbeat_machine_watch(struct heartbeat_machine *machine, uint32_t slot, b
     CHECK(slot < HEARTBEAT_SLOTS_MAX);
     if (on && machine->slots[slot].watch.last.state != HEARTBEAT_RUNNING)
         machine->wants_hurry = true;
+    machine->slots[slot].is_steady = false; // it may have another user
     if (machine->slots[slot].is_watched == on)
         return;
     machine->slots[slot].is_watched = on;

@@ -28,7 +28,10 @@
 #include "fs/cluster/fencing/heartbeat_block.h"
 #include "fs/cluster/fencing/lease.h"
 
-enum { HEARTBEAT_SLOTS_MAX = FORMAT_SLOT_COUNT_MAX };
+enum {
+    HEARTBEAT_SLOTS_MAX = FORMAT_SLOT_COUNT_MAX,
+    HEARTBEAT_STEADY_READS_MAX = 8, // of steady slots in each `watch_ns`, on average
+};
 
 struct heartbeat_config {
     struct lease_config lease;
@@ -89,6 +92,7 @@ enum heartbeat_end {
 
 struct heartbeat_slot {
     bool is_watched;
+    bool is_steady;   // its last read showed a new heartbeat of a running node
     bool frees;       // to be written FREE: `free_incarnation` was recovered
     bool fences;      // a lease fence is under way
     bool note_wanted; // ... and its note is not durable yet

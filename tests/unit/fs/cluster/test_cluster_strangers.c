@@ -25,7 +25,8 @@ static struct world {
     uint64_t now_ns, changed_ns;
     struct slot_survey survey;
     int survey_result;
-    bool knows[SLOTS]; // the life that the slot shows
+    uint64_t skipped_slots; // by the last survey
+    bool knows[SLOTS];      // the life that the slot shows
     struct membership_node told[SLOTS];
     unsigned told_count, clean_count, look_count;
     void (*look)(void *cluster); // started, and not run yet
@@ -40,10 +41,37 @@ int slot_survey_read(struct slot_survey *survey, struct block_device *device,
     (void)device, (void)scheduler, (void)geometry, (void)block;
     *survey = world.survey;
     world.look_count++;
+    world.skipped_slots = 0;
     if (world.meanwhile != NULL)
         world.meanwhile();
     world.meanwhile = NULL;
     return world.survey_result;
+}
+
+int slot_survey_read_some(struct slot_survey *survey, struct block_device *device,
+                          struct scheduler *scheduler, const struct geometry *geometry,
+                          uint64_t slots, uint64_t *block)
+{
+    int result = slot_survey_read(survey, device, scheduler, geometry, block);
+    world.skipped_slots = ~slots;
+    for (uint32_t slot = 0; slot < SLOTS; slot++)
+        survey->slots[slot].is_in_use &= (slots >> slot & 1) != 0;
+    return result;
+}
+
+struct heartbeat *presence_heartbeat(struct presence *presence)
+{
+    (void)presence;
+    return NULL;
+}
+
+void heartbeat_slot_get(struct heartbeat *heartbeat, uint32_t slot,
+                        struct heartbeat_slot_info *info)
+{
+    (void)heartbeat;
+    *info = (struct heartbeat_slot_info){
+        .sighting = {.is_valid = true,
+                     .incarnation = world.survey.slots[slot].heartbeat.incarnation}};
 }
 
 bool membership_knows(const struct membership *membership, uint32_t node_id, uint64_t incarnation)
@@ -123,6 +151,7 @@ static int setup(void **state)
     world.cluster.config.volume = &world.volume;
     world.cluster.config.log = &world.log;
     world.cluster.has_view = true;
+    world.cluster.presence = (struct presence *)&world; // only passed to the functions above
     world.survey.slot_count = SLOTS;
     world.now_ns = 100 * SECOND_NS;
     slot_shows(SELF_SLOT, false); // whoever looks does not look at itself
@@ -166,6 +195,28 @@ static void test_free_slots_and_known_lives_are_not(void **state)
     finish_look();
     assert_int_equal(world.told_count, 0);
     assert_int_equal(world.clean_count, 0); // nobody asked
+}
+
+static void add_member(uint32_t slot, uint64_t incarnation)
+{
+    world.cluster.peers[world.cluster.peer_count++] =
+        (struct cluster_peer){.node = {slot + 1, slot, incarnation}, .is_in_view = true};
+}
+
+static void test_members_slots_are_not_read_twice(void **state)
+{
+    (void)state;
+    add_member(2, 102);
+    add_member(3, 50);
+    slot_shows(3, false); // another incarnation has that member's slot
+    cluster_strangers_tick(&world.cluster);
+    finish_look();
+    assert_int_equal(world.skipped_slots, 1 << 2);
+    assert_int_equal(world.told_count, 1);
+    world.cluster.checks_mailbox = world.cluster.mailbox_is_clean = true;
+    cluster_strangers_tick(&world.cluster);
+    finish_look();
+    assert_int_equal(world.skipped_slots, 0);
 }
 
 static void test_looks_are_seconds_apart(void **state)
@@ -269,6 +320,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_unknown_life_is_told, setup),
         cmocka_unit_test_setup(test_free_slots_and_known_lives_are_not, setup),
+        cmocka_unit_test_setup(test_members_slots_are_not_read_twice, setup),
         cmocka_unit_test_setup(test_looks_are_seconds_apart, setup),
         cmocka_unit_test_setup(test_look_from_before_a_change_says_nothing, setup),
         cmocka_unit_test_setup(test_resume_waits_for_the_stranger, setup),

@@ -284,6 +284,21 @@ static void test_who_left_is_not_watched(void **state)
     assert_int_equal(world.cluster.peer_count, 1);
 }
 
+static void test_a_new_member_stops_watching_free_slots(void **state)
+{
+    (void)state;
+    world.cluster.has_view = false;
+    world.cluster.survey.slot_count = SLOTS;
+    for (uint32_t slot = 0; slot < SLOTS; slot++)
+        world.is_watched[slot] = slot != SELF - 1;
+    world.view.dead_count = 1;
+    world.view.dead[0] = (struct membership_dead){.node_id = 3, .incarnation = 13, .slot = 2};
+    install((uint64_t[SLOTS]){11, 12, 0, 0});
+    assert_true(world.is_watched[0]);
+    assert_true(world.is_watched[2]);
+    assert_false(world.is_watched[3]);
+}
+
 // The dead are watched until they are recovered: their fence looks at the slot.
 static void test_the_dead_are_watched(void **state)
 {
@@ -381,6 +396,7 @@ int main(void)
         cmocka_unit_test_setup(test_member_that_has_just_returned_is_not_expelled, setup),
         cmocka_unit_test_setup(test_single_heartbeat_does_not_restart_the_grace, setup),
         cmocka_unit_test_setup(test_who_left_is_not_watched, setup),
+        cmocka_unit_test_setup(test_a_new_member_stops_watching_free_slots, setup),
         cmocka_unit_test_setup(test_the_dead_are_watched, setup),
         cmocka_unit_test_setup(test_next_life_in_the_slot_is_watched, setup),
         cmocka_unit_test_setup(test_silence_of_the_previous_owner_does_not_count, setup),

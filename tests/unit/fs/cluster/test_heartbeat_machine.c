@@ -267,6 +267,77 @@ static void test_old_read_does_not_end_a_fence(void **state)
     expect(HEARTBEAT_IO_WRITE_NOTE);
 }
 
+// --- a large cluster (rule 76) -------------------------------------------------------------------
+
+static const struct geometry large = {.slot_count = HEARTBEAT_SLOTS_MAX, .slot_table_block = 32};
+static unsigned reads[HEARTBEAT_SLOTS_MAX];
+static uint32_t silent_slot; // SLOT: none
+
+static void answer(const struct heartbeat_io *io)
+{
+    struct heartbeat_content content = {.state = HEARTBEAT_FREE};
+    if (io->type == HEARTBEAT_IO_READ_SLOT) {
+        reads[io->slot]++;
+        content =
+            (struct heartbeat_content){.state = HEARTBEAT_RUNNING,
+                                       .incarnation = 1 + io->slot,
+                                       .beat = io->slot == silent_slot ? 0 : now_ns / SECOND_NS};
+    }
+    if (io->type == HEARTBEAT_IO_READ_MAILBOX)
+        mailbox_encode(buffer, &large, io->slot, &(struct mailbox_content){0});
+    else if (!io->is_write)
+        heartbeat_encode(buffer, &large, io->slot, &content);
+    heartbeat_machine_completed(&machine, 0, now_ns);
+}
+
+// Returns the reads of other slots in that time.
+static unsigned run_for(unsigned seconds)
+{
+    unsigned sum = 0;
+    memset(reads, 0, sizeof(reads));
+    for (uint64_t end_ns = now_ns + seconds * SECOND_NS; now_ns < end_ns;) {
+        const struct heartbeat_io *io = heartbeat_machine_next(&machine, now_ns);
+        if (io->type == HEARTBEAT_IO_NONE)
+            now_ns = io->wake_ns;
+        else
+            answer(io);
+    }
+    for (uint32_t slot = 0; slot < HEARTBEAT_SLOTS_MAX; slot++)
+        sum += reads[slot];
+    return sum;
+}
+
+static void start_among(uint32_t node_count)
+{
+    setup(NULL);
+    machine.config.geometry = &large;
+    silent_slot = SLOT;
+    for (uint32_t slot = 0; slot < node_count; slot++)
+        heartbeat_machine_watch(&machine, slot, slot != SLOT);
+    run_for(10);
+}
+
+static void test_reads_do_not_grow_with_the_cluster(void **state)
+{
+    (void)state;
+    for (uint32_t node_count = 2; node_count <= HEARTBEAT_SLOTS_MAX; node_count++) {
+        start_among(node_count);
+        assert_in_range(run_for(60), 120, 120 * HEARTBEAT_STEADY_READS_MAX + node_count);
+        assert_true(reads[0] >= 14);
+    }
+}
+
+static void test_a_silent_slot_is_read_at_the_full_rate(void **state)
+{
+    (void)state;
+    start_among(HEARTBEAT_SLOTS_MAX);
+    silent_slot = 7;
+    run_for(9);
+    run_for(10);
+    assert_int_equal(reads[7], 20);
+    assert_true(lease_watch_silent_ns(&machine.slots[7].watch) >= 14 * SECOND_NS);
+}
+
 int main(void)
 {
 #define TEST(function) cmocka_unit_test_setup(function, setup)
@@ -283,6 +354,8 @@ int main(void)
         TEST(test_old_probe_is_repeated),
         TEST(test_stall_timeout_ends_it),
         TEST(test_old_read_does_not_end_a_fence),
+        TEST(test_reads_do_not_grow_with_the_cluster),
+        TEST(test_a_silent_slot_is_read_at_the_full_rate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,6 +20,9 @@ enum {
     CLUSTER_PROTOCOL_VERSION_STALLS = 2,
     CLUSTER_TICK_NS = 250 * 1000 * 1000,
     CLUSTER_EVENTS_MAX = 256,
+    // A dead incarnation stays until a view comes without it. The node's next one may be a joiner
+    // meanwhile, and that view may bring a third.
+    CLUSTER_PEERS_MAX = 3 * MEMBERSHIP_NODES_MAX,
     // Bits of the membership's features: what all members have is switched on.
     CLUSTER_FEATURE_RESERVATIONS = 1 << 0, // a key on the LUN
 };
@@ -92,7 +95,7 @@ struct cluster {
     struct cluster_further_luns further_luns;
     struct slot_survey survey;
     uint64_t incarnation;
-    struct cluster_peer peers[MEMBERSHIP_NODES_MAX];
+    struct cluster_peer peers[CLUSTER_PEERS_MAX];
     uint32_t peer_count;
 
     // Events that came while the machine was stepping.

@@ -31,7 +31,7 @@ struct cluster_peer *cluster_peer_get(struct cluster *cluster, const struct memb
     struct cluster_peer *peer = cluster_peer_find(cluster, node->node_id, node->incarnation);
     if (peer != NULL)
         return peer;
-    CHECK(cluster->peer_count < MEMBERSHIP_NODES_MAX);
+    CHECK(cluster->peer_count < CLUSTER_PEERS_MAX);
     peer = &cluster->peers[cluster->peer_count++];
     // The slot's last reading may still show the silence of its previous owner, so only silence
     // from now on counts against this one.

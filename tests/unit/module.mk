@@ -419,6 +419,11 @@ tests/unit/test_membership_SOURCES   := tests/unit/fs/cluster/test_membership.c
 tests/unit/test_membership_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_membership_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_membership_links
+tests/unit/test_membership_links_SOURCES   := tests/unit/fs/cluster/test_membership_links.c
+tests/unit/test_membership_links_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
+tests/unit/test_membership_links_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_heartbeat_machine
 tests/unit/test_heartbeat_machine_SOURCES   := tests/unit/fs/cluster/test_heartbeat_machine.c
 tests/unit/test_heartbeat_machine_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base

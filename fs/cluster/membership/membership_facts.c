@@ -200,7 +200,7 @@ static void link_set(struct membership *self, uint32_t node_id, uint32_t peer_no
     for (uint32_t i = 0; i < self->link_count; i++)
         if (self->links[i].node_id == node_id && self->links[i].peer_node_id == peer_node_id)
             self->links[i] = self->links[--self->link_count];
-    if (is_down && self->link_count < MEMBERSHIP_EVIDENCE_MAX)
+    if (is_down && self->link_count < MEMBERSHIP_LINK_REPORTS_MAX)
         self->links[self->link_count++] = (struct membership_link_report){node_id, peer_node_id, 0};
 }
 

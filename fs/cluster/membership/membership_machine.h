@@ -19,6 +19,8 @@
 #include "fs/cluster/membership/membership_state.h"
 
 enum { MEMBERSHIP_WISHES_MAX = 256, MEMBERSHIP_EVIDENCE_MAX = 128, MEMBERSHIP_UNSURE_MAX = 8 };
+// Both ends of every link: a verdict from only some reports may never come, or hit a healthy node.
+enum { MEMBERSHIP_LINK_REPORTS_MAX = MEMBERSHIP_NODES_MAX * (MEMBERSHIP_NODES_MAX - 1) };
 
 struct membership_member_process { // of the CPG group
     struct membership_process id;
@@ -147,7 +149,7 @@ struct membership {
     struct membership_evidence down[MEMBERSHIP_EVIDENCE_MAX];
     struct membership_evidence drained[MEMBERSHIP_EVIDENCE_MAX];
     uint32_t link_count;
-    struct membership_link_report links[MEMBERSHIP_EVIDENCE_MAX];
+    struct membership_link_report links[MEMBERSHIP_LINK_REPORTS_MAX];
     uint32_t task_count; // fences, replays and looks that were ordered and are not over
     struct {
         enum membership_effect_type type;

@@ -363,6 +363,16 @@ static void test_joiner_in_the_slot_is_watched(void **state)
     assert_int_equal(world.cluster.peer_count, 2);
 }
 
+static void test_all_nodes_of_a_full_cluster_can_return(void **state)
+{
+    (void)state;
+    for (uint64_t incarnation = 1; incarnation <= 3; incarnation++) {
+        for (uint32_t slot = 1; slot < MEMBERSHIP_NODES_MAX; slot++)
+            cluster_peer_get(&world.cluster, &(struct membership_node){slot, slot, incarnation});
+    }
+    assert_int_equal(world.cluster.peer_count, 3 * (MEMBERSHIP_NODES_MAX - 1));
+}
+
 // A snapshot has the slots of its original, and nobody beats in them.
 static void test_copy_is_refused(void **state)
 {
@@ -397,6 +407,7 @@ int main(void)
         cmocka_unit_test_setup(test_single_heartbeat_does_not_restart_the_grace, setup),
         cmocka_unit_test_setup(test_who_left_is_not_watched, setup),
         cmocka_unit_test_setup(test_a_new_member_stops_watching_free_slots, setup),
+        cmocka_unit_test_setup(test_all_nodes_of_a_full_cluster_can_return, setup),
         cmocka_unit_test_setup(test_the_dead_are_watched, setup),
         cmocka_unit_test_setup(test_next_life_in_the_slot_is_watched, setup),
         cmocka_unit_test_setup(test_silence_of_the_previous_owner_does_not_count, setup),

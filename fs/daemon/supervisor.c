@@ -43,6 +43,7 @@ enum {
     BACK_OFF_MS_MAX = 5000,
     FIRST_ATTEMPTS_MAX = 5, // to make the mount
     DEPOT_MS_MAX = 3000,
+    DEPOT_BYTES = 8 << 20, // a front end takes about 1 KiB of it
 };
 
 struct supervisor {
@@ -606,6 +607,14 @@ static bool continue_after_incarnation(struct supervisor *supervisor)
     return true;
 }
 
+// With the default buffer it holds 278 front ends. Only root may exceed net.core.wmem_max.
+static void enlarge_depot(int entrance)
+{
+    int bytes = DEPOT_BYTES;
+    if (setsockopt(entrance, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof(bytes)) != 0)
+        setsockopt(entrance, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
+}
+
 static int prepare(struct supervisor *supervisor, const char *socket_path)
 {
     const struct supervisor_handover *inherited = &supervisor->config->inherited;
@@ -616,6 +625,7 @@ static int prepare(struct supervisor *supervisor, const char *socket_path)
     if (supervisor->depot[0] < 0 &&
         socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, supervisor->depot) != 0)
         return -errno;
+    enlarge_depot(supervisor->depot[0]);
     supervisor->listener = local_socket_listen(socket_path, 4);
     if (supervisor->listener < 0)
         log_warning(supervisor->log, "`lunfs restart` will not work: %s: %s", socket_path,

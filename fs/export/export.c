@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_device.h"
+#include "fs/export/export_jobs.h"
 #include "fs/export/export_migration.h"
 #include "fs/export/export_state.h"
 #include "fs/export/queue/export_queue.h"
@@ -428,10 +429,9 @@ int exports_create(struct exports *exports, const struct export_options *options
     return memcmp(id, export->claim.export_id, sizeof(id)) == 0 ? 0 : -ESTALE;
 }
 
-static void restore(void *context, const struct export_options *options,
+static void restore(struct exports *exports, const struct export_options *options,
                     const struct disk_claim *claim)
 {
-    struct exports *exports = context;
     struct export_status status;
     const char *why = NULL;
     int result = create(exports, options, claim, &status, &why);
@@ -454,7 +454,7 @@ void exports_restore(struct exports *exports, int depot)
             memory_resize(exports->inherited, exports->inherited_count + 1, sizeof(taken));
         exports->inherited[exports->inherited_count++] = taken;
     }
-    export_state_visit(exports->run_id, restore, exports);
+    export_jobs_restore_all(exports, restore);
     while (exports->inherited_count > 0)
         vhost_handover_close(&exports->inherited[--exports->inherited_count]);
     free(exports->inherited);
@@ -578,20 +578,19 @@ void exports_keep_all(struct exports *exports, int depot)
     exports->keeps_all = true;
 }
 
+static void stop(struct export *export)
+{
+    struct exports *exports = export->exports;
+    export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||
+                    volume_check(exports->volume) != 0;
+    if (exports->keeps_all && volume_check(exports->volume) == 0)
+        vhost_server_plan_handover(export->server, exports->depot, export->options.inode);
+    end(export);
+}
+
 void exports_stop(struct exports *exports)
 {
-    struct export *export;
-    while ((export = LIST_FIRST(&exports->all)) != NULL) {
-        if (export->is_ending || export->server == NULL) {
-            wait_queue_wait(exports->volume->scheduler, &exports->ended);
-            continue;
-        }
-        export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||
-                        volume_check(exports->volume) != 0;
-        if (exports->keeps_all && volume_check(exports->volume) == 0)
-            vhost_server_plan_handover(export->server, exports->depot, export->options.inode);
-        end(export);
-    }
+    export_jobs_stop_all(exports, stop);
 }
 
 bool exports_may_write(const struct exports *exports)

@@ -49,6 +49,7 @@ struct exports {
     unsigned lane_count, next_lane;
     LIST_HEAD(, export) all;
     struct wait_queue ended;
+    unsigned job_count; // export_jobs.h
     struct environment_post shut_out_post;
     atomic_bool is_shut_out;
     char why[512]; // the last image was refused

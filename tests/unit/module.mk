@@ -504,6 +504,15 @@ tests/unit/test_vhd_image_SOURCES   := tests/unit/vhd/test_vhd_image.c tests/sim
 tests/unit/test_vhd_image_LIBRARIES := vhd base
 tests/unit/test_vhd_image_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_guest_fault
+tests/unit/test_guest_fault_SOURCES := tests/unit/fs/export/test_guest_fault.c fs/export/vhost/guest_fault.c
+tests/unit/test_guest_fault_LDLIBS  := -lcmocka
+
+UNIT_TESTS += tests/unit/test_export_jobs
+tests/unit/test_export_jobs_SOURCES   := tests/unit/fs/export/test_export_jobs.c fs/export/export_jobs.c
+tests/unit/test_export_jobs_LIBRARIES := base
+tests/unit/test_export_jobs_LDLIBS    := -lcmocka
+
 # Exported disks: the daemon's side over a fake volume, the front end of tests/vhost.
 UNIT_TESTS += tests/unit/test_export
 tests/unit/test_export_SOURCES   := tests/unit/fs/export/test_export.c tests/unit/fs/fake_volume.c tests/vhost/front.c

@@ -7,7 +7,9 @@
 #include <stdint.h>
 #include <sys/mman.h>
 
-enum { MAPPINGS_MAX = 4096 };
+// QEMU shares about five regions for each disk. The kernel allows a process 65,530 mappings by
+// default, and an export needs three more.
+enum { MAPPINGS_MAX = 32768 };
 
 // A handler is told nothing but the signal: what it may mend stands here, for the whole process.
 static struct {

@@ -468,6 +468,9 @@ void ring3_arm_in(struct ring3 *ring3, struct world_event *event, uint64_t in_ns
 // Whether the seed may bring quotas, growth, freezes and many slots. They cost three times what
 // all else of a short history does, so one lean history in 25 has them.
 bool ring3_has_extras(const struct ring3 *ring3);
+// Whether it has more nodes than a seed chooses. Then only four of them verify everything at the
+// end.
+bool ring3_is_large(const struct ring3 *ring3);
 
 // ring3_faults.c
 void ring3_faults_start(struct ring3 *ring3);

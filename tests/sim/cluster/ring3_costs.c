@@ -2,18 +2,20 @@
 #include "tests/sim/cluster/ring3_costs.h"
 
 #include "fs/cluster/cluster_state.h"
+#include "fs/operations/operation.h"
 #include "tests/sim/cluster/ring3.h"
 #include "tests/sim/lib/disk.h"
 
 #define SECOND_NS (1000 * RING3_MS)
 
-enum { SETTLE_S = 40, IDLE_S = 20, PATIENCE_S = 120 };
+enum { OPERATIONS = 320, HAND_OFFS = 128, SETTLE_S = 30, IDLE_S = 20, PATIENCE_S = 120 };
 
 // The bounds of rule 76.
 enum {
     IDLE_REQUESTS_PER_NODE_S_MAX = 26,
-    MOUNT_MESSAGES_PER_NODE_PAIR_MAX = 12, // membership, when all nodes mount at once
-    JOIN_MESSAGES_PER_NODE_MAX = 12,       // membership, when one does
+    HAND_OFF_MESSAGES_MAX = 12,
+    MOUNT_MESSAGES_PER_NODE_PAIR_MAX = 7, // membership, when all nodes mount at once
+    JOIN_MESSAGES_PER_NODE_MAX = 12,      // membership, when one does
     JOIN_REQUESTS_PER_NODE_MAX = 120,
     JOIN_REQUESTS_FIXED_MAX = 1500,
 };
@@ -26,7 +28,7 @@ void ring3_costs_plan(struct ring3 *ring3)
     ring3->late_ns_max = 950 * RING3_MS;
     ring3->io_max_ns = SECOND_NS;
     ring3->has_fence_command = ring3->has_reservations = false;
-    ring3->operations_left = ring3->options.operation_count = 40 * ring3->machine_count;
+    ring3->operations_left = ring3->options.operation_count = OPERATIONS;
 }
 
 void ring3_costs_note_frame(struct ring3 *ring3, const uint8_t *bytes, uint64_t length)
@@ -81,7 +83,7 @@ static struct ring3_traffic run(struct ring3 *ring3, unsigned seconds,
 {
     struct ring3_traffic before = ring3_costs_so_far(ring3);
     if (!ring3_run_until(ring3, seconds * SECOND_NS, holds) && holds != never)
-        ring3_say_who_waits(ring3, "costs: a recovery or a mount has not finished");
+        ring3_say_who_waits(ring3, "costs: a step has not finished");
     struct ring3_traffic after = ring3_costs_so_far(ring3);
     return (struct ring3_traffic){
         .lock_messages = after.lock_messages - before.lock_messages,
@@ -89,6 +91,29 @@ static struct ring3_traffic run(struct ring3 *ring3, unsigned seconds,
         .lun_requests = after.lun_requests - before.lun_requests,
         .ns = after.ns - before.ns,
     };
+}
+
+// The nodes change the root directory's time in turn. The first change takes the lock from all
+// readers, and is not counted.
+static void hand_off(void *argument)
+{
+    struct ring3 *ring3 = argument;
+    uint64_t before = 0;
+    for (unsigned i = 0; i <= HAND_OFFS; i++) {
+        struct volume *volume = ring3->machines[i % ring3->machine_count].life->volume;
+        struct attributes wanted = {.stat.st_mtim.tv_sec = i}, got;
+        if (operation_set_attributes(volume, volume->geometry.root_inode, &wanted, SET_MTIME,
+                                     &got) != 0)
+            ring3_fail(ring3, "costs: cannot change the root directory");
+        if (i == 0)
+            before = ring3->costs.lock_messages;
+    }
+    ring3->costs.hand_off_messages = ring3->costs.lock_messages - before;
+}
+
+static bool has_handed_off(struct ring3 *ring3)
+{
+    return ring3->costs.hand_off_messages != 0;
 }
 
 static void expect_at_most(struct ring3 *ring3, const char *what, uint64_t count, uint64_t most)
@@ -115,6 +140,8 @@ bool ring3_costs_measure(struct ring3 *ring3)
         return true;
     const struct ring3_costs *costs = &ring3->costs;
     uint64_t nodes = ring3->machine_count;
+    coroutine_start(ring3->scheduler, "hand-offs", hand_off, ring3);
+    run(ring3, PATIENCE_S, has_handed_off);
     run(ring3, SETTLE_S, never);
     struct ring3_traffic idle = run(ring3, IDLE_S, never);
     ring3_machine_power(&ring3->machines[nodes - 1], false);
@@ -124,13 +151,14 @@ bool ring3_costs_measure(struct ring3 *ring3)
 
     printf("| %u | %.1f | %llu | %.1f | %.1f |", ring3->machine_count, seconds_of(&costs->mounted),
            (unsigned long long)costs->mounted.membership_messages,
-           (double)(costs->worked.lock_messages - costs->mounted.lock_messages) /
-               (double)ring3->result.operations,
+           (double)costs->hand_off_messages / HAND_OFFS,
            (double)idle.lun_requests / (double)nodes / IDLE_S);
     print_change(&recovery);
     print_change(&join);
     printf(" %llu |\n", (unsigned long long)join.lun_requests);
 
+    expect_at_most(ring3, "lock messages for the hand-offs", costs->hand_off_messages,
+                   (uint64_t)HAND_OFFS * HAND_OFF_MESSAGES_MAX);
     expect_at_most(ring3, "idle messages", idle.lock_messages + idle.membership_messages, 0);
     expect_at_most(ring3, "idle LUN requests", idle.lun_requests,
                    nodes * IDLE_S * IDLE_REQUESTS_PER_NODE_S_MAX);

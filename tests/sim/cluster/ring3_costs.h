@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a simulated cluster costs at its size: `ring3-sim --costs --machines N`.
 //
-// The run has no random faults and the default lease. After the clients' work it measures an idle
-// cluster, the recovery of a node that loses power, and that node's next mount. It prints a row of
-// the table in tests/bench/scale, and fails if a count is above what rule 76 allows.
+// The run has no random faults and the default lease. After the clients' work it measures a lock
+// that goes from node to node, an idle cluster, the recovery of a node that loses power, and that
+// node's next mount. It prints a row of the table in tests/bench/scale, and fails if a count is
+// above what rule 76 allows.
 #pragma once
 
 #include <stdbool.h>
@@ -18,7 +19,8 @@ struct ring3_traffic {
 
 struct ring3_costs {
     uint64_t lock_messages, membership_messages; // so far
-    struct ring3_traffic mounted, worked;        // totals when all had mounted; after the clients
+    uint64_t hand_off_messages;
+    struct ring3_traffic mounted; // the totals when all nodes had mounted
 };
 
 // Chooses the same timing and fence method for every seed.

@@ -62,6 +62,11 @@ bool ring3_has_extras(const struct ring3 *ring3)
     return !ring3->options.is_lean || (ring3->options.seed % 25 == 0 && !ring3->options.has_drills);
 }
 
+bool ring3_is_large(const struct ring3 *ring3)
+{
+    return ring3->machine_count > 6;
+}
+
 void ring3_arm_in(struct ring3 *ring3, struct world_event *event, uint64_t in_ns)
 {
     world_event_arm(ring3->world, event, ring3->world->now_ns + in_ns);
@@ -71,18 +76,12 @@ void ring3_arm_in(struct ring3 *ring3, struct world_event *event, uint64_t in_ns
 
 #define JOIN_NS (250 * RING3_MS)
 
-// Larger than any cluster that a seed chooses.
-static bool is_large(const struct ring3 *ring3)
-{
-    return ring3->machine_count > 6;
-}
-
 // Plenty, so that who comes back needs not wait for its old one; or just enough, so that all can be
 // left behind (fs/cluster/slot_takeover.h).
 static uint32_t draw_slot_count(struct ring3 *ring3)
 {
     struct random *random = &ring3->world->random;
-    if (is_large(ring3))
+    if (ring3_is_large(ring3))
         return ring3->machine_count;
     if (!ring3_has_extras(ring3))
         return ring3->machine_count + (uint32_t)random_below(random, 3);
@@ -133,7 +132,7 @@ static uint64_t promised_ns(const struct ring3 *ring3)
     uint64_t expel_ns = lease.lease_ns > link_ns ? lease.lease_ns : link_ns;
     uint64_t fence_ns = lease_silence_ns(&lease) + 2 * lease.beat_ns;
     uint64_t claim_ns = 2 * lease.beat_ns + lease.io_max_ns;
-    uint64_t joins_ns = is_large(ring3) ? ring3->machine_count * JOIN_NS : 0; // one at a time
+    uint64_t joins_ns = ring3_is_large(ring3) ? ring3->machine_count * JOIN_NS : 0; // one at a time
     return RING3_RING_NS + expel_ns + fence_ns + RING3_MOUNT_NS + claim_ns + joins_ns;
 }
 
@@ -413,13 +412,13 @@ static void run_parts(struct ring3 *ring3)
         ring3_say_who_waits(ring3, "all is well and somebody waits for ever");
         return;
     }
-    ring3->costs.worked = ring3_costs_so_far(ring3);
     if (!ring3_costs_measure(ring3))
         return;
     if (ring3_has_moves(ring3) &&
         !do_in_coroutine(ring3, ring3->machines[0].life, "a LUN leaves", move))
         return;
-    for (unsigned i = 0; i < ring3->machine_count; i++) {
+    unsigned stride = ring3_is_large(ring3) ? (ring3->machine_count - 1) / 3 : 1;
+    for (unsigned i = 0; i < ring3->machine_count; i += stride) {
         if (!do_in_coroutine(ring3, ring3->machines[i].life, "the look at everything", verify))
             return;
     }

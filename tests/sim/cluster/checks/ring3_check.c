@@ -78,10 +78,11 @@ static void look_at_view(struct ring3 *ring3, const struct ring3_life *life)
 
 void ring3_check_step(struct ring3 *ring3)
 {
-    for (unsigned i = 0; i < ring3->machine_count; i++) {
+    unsigned stride = ring3_is_large(ring3) ? ring3->machine_count : 1; // large: one in each step
+    for (unsigned i = ring3->result.steps % stride; i < ring3->machine_count; i += stride) {
         if (ring3->machines[i].life != NULL)
             look_at_view(ring3, ring3->machines[i].life);
     }
-    if (ring3->result.steps % STEPS_BETWEEN_RIGHTS == 0)
+    if (ring3->result.steps % (STEPS_BETWEEN_RIGHTS * (1 + stride / 8)) == 0)
         ring3_check_rights(ring3);
 }

@@ -56,6 +56,9 @@ tests/vhost_witness_SOURCES   := tests/vhost/witness.c tests/vhost/front.c
 tests/vhost_witness_LIBRARIES := base
 tests/vhost_mirror_SOURCES    := tests/vhost/mirror.c tests/vhost/front.c
 tests/vhost_mirror_LIBRARIES  := base
+TEST_PROGRAMS += tests/vhost_fleet
+tests/vhost_fleet_SOURCES     := tests/vhost/fleet.c tests/vhost/front.c
+tests/vhost_fleet_LIBRARIES   := base
 
 define posix_test
 tests/posix_$(1)_SOURCES := tests/posix/$(1).c tests/posix/workplace.c tests/lib/expect.c
@@ -97,6 +100,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/exports
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/slices
+	@BUILD=$(BUILD) tests/bench/scale
 	@BUILD=$(BUILD) tests/bench/machines
 	@BUILD=$(BUILD) tests/bench/moves
 	@BUILD=$(BUILD) tests/bench/restart

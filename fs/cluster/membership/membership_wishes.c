@@ -153,15 +153,8 @@ static void drive_found(struct membership *self)
     membership_send(self, self->found);
 }
 
-// Every member repeats SEEN for every joiner in each round, and each accepted JOIN starts a round
-// that drops the admissions behind it. So when many nodes mount at once, only a few are joiners at
-// a time (rule 76). More than one, because a joiner on the wrong LUN takes long to give up.
-enum { JOINERS_AT_ONCE = 4 };
-
 static void drive_join(struct membership *self)
 {
-    if (self->has_state && self->state->joiner_count >= JOINERS_AT_ONCE)
-        return;
     if (self->standing != MEMBERSHIP_JOINING || self->join_sent)
         return;
     // Without members a JOIN only says that somebody is here; once is enough.

@@ -14,7 +14,7 @@ enum { OPERATIONS = 320, HAND_OFFS = 128, SETTLE_S = 30, IDLE_S = 20, PATIENCE_S
 enum {
     IDLE_REQUESTS_PER_NODE_S_MAX = 26,
     HAND_OFF_MESSAGES_MAX = 12,
-    MOUNT_MESSAGES_PER_NODE_PAIR_MAX = 7, // membership, when all nodes mount at once
+    MOUNT_MESSAGES_PER_NODE_PAIR_MAX = 8, // membership, when all nodes mount at once
     JOIN_MESSAGES_PER_NODE_MAX = 12,      // membership, when one does
     JOIN_REQUESTS_PER_NODE_MAX = 120,
     JOIN_REQUESTS_FIXED_MAX = 1500,

@@ -17,6 +17,7 @@
 #include "fs/export/export_block.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_device.h"
+#include "fs/export/export_jobs.h"
 #include "fs/export/export_migration.h"
 #include "fs/export/export_state.h"
 #include "fs/export/queue/export_queue.h"
@@ -122,7 +123,7 @@ static struct export *find(const struct exports *exports, uint64_t inode)
     return NULL;
 }
 
-static bool has_server(const struct export *export)
+bool export_has_server(const struct export *export)
 {
     return export->server != NULL || (export->block != NULL && export_block_is_served(export));
 }
@@ -131,7 +132,7 @@ static bool has_server(const struct export *export)
 static struct export *find_served(const struct exports *exports, uint64_t inode)
 {
     struct export *export = find(exports, inode);
-    return export != NULL && has_server(export) && !export->is_ending ? export : NULL;
+    return export != NULL && export_has_server(export) && !export->is_ending ? export : NULL;
 }
 
 // 0, or why it has not been offered. Until it is closed nobody else begins with its file.
@@ -464,7 +465,7 @@ static int create_block(struct exports *exports, const struct export_options *op
 {
     struct export_failure *failure = &exports->block_failure;
     const struct export *export = find(exports, options->inode);
-    if (is_same_request(export, options) && !has_server(export))
+    if (is_same_request(export, options) && !export_has_server(export))
         return -EALREADY;
     if (is_same_request(export, options)) {
         status_of(export, status);
@@ -505,10 +506,9 @@ int exports_create(struct exports *exports, const struct export_options *options
     return memcmp(id, export->claim.export_id, sizeof(id)) == 0 ? 0 : -ESTALE;
 }
 
-static void restore(void *context, const struct export_options *options,
+static void restore(struct exports *exports, const struct export_options *options,
                     const struct disk_claim *claim)
 {
-    struct exports *exports = context;
     struct export_status status;
     const char *why = NULL;
     int result = create(exports, options, claim, &status, &why);
@@ -533,7 +533,7 @@ void exports_restore(struct exports *exports, int depot)
             memory_resize(exports->inherited, exports->inherited_count + 1, sizeof(taken));
         exports->inherited[exports->inherited_count++] = taken;
     }
-    export_state_visit(exports->run_id, restore, exports);
+    export_jobs_restore_all(exports, restore);
     while (exports->inherited_count > 0)
         vhost_handover_close(&exports->inherited[--exports->inherited_count]);
     free(exports->inherited);
@@ -591,7 +591,7 @@ int exports_delete(struct exports *exports, uint64_t inode)
     struct export *export = find(exports, inode);
     if (export == NULL)
         return (inode & EXPORT_DEVICE) != 0 ? -ENOENT : end_claim(exports, inode);
-    if (!has_server(export))
+    if (!export_has_server(export))
         return -ENOENT;
     if (export->is_ending)
         return -EALREADY;
@@ -663,7 +663,7 @@ void exports_fail(struct exports *exports)
     struct export *export;
     LIST_FOREACH (export, &exports->all, link) {
         export->served.core.is_ending = true;
-        if (export->block != NULL && has_server(export))
+        if (export->block != NULL && export_has_server(export))
             export_block_end(export, UBLK_KEEP_DEVICE);
         if (export->server == NULL)
             continue;
@@ -678,25 +678,24 @@ void exports_keep_all(struct exports *exports, int depot)
     exports->keeps_all = true;
 }
 
+static void stop(struct export *export)
+{
+    struct exports *exports = export->exports;
+    if (export->block != NULL) {
+        bool keeps = exports->keeps_all || volume_check(exports->volume) != 0;
+        end_block(export, keeps ? UBLK_KEEP_DEVICE : UBLK_KEEP_DEVICE_IF_OPEN);
+        return;
+    }
+    export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||
+                    volume_check(exports->volume) != 0;
+    if (exports->keeps_all && volume_check(exports->volume) == 0)
+        vhost_server_plan_handover(export->server, exports->depot, export->options.inode);
+    end(export);
+}
+
 void exports_stop(struct exports *exports)
 {
-    struct export *export;
-    while ((export = LIST_FIRST(&exports->all)) != NULL) {
-        if (export->is_ending || !has_server(export)) {
-            wait_queue_wait(exports->volume->scheduler, &exports->ended);
-            continue;
-        }
-        if (export->block != NULL) {
-            bool keeps = exports->keeps_all || volume_check(exports->volume) != 0;
-            end_block(export, keeps ? UBLK_KEEP_DEVICE : UBLK_KEEP_DEVICE_IF_OPEN);
-            continue;
-        }
-        export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||
-                        volume_check(exports->volume) != 0;
-        if (exports->keeps_all && volume_check(exports->volume) == 0)
-            vhost_server_plan_handover(export->server, exports->depot, export->options.inode);
-        end(export);
-    }
+    export_jobs_stop_all(exports, stop);
 }
 
 bool exports_may_write(const struct exports *exports)
@@ -715,7 +714,7 @@ void exports_visit(const struct exports *exports,
     const struct export *export;
     struct export_status status;
     LIST_FOREACH (export, &exports->all, link) {
-        if (!has_server(export))
+        if (!export_has_server(export))
             continue;
         status_of(export, &status);
         visit(context, &status);

@@ -56,6 +56,7 @@ struct exports {
     unsigned lane_count, next_lane;
     LIST_HEAD(, export) all;
     struct wait_queue ended;
+    unsigned job_count; // export_jobs.h
     struct environment_post shut_out_post;
     atomic_bool is_shut_out;
     char why[512];                       // the last image was refused
@@ -98,3 +99,6 @@ int export_open(struct export *export, bool resumes, const char **why);
 // No request is under way. The claim ends, stays or is offered, as `keeps` and `offers` say. 0, or
 // why it has not been offered. Waits.
 int export_close(struct export *export);
+
+// Whether its socket or block device is being served.
+bool export_has_server(const struct export *export);

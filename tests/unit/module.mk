@@ -419,6 +419,11 @@ tests/unit/test_membership_SOURCES   := tests/unit/fs/cluster/test_membership.c
 tests/unit/test_membership_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_membership_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_membership_links
+tests/unit/test_membership_links_SOURCES   := tests/unit/fs/cluster/test_membership_links.c
+tests/unit/test_membership_links_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
+tests/unit/test_membership_links_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_heartbeat_machine
 tests/unit/test_heartbeat_machine_SOURCES   := tests/unit/fs/cluster/test_heartbeat_machine.c
 tests/unit/test_heartbeat_machine_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
@@ -498,6 +503,15 @@ UNIT_TESTS += tests/unit/test_vhd_image
 tests/unit/test_vhd_image_SOURCES   := tests/unit/vhd/test_vhd_image.c tests/sim/image/cut_file.c tests/sim/lib/disk_pages.c
 tests/unit/test_vhd_image_LIBRARIES := vhd base
 tests/unit/test_vhd_image_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_guest_fault
+tests/unit/test_guest_fault_SOURCES := tests/unit/fs/export/test_guest_fault.c fs/export/vhost/guest_fault.c
+tests/unit/test_guest_fault_LDLIBS  := -lcmocka
+
+UNIT_TESTS += tests/unit/test_export_jobs
+tests/unit/test_export_jobs_SOURCES   := tests/unit/fs/export/test_export_jobs.c fs/export/export_jobs.c
+tests/unit/test_export_jobs_LIBRARIES := base
+tests/unit/test_export_jobs_LDLIBS    := -lcmocka
 
 # Exported disks: the daemon's side over a fake volume, the front end of tests/vhost.
 UNIT_TESTS += tests/unit/test_export

@@ -8,28 +8,31 @@
 #include "base/block/block_device.h"
 #include "base/check.h"
 
-// Sizes of data, and how many idle buffers of each are kept: about 20 MiB in all.
+// Sizes of data, and the arena from which the buffers of each are cut and in which they are kept:
+// about 19 MiB in all, touched as needed. Further buffers are mapped for one use.
 static const struct size_class {
-    size_t bytes;
-    unsigned kept;
+    size_t bytes, arena_bytes;
 } classes[] = {
-    {4 << 10, 64},
-    {64 << 10, 32},
-    {1 << 20, 16},
+    {4 << 10, 768 << 10},
+    {64 << 10, 2 << 20},
+    {1 << 20, 16 << 20},
 };
 
-enum { CLASS_COUNT = sizeof(classes) / sizeof(classes[0]) };
+enum { CLASS_COUNT = sizeof(classes) / sizeof(classes[0]), HUGE_PAGE_BYTES = 2 << 20 };
 
 struct idle_buffer {
     struct idle_buffer *next;
 };
 
+struct arena {
+    uint8_t *bytes; // NULL: not mapped yet
+    size_t cut_bytes;
+    struct idle_buffer *idle;
+};
+
 struct io_buffers {
     pthread_mutex_t mutex;
-    struct {
-        struct idle_buffer *first;
-        unsigned count;
-    } idle[CLASS_COUNT];
+    struct arena arenas[CLASS_COUNT];
     size_t taken;
 };
 
@@ -58,42 +61,11 @@ void io_buffers_free(struct io_buffers *buffers)
 {
     CHECK(buffers->taken == 0);
     for (size_t class = 0; class < CLASS_COUNT; class ++) {
-        struct idle_buffer *idle;
-        while ((idle = buffers->idle[class].first) != NULL) {
-            buffers->idle[class].first = idle->next;
-            munmap(idle, mapped_bytes(class));
-        }
+        if (buffers->arenas[class].bytes != NULL)
+            munmap(buffers->arenas[class].bytes, classes[class].arena_bytes);
     }
     pthread_mutex_destroy(&buffers->mutex);
     free(buffers);
-}
-
-static void *take_idle(struct io_buffers *buffers, size_t class)
-{
-    pthread_mutex_lock(&buffers->mutex);
-    struct idle_buffer *idle = buffers->idle[class].first;
-    if (idle != NULL) {
-        buffers->idle[class].first = idle->next;
-        buffers->idle[class].count--;
-    }
-    buffers->taken++;
-    pthread_mutex_unlock(&buffers->mutex);
-    return idle;
-}
-
-static bool give_idle(struct io_buffers *buffers, void *buffer, size_t class)
-{
-    struct idle_buffer *idle = buffer;
-    pthread_mutex_lock(&buffers->mutex);
-    bool keep = idle != NULL && buffers->idle[class].count < classes[class].kept;
-    if (keep) {
-        idle->next = buffers->idle[class].first;
-        buffers->idle[class].first = idle;
-        buffers->idle[class].count++;
-    }
-    buffers->taken--;
-    pthread_mutex_unlock(&buffers->mutex);
-    return keep;
 }
 
 // Never part of a fork's copy: a page under DMA must not be split (rule 17).
@@ -108,20 +80,69 @@ static void *map_buffer(size_t bytes)
     return NULL;
 }
 
+// Of huge pages if the host has them: a transfer is then one segment for the LUN's adapter.
+static uint8_t *map_arena(size_t bytes)
+{
+    uint8_t *wide = map_buffer(bytes + HUGE_PAGE_BYTES);
+    if (wide == NULL)
+        return NULL;
+    size_t before = -(uintptr_t)wide % HUGE_PAGE_BYTES;
+    if (before > 0)
+        munmap(wide, before);
+    munmap(wide + before + bytes, HUGE_PAGE_BYTES - before);
+    madvise(wide + before, bytes, MADV_HUGEPAGE);
+    return wide + before;
+}
+
+static void *take_from_arena(struct arena *arena, size_t class)
+{
+    struct idle_buffer *idle = arena->idle;
+    if (idle != NULL) {
+        arena->idle = idle->next;
+        return idle;
+    }
+    if (arena->bytes == NULL)
+        arena->bytes = map_arena(classes[class].arena_bytes);
+    if (arena->bytes == NULL || arena->cut_bytes + mapped_bytes(class) > classes[class].arena_bytes)
+        return NULL;
+    uint8_t *buffer = arena->bytes + arena->cut_bytes;
+    arena->cut_bytes += mapped_bytes(class);
+    return buffer;
+}
+
+// Counts the buffer as given back. False: it is not the arena's.
+static bool give_to_arena(struct io_buffers *buffers, void *buffer, size_t class)
+{
+    struct arena *arena = &buffers->arenas[class];
+    struct idle_buffer *idle = buffer;
+    pthread_mutex_lock(&buffers->mutex);
+    bool is_kept = idle != NULL && (uintptr_t)idle - (uintptr_t)arena->bytes < arena->cut_bytes;
+    if (is_kept) {
+        idle->next = arena->idle;
+        arena->idle = idle;
+    }
+    buffers->taken--;
+    pthread_mutex_unlock(&buffers->mutex);
+    return is_kept;
+}
+
 void *io_buffers_take(struct io_buffers *buffers, size_t bytes)
 {
     size_t class = class_of(bytes);
-    void *buffer = take_idle(buffers, class);
+    pthread_mutex_lock(&buffers->mutex);
+    void *buffer = take_from_arena(&buffers->arenas[class], class);
+    buffers->taken++;
+    pthread_mutex_unlock(&buffers->mutex);
     if (buffer == NULL)
         buffer = map_buffer(mapped_bytes(class));
     if (buffer == NULL)
-        give_idle(buffers, NULL, class);
+        give_to_arena(buffers, NULL, class);
     return buffer;
 }
 
 void io_buffers_give(struct io_buffers *buffers, void *buffer, size_t bytes)
 {
     size_t class = class_of(bytes);
-    if (buffer != NULL && !give_idle(buffers, buffer, class))
+    if (buffer != NULL && !give_to_arena(buffers, buffer, class))
         munmap(buffer, mapped_bytes(class));
 }

@@ -54,6 +54,28 @@ static void test_buffers_are_left_out(void **state)
     io_buffers_free(buffers);
 }
 
+// More of them than the arena holds.
+static void test_buffers_do_not_overlap(void **state)
+{
+    enum { COUNT = 100, BYTES = 65536, WHOLE = BYTES + 2 * 4096 };
+    struct io_buffers *buffers = io_buffers_new();
+    uint8_t *taken[COUNT];
+    (void)state;
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < COUNT; i++) {
+            taken[i] = io_buffers_take(buffers, BYTES);
+            assert_int_equal((uintptr_t)taken[i] % 4096, 0);
+            memset(taken[i], i, WHOLE);
+        }
+        for (int i = 0; i < COUNT; i++) {
+            assert_int_equal(taken[i][0], i);
+            assert_int_equal(taken[i][WHOLE - 1], i);
+            io_buffers_give(buffers, taken[i], BYTES);
+        }
+    }
+    io_buffers_free(buffers);
+}
+
 static void test_a_lane_is_left_out(void **state)
 {
     struct lane_volume volume = {0};
@@ -70,6 +92,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_look),
         cmocka_unit_test(test_buffers_are_left_out),
+        cmocka_unit_test(test_buffers_do_not_overlap),
         cmocka_unit_test(test_a_lane_is_left_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

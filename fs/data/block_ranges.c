@@ -34,3 +34,17 @@ void block_range_release(struct block_ranges *ranges, struct block_range *range)
     LIST_REMOVE(range, link);
     wait_queue_wake_all(ranges->scheduler, &ranges->released);
 }
+
+bool block_ranges_is_held(const struct block_ranges *ranges, uint64_t block, uint64_t *end_block)
+{
+    const struct block_range *held;
+    bool is_held = false;
+    LIST_FOREACH (held, &ranges->held, link) {
+        if (held->last_block < block)
+            continue;
+        uint64_t end = held->first_block <= block ? held->last_block + 1 : held->first_block;
+        is_held |= held->first_block <= block;
+        *end_block = end < *end_block ? end : *end_block;
+    }
+    return is_held;
+}

@@ -3,6 +3,7 @@
 // that a write of a part of a block (read, merge, write) loses nothing of its neighbour (rule 25).
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 
@@ -26,3 +27,6 @@ void block_ranges_init(struct block_ranges *ranges, struct scheduler *scheduler)
 void block_range_acquire(struct block_ranges *ranges, struct block_range *range,
                          uint64_t first_block, uint64_t last_block);
 void block_range_release(struct block_ranges *ranges, struct block_range *range);
+// Whether `block` is held. Lowers `*end_block`, so that all blocks from `block` up to there have
+// the same answer.
+bool block_ranges_is_held(const struct block_ranges *ranges, uint64_t block, uint64_t *end_block);

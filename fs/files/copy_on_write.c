@@ -6,12 +6,14 @@
 #include <string.h>
 
 #include "base/block/block_device.h"
+#include "base/check.h"
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
 #include "fs/allocator/allocator.h"
 #include "fs/data/block_exchange.h"
 #include "fs/data/data_io.h"
 #include "fs/files/file_blocks.h"
+#include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
@@ -22,7 +24,6 @@
 #include "fs/volume/volume.h"
 
 enum {
-    UNIT_BLOCKS = 16,      // 64 KiB: what one small write copies
     COPY_BLOCKS_MAX = 256, // 1 MiB: at once
     SPARE_BLOCKS = 256,    // allocated at once, if there is space enough
     RETURN_STEPS_MAX = 8,  // transactions for which lanes are kept out once
@@ -65,6 +66,13 @@ int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct ext
     if (result != 0 || sole == 0)
         return result;
     run->block_count = sole;
+    if (open != NULL && open->copies.reserved_end != 0) {
+        // A copy in flight would lose what is written in place after it has read the old blocks.
+        open_inode_end_writes(open);
+        pending_copies_overlay(&open->copies, run);
+        if (!run->is_shared)
+            return 0;
+    }
     transaction_init(&t, inode->volume, inode->number);
     allocator_allow_margin(&t.space);
     transaction_add_credits(&t, 1);
@@ -79,20 +87,12 @@ int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct ext
 
 // --- the copy ------------------------------------------------------------------------------------
 
-struct copy {
-    struct inode *inode;
-    const struct copy_patch *patch;
-    struct extent old;   // the part of the shared extent that is copied
-    struct extent spare; // where to; its places are those of spare blocks
-    uint8_t *buffer;
-};
-
 // Whole units around the patch, as far as the extent has them.
 static void choose_part(struct copy *copy, const struct extent *extent)
 {
-    uint64_t first = copy->patch->offset / BLOCK_BYTES / UNIT_BLOCKS * UNIT_BLOCKS;
+    uint64_t first = copy->patch->offset / BLOCK_BYTES / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
     uint64_t last = (copy->patch->offset + copy->patch->length - 1) / BLOCK_BYTES;
-    uint64_t end = (last / UNIT_BLOCKS + 1) * UNIT_BLOCKS;
+    uint64_t end = (last / COPY_UNIT_BLOCKS + 1) * COPY_UNIT_BLOCKS;
     first = first > extent->file_block ? first : extent->file_block;
     end = end < end_of(extent) ? end : end_of(extent);
     end = end < first + COPY_BLOCKS_MAX ? end : first + COPY_BLOCKS_MAX;
@@ -121,7 +121,7 @@ static void shorten(struct copy *copy, uint64_t count)
 static int take_spare(struct copy *copy)
 {
     uint64_t wanted = copy->old.block_count;
-    if (!allocator_is_short(copy->inode->volume) && wanted < SPARE_BLOCKS)
+    if (!allocator_is_short(copy->volume) && wanted < SPARE_BLOCKS)
         wanted = SPARE_BLOCKS;
     int result = spare_blocks_provide(copy->inode, wanted, &copy->spare);
     if (result != 0)
@@ -152,7 +152,7 @@ static int read_old(struct copy *copy)
         pieces[count++] = (struct data_piece){old->volume_block + skipped, end_of(old) - last,
                                               copy->buffer + skipped * BLOCK_BYTES};
     }
-    return count > 0 ? data_io_read(copy->inode->volume, pieces, count) : 0;
+    return count > 0 ? data_io_read(copy->volume, pieces, count) : 0;
 }
 
 // Behind the file's end may stand what a write put there that a crash cut off (rule 33).
@@ -185,7 +185,7 @@ static int write_copy(struct copy *copy, uint64_t size, uint64_t *end)
     zero_behind(copy, size);
     apply_patch(copy, end);
     struct data_piece piece = {copy->spare.volume_block, copy->spare.block_count, copy->buffer};
-    return data_io_write(copy->inode->volume, &piece, 1);
+    return data_io_write(copy->volume, &piece, 1);
 }
 
 // --- all of it -----------------------------------------------------------------------------------
@@ -207,12 +207,20 @@ static int run_copy(struct copy *copy, uint64_t size, uint64_t *end)
     return result != 0 ? result : run_exchange(copy);
 }
 
+// Before the map's shared extents or spare blocks are used as they stand.
+static int end_pending(struct open_inode *open, struct inode *inode)
+{
+    return open != NULL && open->copies.reserved_end != 0 ? open_inode_flush(open, inode) : 0;
+}
+
 int copy_on_write(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,
                   uint64_t size, uint64_t *end)
 {
-    struct copy copy = {.inode = inode, .patch = patch};
+    struct copy copy = {.inode = inode, .volume = inode->volume, .patch = patch};
     struct extent extent;
-    int result = extent_map_lookup(inode, patch->offset / BLOCK_BYTES, &extent);
+    int result = end_pending(open, inode);
+    if (result == 0)
+        result = extent_map_lookup(inode, patch->offset / BLOCK_BYTES, &extent);
     if (result != 0)
         return result;
     choose_part(&copy, &extent);
@@ -227,7 +235,7 @@ int copy_on_write(struct inode *inode, struct open_inode *open, const struct cop
     return 0;
 }
 
-// --- giving back --------------------------------------------------------------------------------
+// --- pending copies ------------------------------------------------------------------------------
 
 // Lanes that were under way when their map was replaced may still be reading past blocks, which may
 // be somebody else's a moment after they are given back.
@@ -238,6 +246,124 @@ static void wait_for_readers(struct open_inode *open)
     open_inode_begin_part_write(open);
     open_inode_end_part_write(open);
 }
+
+// The shared run that has `block`, from the beginning of its unit at the earliest.
+static int find_shared(struct inode *inode, struct open_inode *open, uint64_t block,
+                       struct extent *run)
+{
+    uint64_t at = block / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
+    int result;
+    while ((result = file_map_lookup(inode, open, at, run)) == 0 && end_of(run) <= block)
+        at = end_of(run);
+    return result;
+}
+
+int copy_on_write_plan(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,
+                       struct copy *copy)
+{
+    struct extent run;
+    uint64_t owed_ticket = open->owed_ticket;
+    *copy = (struct copy){.inode = inode, .volume = inode->volume, .patch = patch};
+    int result = find_shared(inode, open, patch->offset / BLOCK_BYTES, &run);
+    if (result != 0)
+        return result;
+    CHECK(run.is_shared);
+    choose_part(copy, &run);
+    result = spare_blocks_provide_batch(inode, open, &copy->spare);
+    if (result == 0)
+        result = take_spare(copy);
+    if (result != 0)
+        return result;
+    spare_blocks_note_use(open, &copy->spare);
+    if (SABOTAGE(receipt_copy_unowned))
+        open->owed_ticket = owed_ticket;
+    pending_copies_reserve(&open->copies, &copy->spare);
+    open_inode_note_aside(open);
+    return 0;
+}
+
+static bool is_replaced_by_patch(const struct copy *copy)
+{
+    const struct copy_patch *patch = copy->patch;
+    return patch->offset == copy->old.file_block * BLOCK_BYTES &&
+           patch->length >= copy->old.block_count * BLOCK_BYTES &&
+           (uintptr_t)patch->data % BUFFER_ALIGNMENT == 0;
+}
+
+bool copy_on_write_plan_again(struct inode *inode, struct open_inode *open,
+                              const struct copy_patch *patch, struct copy *copy)
+{
+    const struct pending_copy *first =
+        pending_copies_at(&open->copies, patch->offset / BLOCK_BYTES);
+    if (first == NULL || first->is_second)
+        return false;
+    *copy =
+        (struct copy){.inode = inode, .volume = inode->volume, .patch = patch, .old = first->spare};
+    copy->old.file_block = first->file_block;
+    if (!is_replaced_by_patch(copy) || spare_blocks_find(inode, &copy->spare) != 0 ||
+        copy->spare.block_count < copy->old.block_count)
+        return false;
+    copy->spare.block_count = copy->old.block_count;
+    spare_blocks_note_use(open, &copy->spare);
+    pending_copies_reserve(&open->copies, &copy->spare);
+    return true;
+}
+
+int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t *end)
+{
+    struct pending_copy pending = {.file_block = copy->old.file_block, .spare = copy->spare};
+    struct data_piece piece = {copy->spare.volume_block, copy->spare.block_count,
+                               (void *)(uintptr_t)copy->patch->data};
+    int result;
+    if (is_replaced_by_patch(copy)) {
+        *end = end_of(&copy->old) * BLOCK_BYTES;
+        result = data_io_write(copy->volume, &piece, 1);
+    } else {
+        piece.buffer = copy->buffer = block_buffer_new(copy->old.block_count * BLOCK_BYTES);
+        result = write_copy(copy, FORMAT_FILE_BYTES_MAX, end);
+    }
+    if (result == 0)
+        open_inode_add_copy(open, &pending, piece.buffer);
+    free(copy->buffer);
+    return result;
+}
+
+// Parts that are no longer shared were exchanged by a flush that failed later.
+static int map_pending(struct inode *inode, const struct pending_copy *copy)
+{
+    struct extent old;
+    for (uint64_t done = 0; done < copy->spare.block_count; done += old.block_count) {
+        uint64_t left = copy->spare.block_count - done;
+        int result = file_map_lookup(inode, NULL, copy->file_block + done, &old);
+        if (result != 0)
+            return result;
+        old.block_count = old.block_count < left ? old.block_count : left;
+        struct block_exchange exchange = {inode, &old, 1, copy->spare};
+        exchange.spare.file_block += done;
+        exchange.spare.volume_block += done;
+        exchange.spare.block_count = old.block_count;
+        result = old.is_shared ? block_exchange_run(&exchange) : 0;
+        if (result != 0)
+            return result;
+    }
+    return 0;
+}
+
+int copy_on_write_map_pending(struct open_inode *open, struct inode *inode)
+{
+    for (size_t i = 0; i < open->copies.count; i++) {
+        int result = map_pending(inode, &open->copies.all[i]);
+        if (result != 0)
+            return result;
+        coroutine_pause_in_loop(open->volume->scheduler, i);
+    }
+    if (open->copies.has_replaced) // those blocks become spare again
+        wait_for_readers(open);
+    pending_copies_clear(&open->copies);
+    return 0;
+}
+
+// --- giving back --------------------------------------------------------------------------------
 
 static int return_some(struct open_inode *open, struct inode *inode, bool *has_more)
 {
@@ -290,6 +416,9 @@ void copy_on_write_return_past(struct open_inode *open)
 
 int copy_on_write_return_all(struct open_inode *open, struct inode *inode)
 {
+    int result = end_pending(open, inode);
+    if (result != 0)
+        return result;
     wait_for_readers(open);
     return file_blocks_remove_aside(inode);
 }
@@ -297,7 +426,9 @@ int copy_on_write_return_all(struct open_inode *open, struct inode *inode)
 int copy_on_write_end(struct open_inode *open, struct inode *inode)
 {
     open_inode_drain(open);
-    int result = file_blocks_remove_aside(inode);
+    int result = end_pending(open, inode);
+    if (result == 0)
+        result = file_blocks_remove_aside(inode);
     if (result == 0 && open != NULL)
         open->has_aside = false;
     return result;

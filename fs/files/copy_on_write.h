@@ -16,6 +16,9 @@
 #include "fs/structures/extent_map.h"
 
 struct open_inode;
+struct volume;
+
+enum { COPY_UNIT_BLOCKS = 16 }; // 64 KiB: what one small write copies
 
 // A shared run, as file_map_lookup found it: if its first blocks certainly have no other owner any
 // more, they become the file's own and `run` becomes these. `open` may be NULL. 0 or an error.
@@ -31,6 +34,32 @@ struct copy_patch {
 // with nothing done.
 int copy_on_write(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,
                   uint64_t size, uint64_t *end);
+
+// The same in steps, for a file with write-intent records: the data is copied without the lock, and
+// the transaction is left to the next flush (rule 69).
+struct copy {
+    struct inode *inode;
+    struct volume *volume;
+    const struct copy_patch *patch;
+    struct extent old;   // the part of the shared extent that is copied
+    struct extent spare; // where to; its places are those of spare blocks
+    uint8_t *buffer;     // NULL: the patch has all of the data
+};
+// Chooses the blocks, within the units of the patch, and reserves spare ones. The caller holds the
+// block range of these units, which lie wholly inside the file. 0; -ENOSPC and other errors with
+// nothing done.
+int copy_on_write_plan(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,
+                       struct copy *copy);
+// A patch that covers a pending copy can go to other spare blocks, which saves the commit before a
+// write in place. That is done once, so that a block in constant use returns to the I/O threads.
+// The caller holds the patch's block range. True: `copy` is planned.
+bool copy_on_write_plan_again(struct inode *inode, struct open_inode *open,
+                              const struct copy_patch *patch, struct copy *copy);
+// Copies the data and adds the pending copy. No lock is needed, but the caller has been counted in
+// `writes_in_flight` since the plan. `*end` is the offset behind what was written.
+int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t *end);
+// Puts all pending copies into the map; none is in flight. May be repeated after an error.
+int copy_on_write_map_pending(struct open_inode *open, struct inode *inode);
 
 // Past blocks go back to their groups if this node has the right to the inode anyway: many times
 // some, LOCK_INODE is taken for each. An error leaves them where they are.

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/files/file_map.h"
 
+#include "base/sabotage.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/write_offers.h"
 
 // Cuts [file_block, ...) out of a run.
 static void begin_at(struct extent *run, uint64_t file_block)
@@ -30,14 +32,19 @@ static void overlay_written(const struct open_inode *open, struct extent *run)
         run->block_count = same;
 }
 
-int file_map_lookup(struct inode *inode, const struct open_inode *open, uint64_t file_block,
+int file_map_lookup(struct inode *inode, struct open_inode *open, uint64_t file_block,
                     struct extent *run)
 {
     int result = extent_map_lookup(inode, file_block, run);
     if (result != 0)
         return result;
     begin_at(run, file_block);
+    if (open == NULL)
+        return 0;
+    if (!SABOTAGE(receipt_not_collected))
+        write_offers_collect(open);
     overlay_written(open, run);
+    pending_copies_overlay(&open->copies, run);
     return 0;
 }
 
@@ -45,7 +52,7 @@ int file_map_goal(struct inode *inode, uint64_t file_block, uint64_t *goal)
 {
     struct extent before;
     *goal = 0;
-    if (file_block == 0)
+    if (file_block == 0 || file_block > EXTENT_FILE_BLOCKS)
         return 0;
     int result = extent_map_lookup(inode, file_block - 1, &before);
     if (result == 0 && before.state != EXTENT_HOLE)

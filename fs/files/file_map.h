@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A file's map as this node sees it: the inode's extents, in which what was written since counts as
-// written. LOCK_INODE is held; functions may wait.
+// written, and a pending copy replaces its shared blocks. LOCK_INODE is held; functions may wait.
 #pragma once
 
 #include <stdint.h>
@@ -11,13 +11,13 @@ struct open_inode;
 
 // The run from `file_block` on that is of one state (it may go on in the next). For a hole the
 // volume block is 0. `open` may be NULL.
-int file_map_lookup(struct inode *inode, const struct open_inode *open, uint64_t file_block,
+int file_map_lookup(struct inode *inode, struct open_inode *open, uint64_t file_block,
                     struct extent *run);
 // The volume block in front of which the block before `file_block` stands, as a goal for new ones;
 // 0 if there is none.
 int file_map_goal(struct inode *inode, uint64_t file_block, uint64_t *goal);
 // Calls `emit` for all written runs from the extent of `file_block` on, in order, until it returns
-// something else than 0. 0 or that, or an error.
+// something else than 0. Pending copies are not applied. 0 or that, or an error.
 int file_map_iterate_written(struct inode *inode, const struct open_inode *open,
                              uint64_t file_block,
                              int (*emit)(void *context, const struct extent *run), void *context);

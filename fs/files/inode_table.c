@@ -16,6 +16,7 @@
 #include "fs/files/look_ahead.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/reaper.h"
+#include "fs/files/write_offers.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
@@ -260,8 +261,13 @@ int inode_table_flush_all(struct inode_table *table)
     for (open = table->by_number; open != NULL; open = next) {
         int result = 0;
         open_inode_get(open);
+        // First writes of I/O threads do not arm the timer, so it runs as long as there are offers.
+        if (!open_inode_is_dirty(open))
+            write_offers_end(open);
         if (open_inode_is_dirty(open))
             result = open_inode_flush_unlocked(open);
+        if (write_offers_exist(open))
+            inode_table_note_dirty(table);
         if (first_error == 0)
             first_error = result;
         next = leave_for_next(open, seen++);

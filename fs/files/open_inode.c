@@ -24,6 +24,8 @@
 #include "fs/files/inode_table_private.h"
 #include "fs/files/reaper.h"
 #include "fs/files/receipts.h"
+#include "fs/files/write_offers.h"
+#include "fs/lanes/first_writes.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
@@ -75,7 +77,9 @@ static void destroy(struct open_inode *open)
     uint64_t number = open->number, generation = open->generation;
     bool is_unlinked = open->is_unlinked;
     inode_table_leave(open->table, open);
+    first_writes_free(atomic_load(&open->pass.first_writes));
     pass_deinit(&open->pass);
+    pending_copies_clear(&open->copies);
     written_ranges_deinit(&open->written);
     cluster_lock_release(open->open_lock, LOCK_SHARED);
     cluster_lock_put(open->open_lock);
@@ -240,13 +244,13 @@ bool open_inode_is_shut_out(const struct open_inode *open, const struct inode *i
 struct collection {
     struct pass_extent *extents;
     size_t count, capacity, most;
+    const struct pending_copies *copies;
 };
 
 enum { IS_FULL = 1 };
 
-static int collect(void *context, const struct extent *run)
+static int collect_part(struct collection *collection, const struct extent *run, bool is_read_only)
 {
-    struct collection *collection = context;
     if (collection->count == collection->most)
         return IS_FULL;
     if (collection->count == collection->capacity) {
@@ -258,14 +262,31 @@ static int collect(void *context, const struct extent *run)
         .file_block = run->file_block,
         .volume_block = run->volume_block,
         .block_count = run->block_count,
-        .is_read_only = run->is_shared,
+        .is_read_only = is_read_only,
     };
     return 0;
 }
 
+// A pending copy is shown in place of the shared blocks, and is read-only as they are.
+static int collect(void *context, const struct extent *run)
+{
+    struct collection *collection = context;
+    struct extent part;
+    int result = 0;
+    for (uint64_t done = 0; done < run->block_count && result == 0; done += part.block_count) {
+        part = *run;
+        part.file_block += done;
+        part.volume_block += done;
+        part.block_count -= done;
+        pending_copies_overlay(collection->copies, &part);
+        result = collect_part(collection, &part, run->is_shared);
+    }
+    return result;
+}
+
 // For file_map: with the first writes that lanes may know of. What they wrote over one would spoil
 // its receipt.
-static const struct open_inode *for_lanes(const struct open_inode *open)
+static struct open_inode *for_lanes(struct open_inode *open)
 {
     return open->receipts == NULL || SABOTAGE(receipt_shown_to_lanes) ? open : NULL;
 }
@@ -278,6 +299,7 @@ static int collect_from(struct open_inode *open, struct inode *inode, uint64_t f
     uint64_t changes;
     int result;
     collection->most = most != 0 ? most : OPEN_INODE_SHOWN_EXTENTS;
+    collection->copies = &open->copies;
     do { // a write that holds no lock may end while we collect
         changes = open->written_changes;
         collection->count = 0;
@@ -385,6 +407,7 @@ void open_inode_drain(struct open_inode *open)
     if (open == NULL)
         return;
     pass_revoke(&open->pass, PASS_ALL);
+    write_offers_end(open);
     if (SABOTAGE(pass_skip_drain))
         return;
     pass_begin_wait(&open->pass);
@@ -442,9 +465,25 @@ void open_inode_add_written(struct open_inode *open, const struct extent *run, c
     open->written_changes++;
     if (for_lanes(open) != NULL)
         pass_extend(&open->pass, 0, &extent);
-    if (open->receipts != NULL && (data == NULL || !receipts_add(open->receipts, run, data)))
+    if (open->receipts != NULL && (data == NULL || !receipts_note(open, run, data, 0)))
         open->lacks_receipts = true;
     inode_table_note_dirty(open->table);
+}
+
+void open_inode_add_copy(struct open_inode *open, const struct pending_copy *copy, const void *data)
+{
+    struct extent run = copy->spare;
+    run.file_block = copy->file_block;
+    struct pass_extent extent = {run.file_block, run.volume_block, run.block_count,
+                                 !SABOTAGE(receipt_copy_writable)};
+    pending_copies_add(&open->copies, copy);
+    written_ranges_add(&open->written, run.file_block, run.block_count);
+    open->written_changes++;
+    if (!SABOTAGE(receipt_copy_hidden))
+        pass_fill(&open->pass, &extent, 1);
+    if (open->receipts != NULL && (data == NULL || !receipts_note(open, &run, data, RECEIPT_COPY)))
+        open->lacks_receipts = true;
+    open_inode_note_aside(open);
 }
 
 void open_inode_grow(struct open_inode *open, const struct inode *inode, uint64_t size)
@@ -480,15 +519,21 @@ bool open_inode_has_access(const struct open_inode *open)
            freeze_lets_write(open->volume->freeze);
 }
 
-bool open_inode_is_dirty(const struct open_inode *open)
+bool open_inode_has_unmapped(const struct open_inode *open)
 {
     return !written_ranges_is_empty(&open->written) || open->has_size ||
-           atomic_load(&open->pass.modified_ns) != 0;
+           write_offers_have_results(open);
 }
 
+bool open_inode_is_dirty(const struct open_inode *open)
+{
+    return open_inode_has_unmapped(open) || atomic_load(&open->pass.modified_ns) != 0;
+}
+
+// With write-intent records, their table sets the limit.
 bool open_inode_is_long(const struct open_inode *open)
 {
-    return open->written.count >= WRITTEN_RANGES_MAX;
+    return open->receipts == NULL && open->written.count >= WRITTEN_RANGES_MAX;
 }
 
 void open_inode_cut(struct open_inode *open, uint64_t size)
@@ -501,6 +546,9 @@ void open_inode_cut(struct open_inode *open, uint64_t size)
 
 void open_inode_discard(struct open_inode *open, int error)
 {
+    write_offers_end(open);
+    write_offers_collect(open);
+    pending_copies_clear(&open->copies);
     written_ranges_deinit(&open->written);
     if (open->receipts != NULL)
         receipts_clear(open->receipts);

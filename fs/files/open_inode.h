@@ -18,6 +18,7 @@
 #include <uthash.h>
 
 #include "fs/data/block_ranges.h"
+#include "fs/data/pending_copies.h"
 #include "fs/data/recent_writes.h"
 #include "fs/data/written_ranges.h"
 #include "fs/files/page_loans.h"
@@ -32,6 +33,13 @@ struct receipts;
 struct volume;
 
 enum { OPEN_INODE_SHOWN_EXTENTS = 4096 }; // to lanes at once
+
+// The last batch of spare blocks (fs/files/spare_blocks.h).
+struct spare_batch {
+    uint64_t block_count;
+    // If it was allocated early: its place in the map, and its transaction.
+    uint64_t early_first, early_ticket;
+};
 
 struct open_inode {
     UT_hash_handle by_number;
@@ -54,6 +62,7 @@ struct open_inode {
     unsigned cached_handles, writing_handles; // open files of the kernel that are so
 
     struct written_ranges written; // on the device, in the map still unwritten
+    struct pending_copies copies;  // their ranges are in `written`, too
     uint64_t written_changes;      // how often something was added
     uint64_t size;                 // if has_size: newer, and larger, than the inode's
     bool has_size;
@@ -67,6 +76,7 @@ struct open_inode {
     bool lacks_receipts;    // for some of `written`
     uint64_t receipt_round; // how often they were cleared
     uint64_t owed_ticket;   // as `ticket`, but of those that receipts cannot repeat
+    struct spare_batch spare_batch;
 
     struct block_ranges block_ranges; // of writes under way in the core
     unsigned writes_in_flight;        // of these, the ones that hold no lock
@@ -74,12 +84,13 @@ struct open_inode {
 
     uint64_t next_offset;   // where the last write ended
     uint64_t stream_offset; // where the writes began that have followed each other up to there
-    uint64_t ahead_blocks;  // how much the last first-write allocated ahead
-    uint64_t ahead_first, ahead_end; // blocks allocated ahead behind the size, by this node
-    uint64_t rivals_until_ns;        // boot clock: other nodes use the file until then, supposedly
-    bool has_aside;       // spare or past blocks (fs/files/copy_on_write.h), as far as known
-    bool writes_in_place; // the last write of the core was of written, whole sectors
-    bool has_late_time;   // modified_ns is from before the right to the inode went
+    uint64_t placed_first, placed_end; // holes that got spare blocks one after the other
+    uint64_t ahead_blocks;             // how much the last first-write allocated ahead
+    uint64_t ahead_first, ahead_end;   // blocks allocated ahead behind the size, by this node
+    uint64_t rivals_until_ns; // boot clock: other nodes use the file until then, supposedly
+    bool has_aside;           // spare or past blocks (fs/files/copy_on_write.h), as far as known
+    bool writes_in_place;     // the last write of the core was of written, whole sectors
+    bool has_late_time;       // modified_ns is from before the right to the inode went
 };
 
 // The inode's object, new, with one handle. `open_lock` is held SHARED with a reference, both pass
@@ -138,6 +149,9 @@ void open_inode_end_move(struct open_inode *open);
 
 // `run`, unwritten in the map, now holds `data`; NULL: there is to be no receipt for it.
 void open_inode_add_written(struct open_inode *open, const struct extent *run, const void *data);
+// The same for a copy of shared blocks, whose spare blocks are reserved.
+void open_inode_add_copy(struct open_inode *open, const struct pending_copy *copy,
+                         const void *data);
 // The file reaches `size` at least.
 void open_inode_grow(struct open_inode *open, const struct inode *inode, uint64_t size);
 // The inode has blocks aside that are to be given back.
@@ -154,6 +168,8 @@ bool open_inode_time_counts(const struct open_inode *open, uint64_t modified_ns,
 
 // Whether a read's time is to be put into the inode: not by itself on a frozen volume (rule 24).
 bool open_inode_has_access(const struct open_inode *open);
+// Whether data or a size is in memory only.
+bool open_inode_has_unmapped(const struct open_inode *open);
 bool open_inode_is_dirty(const struct open_inode *open);
 // Whether it should be flushed soon, for its length.
 bool open_inode_is_long(const struct open_inode *open);
@@ -161,6 +177,9 @@ bool open_inode_is_long(const struct open_inode *open);
 // the error; what could not be brought there is still in memory. `open` may be NULL. Waits;
 // where there are receipts, for the commit that ends them.
 int open_inode_flush(struct open_inode *open, struct inode *inode);
+// The same for a caller that does not change the map afterwards: I/O threads go on with their first
+// writes (fs/files/write_offers.h), which are left for the next flush.
+int open_inode_flush_so_far(struct open_inode *open, struct inode *inode);
 // The same, taking the lock. Waits.
 int open_inode_flush_unlocked(struct open_inode *open);
 // The end of a file is cut off in memory (the caller cuts it in the inode).

@@ -13,8 +13,11 @@
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
 #include "fs/data/relatime.h"
+#include "fs/files/copy_on_write.h"
 #include "fs/files/file_map.h"
 #include "fs/files/receipts.h"
+#include "fs/files/write_offers.h"
+#include "fs/lanes/first_writes.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_set.h"
@@ -179,7 +182,7 @@ static int flush_step(struct open_inode *open, struct inode *inode)
 
 static int flush_all(struct open_inode *open, struct inode *inode)
 {
-    int result = 0;
+    int result = copy_on_write_map_pending(open, inode);
     while (result == 0 && (open_inode_is_dirty(open) || open_inode_has_access(open))) {
         result = flush_step(open, inode);
         // Lanes may note times as fast as we fold them.
@@ -210,7 +213,8 @@ static int show_lanes(struct open_inode *open, struct inode *inode, struct writt
 // fails has got into the map is committed, too: lanes may be shown that at any time.
 static int flush_receipts(struct open_inode *open, struct inode *inode)
 {
-    bool commits = open->written.count > 0 || atomic_load(&open->receipts->count) > 0;
+    uint32_t receipt_count = write_offers_collect_counting(open);
+    bool commits = open->written.count > 0 || receipt_count > 0;
     struct written_ranges hidden;
     written_ranges_init(&hidden);
     for (size_t i = 0; i < open->written.count; i++)
@@ -220,8 +224,10 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
     if (commits && !SABOTAGE(receipt_cleared_early))
         result = journal_commit_ticket(open->volume->journal, open->ticket);
     if (flushed == 0 && result == 0) {
+        if (SABOTAGE(receipt_dropped_uncommitted))
+            receipt_count = RECEIPTS_MAX;
         if (open->receipts != NULL && !SABOTAGE(receipt_never_cleared)) // the claim may have ended
-            receipts_clear(open->receipts);
+            first_writes_drop_receipts(write_offers_of(open), open->receipts, receipt_count);
         open->receipt_round++;
         open->lacks_receipts = false;
     }
@@ -231,13 +237,24 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
     return flushed != 0 ? flushed : result;
 }
 
+int open_inode_flush_so_far(struct open_inode *open, struct inode *inode)
+{
+    if (open->volume->journal == NULL)
+        return 0;
+    if (open->receipts != NULL || open->copies.reserved_end != 0)
+        open_inode_end_writes(open);
+    if (open->receipts != NULL)
+        return flush_receipts(open, inode);
+    write_offers_collect(open);
+    return flush_all(open, inode);
+}
+
 int open_inode_flush(struct open_inode *open, struct inode *inode)
 {
-    if (open == NULL || open->volume->journal == NULL)
+    if (open == NULL)
         return 0;
-    if (open->receipts != NULL)
-        open_inode_end_writes(open);
-    return open->receipts != NULL ? flush_receipts(open, inode) : flush_all(open, inode);
+    write_offers_end(open);
+    return open_inode_flush_so_far(open, inode);
 }
 
 int open_inode_flush_unlocked(struct open_inode *open)
@@ -250,7 +267,7 @@ int open_inode_flush_unlocked(struct open_inode *open)
         return result;
     result = inode_load(&inode, open->volume, open->number);
     if (result == 0) {
-        result = open_inode_flush(open, &inode);
+        result = open_inode_flush_so_far(open, &inode);
         inode_unload(&inode);
     }
     lock_set_release(&set);

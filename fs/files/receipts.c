@@ -10,36 +10,23 @@
 #include "fs/files/file_map.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
+#include "fs/files/write_offers.h"
+#include "fs/lanes/first_writes.h"
 #include "fs/volume/volume.h"
 
-enum {
-    RUN_BLOCKS_MAX = 512,
-    BLOCKS_MAX = 65536, // 256 MiB: the next worker reads them all while the guest waits
-};
-
-bool receipts_add(struct receipts *receipts, const struct extent *run, const void *data)
+bool receipts_note(struct open_inode *open, const struct extent *run, const void *data,
+                   unsigned flags)
 {
-    uint32_t count = atomic_load_explicit(&receipts->count, memory_order_relaxed);
-    if (count == RECEIPTS_MAX || receipts->block_count >= BLOCKS_MAX ||
-        run->block_count > RUN_BLOCKS_MAX)
+    if (run->block_count > RECEIPT_BLOCKS_MAX)
         return false;
-    receipts->version = RECEIPTS_VERSION;
-    receipts->block_count += (uint32_t)run->block_count;
-    receipts->all[count] = (struct receipt){
+    struct receipt receipt = {
         .file_block = run->file_block,
         .volume_block = run->volume_block,
-        .block_count = (uint32_t)run->block_count,
+        .block_count = (uint16_t)run->block_count,
+        .flags = (uint16_t)flags,
         .checksum = crc32c(0, data, run->block_count * BLOCK_BYTES),
     };
-    atomic_store_explicit(&receipts->count, count + 1, memory_order_release);
-    return true;
-}
-
-void receipts_clear(struct receipts *receipts)
-{
-    atomic_store(&receipts->settled_count, 0);
-    atomic_store(&receipts->count, 0);
-    receipts->block_count = 0;
+    return first_writes_add_receipt(write_offers_of(open), open->receipts, &receipt);
 }
 
 // --- the next worker -----------------------------------------------------------------------------
@@ -48,7 +35,8 @@ void receipts_clear(struct receipts *receipts)
 static bool is_in_file(struct inode *inode, const struct receipt *receipt)
 {
     uint64_t size_blocks = (inode_size(inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
-    return receipt->block_count <= RUN_BLOCKS_MAX && receipt->file_block < size_blocks &&
+    return receipt->block_count > 0 && receipt->block_count <= RECEIPT_BLOCKS_MAX &&
+           receipt->file_block < size_blocks &&
            receipt->block_count <= size_blocks - receipt->file_block &&
            geometry_is_data_range(&inode->volume->geometry, receipt->volume_block,
                                   receipt->block_count);
@@ -68,6 +56,20 @@ static int verify(struct volume *volume, const struct receipt *receipt)
     return result;
 }
 
+// The shared `run` becomes the copy of it at `place`. -ENOENT: those are not spare blocks.
+static int redeem_copy(struct open_inode *open, struct inode *inode, uint64_t place,
+                       struct extent *run)
+{
+    struct pending_copy copy = {.file_block = run->file_block};
+    int result = spare_blocks_locate(inode, place, run->block_count, &copy.spare);
+    if (result != 0 || SABOTAGE(receipt_copy_forgotten))
+        return result;
+    run->block_count = copy.spare.block_count;
+    pending_copies_reserve(&open->copies, &copy.spare);
+    open_inode_add_copy(open, &copy, NULL);
+    return 0;
+}
+
 // Blocks that the file does not own were allocated by a transaction that was lost: their write has
 // not been answered.
 static int redeem(struct open_inode *open, struct inode *inode, const struct receipt *receipt)
@@ -79,7 +81,9 @@ static int redeem(struct open_inode *open, struct inode *inode, const struct rec
         if (result != 0)
             return result;
         run.block_count = run.block_count < left ? run.block_count : left;
-        if (run.state == EXTENT_HOLE)
+        if ((receipt->flags & RECEIPT_COPY) != 0)
+            result = run.is_shared ? redeem_copy(open, inode, place, &run) : 0;
+        else if (run.state == EXTENT_HOLE)
             result = spare_blocks_place_again(inode, place, &run);
         if (result != 0)
             return result == -ENOENT ? 0 : result;
@@ -87,28 +91,6 @@ static int redeem(struct open_inode *open, struct inode *inode, const struct rec
             open_inode_add_written(open, &run, NULL);
     }
     return 0;
-}
-
-int receipts_restore(struct open_inode *open, struct inode *inode)
-{
-    const struct receipts *receipts = open->receipts;
-    uint32_t count = atomic_load(&receipts->count);
-    int result = 0;
-    if (count > 0 && (receipts->version != RECEIPTS_VERSION || count > RECEIPTS_MAX))
-        return -EPROTO;
-    for (uint32_t i = 0; i < count && result == 0; i++) {
-        const struct receipt *receipt = &receipts->all[i];
-        result = is_in_file(inode, receipt) ? verify(open->volume, receipt) : 0;
-        if (result == 1)
-            result = redeem(open, inode, receipt);
-    }
-    return result;
-}
-
-int receipts_redeem(struct open_inode *open, struct inode *inode)
-{
-    int result = receipts_restore(open, inode);
-    return result != 0 ? result : open_inode_flush(open, inode);
 }
 
 static int check_written(struct open_inode *open, struct inode *inode,
@@ -125,11 +107,65 @@ static int check_written(struct open_inode *open, struct inode *inode,
     return 0;
 }
 
+// 1: the file has a later copy of the blocks of record `index`; 0: it has not; or an error.
+static int is_replaced(struct open_inode *open, struct inode *inode, uint32_t index)
+{
+    const struct receipts *receipts = open->receipts;
+    const struct receipt *receipt = &receipts->all[index];
+    if ((receipt->flags & RECEIPT_COPY) == 0)
+        return 0;
+    for (uint32_t i = index + 1; i < receipts->count; i++) {
+        const struct receipt *later = &receipts->all[i];
+        if (later->file_block != receipt->file_block || !is_in_file(inode, later))
+            continue;
+        int result = check_written(open, inode, later);
+        if (result != -ESTALE)
+            return result == 0 ? 1 : result;
+    }
+    return 0;
+}
+
+static int restore(struct open_inode *open, struct inode *inode, uint32_t index)
+{
+    const struct receipt *receipt = &open->receipts->all[index];
+    if (!is_in_file(inode, receipt))
+        return 0;
+    int result = is_replaced(open, inode, index);
+    if (result != 0)
+        return result == 1 ? 0 : result;
+    result = verify(open->volume, receipt);
+    return result == 1 ? redeem(open, inode, receipt) : result;
+}
+
+// The newest first, because of two copies of the same blocks the later one counts.
+int receipts_restore(struct open_inode *open, struct inode *inode)
+{
+    const struct receipts *receipts = open->receipts;
+    uint32_t count = atomic_load(&receipts->count);
+    int result = 0;
+    if (count > 0 &&
+        (receipts->version == 0 || receipts->version > RECEIPTS_VERSION || count > RECEIPTS_MAX))
+        return -EPROTO;
+    for (uint32_t i = 0; i < count && result == 0; i++)
+        result = restore(open, inode, SABOTAGE(receipt_copy_older_wins) ? i : count - 1 - i);
+    return result;
+}
+
+int receipts_redeem(struct open_inode *open, struct inode *inode)
+{
+    int result = receipts_restore(open, inode);
+    return result != 0 ? result : open_inode_flush(open, inode);
+}
+
 int receipts_check_acknowledged(struct open_inode *open, struct inode *inode)
 {
     const struct receipts *receipts = open->receipts;
     int result = 0;
-    for (uint32_t i = 0; i < receipts->settled_count && i < receipts->count && result == 0; i++)
-        result = check_written(open, inode, &receipts->all[i]);
+    for (uint32_t i = 0; i < receipts->count && result == 0; i++) {
+        if (i < receipts->settled_count || (receipts->all[i].flags & RECEIPT_SETTLED) != 0)
+            result = check_written(open, inode, &receipts->all[i]);
+        if (result == -ESTALE && is_replaced(open, inode, i) == 1)
+            result = 0;
+    }
     return result;
 }

@@ -8,41 +8,22 @@
 //
 // A receipt holds because
 //   - the file owned the blocks durably before the answer, at their place or as spare ones;
-//   - nobody changes them while it stands: lanes are not shown them, the core flushes first;
+//   - nobody changes them while it stands: lanes may not write them, the core flushes first;
 //   - the checksum tells if the LUN has lost the data, so what stood there before never shows (I3).
 #pragma once
 
-#include <stdatomic.h>
 #include <stdbool.h>
-#include <stdint.h>
+
+#include "fs/lanes/receipt_table.h"
 
 struct extent;
 struct inode;
 struct open_inode;
 
-enum { RECEIPTS_VERSION = 1, RECEIPTS_MAX = 4096 };
-
-struct receipt {
-    uint64_t file_block, volume_block;
-    uint32_t block_count;
-    uint32_t checksum; // crc32c of the blocks
-};
-
-// In the host's byte order. All zero: there are none.
-struct receipts {
-    uint32_t version;
-    _Atomic uint32_t count; // raised when a receipt is whole
-    uint32_t block_count;   // of all
-    // The records before this index may have been acknowledged: the allocation of their blocks is
-    // committed.
-    _Atomic uint32_t settled_count;
-    struct receipt all[RECEIPTS_MAX];
-};
-_Static_assert(sizeof(struct receipts) == 16 + 24 * RECEIPTS_MAX, "the next lunfsd reads it");
-
-// `run` is on the LUN and holds `data`. False: there is no room, it takes a flush.
-bool receipts_add(struct receipts *receipts, const struct extent *run, const void *data);
-void receipts_clear(struct receipts *receipts);
+// `run` is on the LUN and holds `data`; `flags` are RECEIPT_*. False: there is no room, it takes a
+// flush.
+bool receipts_note(struct open_inode *open, const struct extent *run, const void *data,
+                   unsigned flags);
 
 // Makes written what `open->receipts`, those of an earlier worker, prove. LOCK_INODE is held
 // EXCLUSIVE, and the claim is that worker's. May be cut off and repeated. 0; -EPROTO: they are of

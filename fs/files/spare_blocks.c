@@ -3,8 +3,21 @@
 
 #include <errno.h>
 
+#include "base/sabotage.h"
 #include "fs/files/file_blocks.h"
+#include "fs/files/inode_table.h"
+#include "fs/files/open_inode.h"
 #include "fs/structures/transaction.h"
+#include "fs/volume/volume.h"
+#include "journal/journal.h"
+
+enum {
+    BATCH_BLOCKS_MIN = 256,   // 1 MiB
+    BATCH_BLOCKS_MAX = 16384, // 64 MiB
+    BATCH_GROWTH = 4,
+    BATCH_VOLUME_SHARE = 64,
+    BATCH_RUNS_MAX = 32,
+};
 
 static int find_from(struct inode *inode, uint64_t file_block, struct extent *spare)
 {
@@ -12,9 +25,41 @@ static int find_from(struct inode *inode, uint64_t file_block, struct extent *sp
     return result == 0 && spare->file_block >= FORMAT_FILE_PAST_BLOCK ? -ENOENT : result;
 }
 
+static void skip_blocks(struct extent *spare, uint64_t count)
+{
+    spare->file_block += count;
+    spare->volume_block += count;
+    spare->block_count -= count;
+}
+
+static uint64_t first_unreserved(const struct inode *inode)
+{
+    const struct open_inode *open = open_inode_find(inode->volume, inode->number);
+    if (open == NULL || open->copies.reserved_end == 0 || SABOTAGE(receipt_copy_unreserved))
+        return FORMAT_FILE_SPARE_BLOCK;
+    return open->copies.reserved_end;
+}
+
 int spare_blocks_find(struct inode *inode, struct extent *spare)
 {
-    return find_from(inode, FORMAT_FILE_SPARE_BLOCK, spare);
+    uint64_t first = first_unreserved(inode);
+    int result = find_from(inode, first, spare);
+    if (result == 0 && spare->file_block < first)
+        skip_blocks(spare, first - spare->file_block);
+    return result;
+}
+
+int spare_blocks_locate(struct inode *inode, uint64_t volume_block, uint64_t count,
+                        struct extent *spare)
+{
+    int result = find_from(inode, FORMAT_FILE_SPARE_BLOCK, spare);
+    while (result == 0 && volume_block - spare->volume_block >= spare->block_count)
+        result = find_from(inode, spare->file_block + spare->block_count, spare);
+    if (result != 0)
+        return result;
+    skip_blocks(spare, volume_block - spare->volume_block);
+    spare->block_count = spare->block_count < count ? spare->block_count : count;
+    return 0;
 }
 
 int spare_blocks_provide(struct inode *inode, uint64_t wanted, struct extent *spare)
@@ -23,8 +68,70 @@ int spare_blocks_provide(struct inode *inode, uint64_t wanted, struct extent *sp
     int result = spare_blocks_find(inode, spare);
     if (result != -ENOENT)
         return result;
-    result = file_blocks_allocate(inode, FORMAT_FILE_SPARE_BLOCK, wanted, &allocated);
+    result = file_blocks_allocate(inode, first_unreserved(inode), wanted, &allocated);
     return result != 0 ? result : spare_blocks_find(inode, spare);
+}
+
+static uint64_t next_batch(struct open_inode *open)
+{
+    uint64_t share = open->volume->geometry.block_count / BATCH_VOLUME_SHARE;
+    uint64_t most = share < BATCH_BLOCKS_MAX ? share : BATCH_BLOCKS_MAX;
+    uint64_t wanted = open->spare_batch.block_count * BATCH_GROWTH;
+    wanted = wanted < most ? wanted : most;
+    open->spare_batch.block_count = wanted > BATCH_BLOCKS_MIN ? wanted : BATCH_BLOCKS_MIN;
+    return open->spare_batch.block_count;
+}
+
+// 0 if it got any. One allocation stays inside a group, and a small volume has small groups.
+static int allocate_batch(struct inode *inode, struct open_inode *open, uint64_t first)
+{
+    uint64_t wanted = next_batch(open), done = 0;
+    for (unsigned runs = 0; done < wanted && runs < BATCH_RUNS_MAX; runs++) {
+        uint64_t allocated;
+        int result = file_blocks_allocate(inode, first + done, wanted - done, &allocated);
+        if (result != 0)
+            return done == 0 ? result : 0;
+        open_inode_note_aside(open);
+        done += allocated;
+        if (allocator_is_short(inode->volume))
+            break;
+    }
+    return 0;
+}
+
+int spare_blocks_provide_batch(struct inode *inode, struct open_inode *open, struct extent *spare)
+{
+    int result = spare_blocks_find(inode, spare);
+    if (result != -ENOENT)
+        return result;
+    result = allocate_batch(inode, open, first_unreserved(inode));
+    return result != 0 ? result : spare_blocks_find(inode, spare);
+}
+
+void spare_blocks_note_use(struct open_inode *open, const struct extent *spare)
+{
+    const struct spare_batch *batch = &open->spare_batch;
+    if (spare->file_block + spare->block_count > batch->early_first &&
+        open->owed_ticket < batch->early_ticket && !SABOTAGE(receipt_for_early_batch))
+        open->owed_ticket = batch->early_ticket;
+}
+
+uint64_t spare_blocks_provide_early(struct inode *inode, struct open_inode *open)
+{
+    struct spare_batch *batch = &open->spare_batch;
+    struct journal_status status;
+    struct extent spare;
+    uint64_t end, owed_ticket = open->owed_ticket;
+    journal_status_get(inode->volume->journal, &status);
+    if (batch->block_count <= BATCH_BLOCKS_MIN || batch->early_ticket > status.ticket_durable ||
+        allocator_is_short(inode->volume) || spare_blocks_find(inode, &spare) != 0 ||
+        extent_map_end(inode, spare.file_block, FORMAT_FILE_PAST_BLOCK, &end) != 0 ||
+        end - spare.file_block > batch->block_count / 2 || allocate_batch(inode, open, end) != 0)
+        return 0;
+    batch->early_first = end;
+    batch->early_ticket = open->ticket;
+    open->owed_ticket = owed_ticket;
+    return batch->early_ticket;
 }
 
 struct placing {
@@ -62,15 +169,11 @@ int spare_blocks_place(struct inode *inode, const struct extent *spare, uint64_t
 int spare_blocks_place_again(struct inode *inode, uint64_t volume_block, struct extent *run)
 {
     struct extent spare;
-    int result = spare_blocks_find(inode, &spare);
-    while (result == 0 && volume_block - spare.volume_block >= spare.block_count)
-        result = find_from(inode, spare.file_block + spare.block_count, &spare);
+    int result = spare_blocks_locate(inode, volume_block, run->block_count, &spare);
     if (result != 0)
         return result;
-    uint64_t skipped = volume_block - spare.volume_block, left = spare.block_count - skipped;
-    spare.file_block += skipped;
-    spare.volume_block = run->volume_block = volume_block;
-    spare.block_count = run->block_count = left < run->block_count ? left : run->block_count;
+    run->volume_block = volume_block;
+    run->block_count = spare.block_count;
     run->state = EXTENT_UNWRITTEN_RUN;
     return place((struct placing){inode, &spare, run->file_block, true});
 }

@@ -8,10 +8,25 @@
 
 #include "fs/structures/extent_map.h"
 
-// The first run of them. 0; -ENOENT: there is none; or an error of the map.
+struct open_inode;
+
+// The first run of them that no pending copy has reserved. 0; -ENOENT: there is none; or an error
+// of the map.
 int spare_blocks_find(struct inode *inode, struct extent *spare);
 // The same; if there is none, up to `wanted` blocks are allocated. -ENOSPC.
 int spare_blocks_provide(struct inode *inode, uint64_t wanted, struct extent *spare);
+// The same for a disk that goes on using them: a batch grows from 1 MiB to 64 MiB, or to a 64th of
+// the volume, because the writes wait for one commit with each.
+int spare_blocks_provide_batch(struct inode *inode, struct open_inode *open, struct extent *spare);
+// Allocates the next batch if less than half of one is left, without making other writes wait for
+// its commit. Returns the ticket that the caller should commit after it has released the lock, or
+// 0.
+uint64_t spare_blocks_provide_early(struct inode *inode, struct open_inode *open);
+// A write is going to use `spare`: it owes the commit of that batch.
+void spare_blocks_note_use(struct open_inode *open, const struct extent *spare);
+// The run of at most `count` of them from `volume_block` on, reserved or not. 0; -ENOENT.
+int spare_blocks_locate(struct inode *inode, uint64_t volume_block, uint64_t count,
+                        struct extent *spare);
 
 // Moves `spare`, a run or a part of one, into the hole at `file_block`, unwritten. 0; -EDQUOT,
 // -ENOSPC and other errors with nothing changed.

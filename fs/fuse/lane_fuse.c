@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fs/lanes/lane_first_write.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
 
@@ -121,6 +122,15 @@ static bool is_plain(fuse_req_t fuse, const struct fuse_file_info *info)
            !atomic_load_explicit(&handle->has_set_id, memory_order_relaxed);
 }
 
+// Write-intent records protect only a descriptor that has held a lock (rule 55).
+static bool write_on_lane(struct lane *lane, struct fuse_handle *handle, uint64_t offset,
+                          const char *data, size_t length, ssize_t *result)
+{
+    return lane_write(lane, handle->pass, offset, data, length, result) ||
+           (atomic_load(&handle->settles_changes) &&
+            lane_write_first(lane, handle->pass, offset, data, length, result));
+}
+
 static void handle_write(fuse_req_t fuse, fuse_ino_t node, const char *data, size_t length,
                          off_t offset, struct fuse_file_info *info)
 {
@@ -128,7 +138,7 @@ static void handle_write(fuse_req_t fuse, fuse_ino_t node, const char *data, siz
     struct lane *lane = begin_on_lane(fuse, handle, "write");
     ssize_t result;
     if (lane == NULL || !is_plain(fuse, info) ||
-        !lane_write(lane, handle->pass, (uint64_t)offset, data, length, &result) ||
+        !write_on_lane(lane, handle, (uint64_t)offset, data, length, &result) ||
         is_for_successor(fuse_server_of(fuse), result) || !may_acknowledge(handle))
         fuse_files_forward_write(fuse, node, (uint64_t)offset, data, length, info);
     else if (result < 0)

@@ -207,6 +207,7 @@ void pass_init(struct pass *pass, void (*drained)(struct pass *pass), void *cont
     atomic_init(&pass->modified_ns, 0);
     atomic_init(&pass->accessed_ns, 0);
     atomic_init(&pass->is_unsettled, false);
+    atomic_init(&pass->first_writes, NULL);
     pass->core_count = pass->wait_count = 0;
     pass->had_writers = false;
     pass->drained = drained;

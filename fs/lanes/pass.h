@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct first_writes;
 struct scheduler;
 
 struct pass_extent {
@@ -38,7 +39,8 @@ struct pass {
     // Lanes were let into something that the LUN does not say yet: it would be gone with this
     // process, and what they wrote there with it. See operation_settle_file.
     atomic_bool is_unsettled;
-    void (*drained)(struct pass *pass); // any thread: count fell to 0 while a revoke waits
+    _Atomic(struct first_writes *) first_writes; // NULL, or the owner's until pass_deinit
+    void (*drained)(struct pass *pass);          // any thread: count fell to 0 while a revoke waits
     void *context;
     struct pass_map *retired; // replaced maps, freed once nobody can look at them
     bool is_resting;          // the core's, see pass_rest

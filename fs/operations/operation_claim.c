@@ -24,6 +24,7 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"
+#include "fs/files/write_offers.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/operations/claim_exchange.h"
 #include "fs/operations/operation_private.h"
@@ -147,6 +148,7 @@ static void release_owner(struct open_inode *open)
     struct cluster_lock *lock = open->owner_lock;
     open->owner_lock = NULL;
     open->keeps_claim = false;
+    write_offers_end(open);
     open->receipts = NULL;
     cluster_lock_release(lock, LOCK_EXCLUSIVE);
     cluster_lock_give_back(lock); // nobody's callback would bring it
@@ -315,6 +317,7 @@ int operation_end_claim(struct open_file *file, bool keeps)
     int result = 0;
     if (open->owner_lock == NULL)
         return 0;
+    write_offers_end(open);
     int flushed = open_inode_is_dirty(open) && volume_check(open->volume) == 0
                       ? open_inode_flush_unlocked(open)
                       : 0;

@@ -42,8 +42,8 @@ static int read_run(struct reading *reading, const struct extent *run, uint64_t 
 }
 
 // Whole blocks [first, end) into the buffer.
-static int read_blocks(struct inode *inode, const struct open_inode *open, uint64_t first,
-                       uint64_t end, uint8_t *buffer)
+static int read_blocks(struct inode *inode, struct open_inode *open, uint64_t first, uint64_t end,
+                       uint8_t *buffer)
 {
     struct reading reading = {.volume = inode->volume};
     int result = 0;
@@ -61,7 +61,7 @@ static int read_blocks(struct inode *inode, const struct open_inode *open, uint6
     return result != 0 ? result : last;
 }
 
-static int read_range(struct inode *inode, const struct open_inode *open, uint64_t offset,
+static int read_range(struct inode *inode, struct open_inode *open, uint64_t offset,
                       uint8_t *buffer, size_t length)
 {
     uint64_t first = offset / BLOCK_BYTES;

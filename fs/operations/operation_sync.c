@@ -16,7 +16,7 @@
 // For the data alone times may stay behind.
 static bool needs_flush(const struct open_inode *open, bool data_only)
 {
-    if (!written_ranges_is_empty(&open->written) || open->has_size)
+    if (open_inode_has_unmapped(open))
         return true;
     return !data_only && atomic_load(&open->pass.modified_ns) != 0;
 }

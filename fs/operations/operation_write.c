@@ -28,9 +28,12 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
+#include "fs/files/write_offers.h"
+#include "fs/lanes/first_writes.h"
 #include "fs/operations/operation_private.h"
 #include "fs/operations/resume.h"
 #include "fs/volume/volume.h"
+#include "journal/journal.h"
 
 enum {
     PIECE_BYTES_MAX = 1 << 20, // of one round
@@ -56,10 +59,12 @@ struct writing {
     bool is_page;                // written back by the kernel
     bool is_part;                // of blocks: lanes are kept out
     bool is_growing;             // the file
+    bool defers_copy;            // of shared blocks, if it comes to one
     bool is_unlocked;            // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;
-    uint8_t *bounce; // whole blocks, if the data are not
+    uint64_t early_ticket; // of spare blocks for later writes; 0: none
+    uint8_t *bounce;       // whole blocks, if the data are not
 };
 
 static uint64_t end_of(const struct writing *w)
@@ -81,9 +86,9 @@ static uint64_t next_ahead(struct open_inode *open)
 }
 
 // Blocks inside the file are never given back, so a stream there gets only a share of its length.
-static uint64_t ahead_inside(const struct writing *w)
+static uint64_t ahead_inside(uint64_t stream_blocks)
 {
-    uint64_t share = (w->offset - w->open->stream_offset) / BLOCK_BYTES / AHEAD_INSIDE_SHARE;
+    uint64_t share = stream_blocks / AHEAD_INSIDE_SHARE;
     share -= share < AHEAD_BLOCKS_MIN ? share : AHEAD_BLOCKS_MIN; // the caller rounds up
     return share < AHEAD_BLOCKS_MAX ? share : AHEAD_BLOCKS_MAX;
 }
@@ -93,6 +98,12 @@ static uint64_t ahead_inside(const struct writing *w)
 static bool takes_spare(const struct writing *w)
 {
     return w->open->receipts != NULL && !w->is_growing;
+}
+
+static void provide_early(struct writing *w)
+{
+    if (w->early_ticket == 0)
+        w->early_ticket = spare_blocks_provide_early(&w->inode, w->open);
 }
 
 static int allocate(struct writing *w, uint64_t block, uint64_t wanted, uint64_t *allocated)
@@ -105,17 +116,24 @@ static int allocate(struct writing *w, uint64_t block, uint64_t wanted, uint64_t
         return file_blocks_allocate(&w->inode, block, wanted, allocated);
     uint64_t owed_ticket = open->owed_ticket;
     if (result == -ENOENT)
-        result = spare_blocks_provide(&w->inode, next_ahead(open), &spare);
+        result = spare_blocks_provide_batch(&w->inode, open, &spare);
     if (result != 0)
         return result;
     open_inode_note_aside(open);
+    spare.block_count = spare.block_count < wanted ? spare.block_count : wanted;
+    spare_blocks_note_use(open, &spare);
     if (!SABOTAGE(receipt_for_unowned))
         owed_ticket = open->owed_ticket;
-    spare.block_count = spare.block_count < wanted ? spare.block_count : wanted;
     result = spare_blocks_place(&w->inode, &spare, block);
     open->owed_ticket = owed_ticket;
-    *allocated = result == 0 ? spare.block_count : 0;
-    return result;
+    if (result != 0)
+        return result;
+    if (block != open->placed_end)
+        open->placed_first = block;
+    open->placed_end = block + spare.block_count;
+    *allocated = spare.block_count;
+    provide_early(w);
+    return 0;
 }
 
 // What to allocate for `needed` blocks at the start of a hole.
@@ -131,7 +149,11 @@ static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed,
     } else if (!w->is_growing) {
         // Inside the file, up to a multiple: what is written next to it later finds its place.
         uint64_t size_blocks = w->size / BLOCK_BYTES;
-        uint64_t last = goes_on ? block + needed - 1 + ahead_inside(w) : block;
+        uint64_t last = block;
+        if (goes_on)
+            last += needed - 1 + ahead_inside((w->offset - open->stream_offset) / BLOCK_BYTES);
+        else if (takes_spare(w) && block == open->placed_end) // I/O threads wrote the stream
+            last += ahead_inside(block - open->placed_first);
         uint64_t end = (last / AHEAD_BLOCKS_MIN + 1) * AHEAD_BLOCKS_MIN;
         wanted = (end < size_blocks ? end : size_blocks) - block;
     }
@@ -334,19 +356,17 @@ static bool shares_blocks(const struct writing *w)
            (is_tail_part && run_of(w, w->end_block - 1)->state == EXTENT_WRITTEN_RUN);
 }
 
-static int transfer_unlocked(struct writing *w)
+static void begin_unlocked(struct writing *w)
 {
-    struct open_inode *open = w->open;
-    open_inode_get(open);
-    open->writes_in_flight++;
+    open_inode_get(w->open);
+    w->open->writes_in_flight++;
     unlock(w);
-    return transfer(w);
 }
 
 static int transfer_data(struct writing *w)
 {
     if (can_unlock(w))
-        return transfer_unlocked(w);
+        begin_unlocked(w);
     if (!w->is_part)
         return transfer(w);
     open_inode_begin_part_write(w->open);
@@ -422,9 +442,36 @@ static bool is_in_place(const struct writing *w)
     return is_in_place;
 }
 
+static struct copy_patch patch_of(const struct writing *w)
+{
+    return (struct copy_patch){.offset = w->offset, .length = w->length, .data = w->data};
+}
+
+static int transfer_copy(struct writing *w, struct copy *copy)
+{
+    uint64_t end;
+    provide_early(w);
+    w->open->writes_in_place = false;
+    begin_unlocked(w);
+    int result = copy_on_write_transfer(w->open, copy, &end);
+    if (result == 0) {
+        w->length = end - w->offset;
+        note_written(w);
+    }
+    return end_unlocked(w, result);
+}
+
+static int write_copied_unlocked(struct writing *w)
+{
+    struct copy_patch patch = patch_of(w);
+    struct copy copy;
+    int result = copy_on_write_plan(&w->inode, w->open, &patch, &copy);
+    return result != 0 ? result : transfer_copy(w, &copy);
+}
+
 static int write_copied(struct writing *w)
 {
-    struct copy_patch patch = {.offset = w->offset, .length = w->length, .data = w->data};
+    struct copy_patch patch = patch_of(w);
     uint64_t end;
     int result = copy_on_write(&w->inode, w->open, &patch, w->size, &end);
     if (result != 0)
@@ -441,10 +488,21 @@ static int end_receipts(struct writing *w)
 {
     struct written_range range;
     uint64_t last = w->size / BLOCK_BYTES, first = w->first_block < last ? w->first_block : last;
-    bool has_receipt = w->open->receipts != NULL &&
-                       written_ranges_find(&w->open->written, first, &range) &&
-                       range.file_block < w->end_block;
-    return has_receipt && !SABOTAGE(receipt_overwritten) ? open_inode_flush(w->open, &w->inode) : 0;
+    if (w->open->receipts == NULL)
+        return 0;
+    bool has_receipt = written_ranges_find(&w->open->written, first, &range) &&
+                       range.file_block < w->end_block && !SABOTAGE(receipt_overwritten);
+    bool is_due = first_writes_are_due(write_offers_of(w->open), w->open->receipts);
+    return has_receipt || is_due ? open_inode_flush_so_far(w->open, &w->inode) : 0;
+}
+
+// A write that an I/O thread could have done is likely to be followed by others near it.
+static int offer_neighbours(struct writing *w)
+{
+    if (!takes_spare(w) || w->runs[0].state != EXTENT_UNWRITTEN_RUN ||
+        (w->offset | w->length) % BLOCK_BYTES != 0 || allocator_is_short(w->open->volume))
+        return 0;
+    return write_offers_make(w->open, &w->inode, w->first_block, w->end_block);
 }
 
 static int write_range(struct writing *w)
@@ -455,10 +513,12 @@ static int write_range(struct writing *w)
         result = zero_old_tail(w);
     if (result == 0)
         result = map_blocks(w, &is_shared);
+    if (result == 0 && !is_shared)
+        result = offer_neighbours(w);
     if (result != 0)
         return result;
     if (is_shared)
-        return write_copied(w);
+        return w->defers_copy ? write_copied_unlocked(w) : write_copied(w);
     w->is_part = shares_blocks(w);
     w->open->writes_in_place = is_in_place(w);
     if (SABOTAGE(write_size_before_data) && w->is_growing) {
@@ -473,6 +533,38 @@ static int write_range(struct writing *w)
     return result != 0 ? result : finish_locked(w);
 }
 
+// A copy that runs without the lock must keep other writes out of all the blocks that it copies.
+static int acquire_range(struct writing *w)
+{
+    struct open_inode *open = w->open;
+    uint64_t first = w->first_block / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
+    uint64_t end = (w->end_block + COPY_UNIT_BLOCKS - 1) / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
+    struct extent run = {.is_shared = false};
+    if (open->receipts != NULL && end <= inode_size(&w->inode) / BLOCK_BYTES &&
+        !allocator_is_short(open->volume)) {
+        int result = file_map_lookup(&w->inode, open, w->first_block, &run);
+        if (result != 0)
+            return result;
+    }
+    w->defers_copy = run.is_shared;
+    if (!w->defers_copy || SABOTAGE(receipt_copy_narrow)) {
+        first = w->first_block;
+        end = w->end_block;
+    }
+    block_range_acquire(&open->block_ranges, &w->range, first, end - 1);
+    write_offers_take_back(open, w->first_block, w->end_block);
+    return 0;
+}
+
+static int write_held_range(struct writing *w)
+{
+    struct copy_patch patch = patch_of(w);
+    struct copy copy;
+    if (takes_spare(w) && copy_on_write_plan_again(&w->inode, w->open, &patch, &copy))
+        return transfer_copy(w, &copy);
+    return write_range(w);
+}
+
 static int write_blocks(struct writing *w)
 {
     w->first_block = w->offset / BLOCK_BYTES;
@@ -481,10 +573,11 @@ static int write_blocks(struct writing *w)
     w->is_growing = end_of(w) > w->size;
     open_inode_trim_hole(w->open, &w->inode, w->offset);
     int result = open_inode_publish(w->open, &w->inode, w->first_block, w->end_block);
+    if (result == 0)
+        result = acquire_range(w);
     if (result != 0)
         return result;
-    block_range_acquire(&w->open->block_ranges, &w->range, w->first_block, w->end_block - 1);
-    result = write_range(w);
+    result = write_held_range(w);
     block_range_release(&w->open->block_ranges, &w->range);
     free(w->bounce);
     return result;
@@ -585,6 +678,8 @@ static ssize_t write_round(struct open_file *file, struct recent_write *recent, 
         if (!w->is_unlocked)
             live_inode_release(&w->inode, &w->set);
     }
+    if (w->early_ticket != 0) // an error reaches the writes that need it
+        journal_commit_ticket(w->open->volume->journal, w->early_ticket);
     *offset = end_of(w);
     ssize_t written = result == 0 ? (ssize_t)w->length : result;
     free(w);

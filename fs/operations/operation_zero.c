@@ -13,13 +13,14 @@
 #include "fs/data/data_io.h"
 #include "fs/files/file_map.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/write_offers.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 
 enum { STEP_BLOCKS = 2048 }; // 8 MiB
 
 // The next run of unwritten blocks inside the file, from `block` on; none if its count is 0.
-static int find_unwritten(struct inode *inode, const struct open_inode *open, uint64_t block,
+static int find_unwritten(struct inode *inode, struct open_inode *open, uint64_t block,
                           struct extent *run)
 {
     uint64_t end = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
@@ -45,6 +46,7 @@ static int zero_next(struct inode *inode, struct open_inode *open, void *context
         return -EBADF;
     if (!SABOTAGE(zero_beside_writes))
         open_inode_end_writes(open);
+    write_offers_end(open);
     int result = find_unwritten(inode, open, *offset / BLOCK_BYTES, &run);
     if (result == 0 && run.block_count == 0)
         *offset = OPERATION_FILE_END;

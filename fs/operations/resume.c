@@ -8,6 +8,7 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"
+#include "fs/files/write_offers.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation_private.h"
@@ -23,7 +24,7 @@ bool operation_is_committed(struct volume *volume, struct open_file *file)
     if (volume->journal == NULL)
         return true;
     journal_status_get(volume->journal, &status);
-    if (!written_ranges_is_empty(&open->written) || open->has_size || open->write_error != 0 ||
+    if (open_inode_has_unmapped(open) || open->write_error != 0 ||
         open->ticket > status.ticket_durable)
         return false;
     atomic_store(&open->pass.is_unsettled, false);
@@ -87,8 +88,12 @@ void operation_detach_receipts(struct volume *volume, struct open_file *file)
 {
     struct open_inode *open = file->inode;
     int result = 0;
-    while (result == 0 && volume_check(volume) == 0 && !written_ranges_is_empty(&open->written))
+    write_offers_end(open);
+    while (result == 0 && volume_check(volume) == 0 &&
+           (!written_ranges_is_empty(&open->written) || write_offers_have_results(open))) {
         result = open_inode_flush_unlocked(open);
+        write_offers_end(open);
+    }
     open->receipts = NULL;
     if (volume_check(volume) == 0)
         journal_commit_ticket(volume->journal, open->ticket);

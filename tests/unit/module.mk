@@ -284,6 +284,11 @@ tests/unit/test_pass_SOURCES   := tests/unit/fs/lanes/test_pass.c
 tests/unit/test_pass_LIBRARIES := fs base
 tests/unit/test_pass_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_first_writes
+tests/unit/test_first_writes_SOURCES   := tests/unit/fs/lanes/test_first_writes.c
+tests/unit/test_first_writes_LIBRARIES := fs base
+tests/unit/test_first_writes_LDLIBS    := -lcmocka
+
 # Operations of one node on a simulated disk.
 OPERATION_WORLD := tests/unit/fs/operation_world.c tests/sim/node/ring2_fsck.c tests/sim/node/ring2_interrupt.c \
                    tests/sim/node/ring2_node.c tests/sim/lib/disk.c tests/sim/lib/disk_pages.c tests/sim/lib/world.c

@@ -19,6 +19,7 @@
 #include "fs/export/queue/export_limit.h"
 #include "fs/export/queue/export_space.h"
 #include "fs/export/queue/virtio_block.h"
+#include "fs/lanes/first_writes.h"
 #include "fs/lanes/lane.h"
 
 struct export_queue;
@@ -63,6 +64,10 @@ struct export_request {
     struct export_pieces *pieces;    // those of the others
     unsigned transfer_count;         // under way
     int error;
+
+    // Of a first write on the I/O thread, whose data is in `buffer`:
+    struct first_write first_write;
+    uint32_t checksum;
 
     // In the core's hands, a step of at most LANE_TRANSFER_BYTES_MAX at a time:
     void *buffer; // aligned, with a block around it; NULL: no data

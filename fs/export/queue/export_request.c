@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/block/block_device.h"
 #include "base/block/lun_map.h"
+#include "base/crc32c.h"
 #include "fs/export/queue/export_queue_private.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass.h"
@@ -364,6 +366,55 @@ static bool is_aligned(const struct export_request *request)
     return (bits & (request->queue->disk->volume->sector_bytes - 1)) == 0;
 }
 
+static void on_first_write(struct export_transfer *transfer, long result)
+{
+    struct export_request *request = request_of(transfer);
+    struct export_disk *disk = request->queue->disk;
+    size_t length = request->block.length;
+    note_written(request, request->volume_offset, length);
+    io_buffers_give(disk->buffers, request->buffer, length);
+    if (result != (long)length) {
+        first_write_abandon(disk->pass, &request->first_write);
+    } else if (first_write_end(disk->pass, &request->first_write, request->checksum)) {
+        transferred(request);
+        return;
+    }
+    pass_leave(disk->pass);
+    forward(request);
+}
+
+// Into offered blocks (fs/lanes/first_writes.h). The data is copied, because a guest that changed
+// its pages during the transfer would make the checksum wrong.
+static bool submit_first_write(struct export_request *request)
+{
+    struct export_disk *disk = request->queue->disk;
+    size_t length = request->block.length;
+    if (request->block.kind != VIRTIO_BLOCK_WRITE || disk->map != NULL ||
+        length > LANE_TRANSFER_BYTES_MAX ||
+        !first_write_begin(disk->pass, request->block.offset, length, &request->first_write))
+        return false;
+    struct run run = {.volume_offset = request->first_write.volume_block * BLOCK_BYTES,
+                      .length = length};
+    run.descriptor =
+        lun_map_find(disk->volume->luns, run.volume_offset, &run.lun_offset, &run.length);
+    bool is_on_one_lun = run.descriptor >= 0 && run.length == length;
+    request->buffer = is_on_one_lun ? io_buffers_take(disk->buffers, length) : NULL;
+    if (request->buffer == NULL) {
+        first_write_abandon(disk->pass, &request->first_write);
+        return false;
+    }
+    request->done = 0;
+    request->step_bytes = length;
+    copy(request, false);
+    request->checksum = crc32c(0, request->buffer, length);
+    request->error = 0;
+    request->volume_offset = run.volume_offset;
+    request->transfer.complete = on_first_write;
+    prepare(&request->transfer.iocb, request, &(struct iovec){request->buffer, length}, 1, &run);
+    export_lane_submit(request->queue->lane, &request->transfer);
+    return true;
+}
+
 // True: the pass is entered, and will be left by the last transfer.
 static bool submit(struct export_request *request)
 {
@@ -373,6 +424,8 @@ static bool submit(struct export_request *request)
     if (!is_aligned(request) || !lane_enter(disk->volume, disk->pass, kind))
         return false;
     unsigned run_count = translate(request, runs);
+    if (run_count == 0 && submit_first_write(request))
+        return true;
     if (run_count > 1)
         request->pieces = malloc(sizeof(*request->pieces));
     if (run_count == 0 || (run_count > 1 && request->pieces == NULL)) {

@@ -9,20 +9,29 @@
 #include <sys/stat.h>
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "fs/files/open_file.h"
 #include "fs/files/receipts.h"
+#include "fs/lanes/first_writes.h"
 #include "fs/lanes/pass.h"
 #include "fs/operations/operation.h"
 #include "tests/sim/node/ring2_fsck.h"
 #include "tests/sim/node/ring2_node.h"
 
-// The guest uses a zone at the beginning of each MiB; a zone is one queue's.
+// A zone is one queue's. There is one at the beginning of each MiB, or in a dense disk one for each
+// queue, so that the queues write to the same extents and copy the same blocks.
 enum { SECTOR = 512, ZONE_SECTORS = 64, ZONE_STRIDE = 1 << 20, ZONES = 12, QUEUES = 3 };
 enum { LIVES = 5, VOLUME_BYTES = 136 << 20, ZONE_BYTES = ZONE_SECTORS * SECTOR, OTHER_BYTE = 0xee };
 
 struct sector {
     uint64_t answered, asked; // the number at its beginning; 0: zeroes
+};
+
+// What a snapshot held when it was made.
+struct snapshot {
+    uint64_t inode; // 0: there is none
+    uint32_t checksum;
 };
 
 struct guest {
@@ -38,7 +47,8 @@ struct guest {
     uint64_t number;
     unsigned next_queue, working;
     struct wait_queue ended;
-    bool is_served, has_lost_cache;
+    struct snapshot snapshot;
+    bool is_served, has_lost_cache, is_dense;
 };
 
 struct request {
@@ -54,20 +64,57 @@ static unsigned draw(struct guest *guest, unsigned bound)
     return (unsigned)random_below(&guest->random, bound);
 }
 
+static uint64_t zone_offset(const struct guest *guest, unsigned zone)
+{
+    unsigned place = guest->is_dense ? zone % QUEUES : 0;
+    return (uint64_t)(zone - place) * ZONE_STRIDE + place * ZONE_BYTES;
+}
+
 // --- requests, as fs/export serves them ----------------------------------------------------------
 
+static bool write_lun(struct guest *guest, uint64_t place, const struct request *request)
+{
+    return block_device_write(guest->node.path, guest->node.volume->scheduler, place,
+                              request->buffer, request->bytes) == 0;
+}
+
+static bool write_first(struct guest *guest, struct pass *pass, const struct request *request)
+{
+    struct first_write write;
+    if (!first_write_begin(pass, request->offset, request->bytes, &write))
+        return false;
+    if (write_lun(guest, write.volume_block * BLOCK_BYTES, request))
+        return first_write_end(pass, &write, crc32c(0, request->buffer, request->bytes));
+    first_write_abandon(pass, &write);
+    return false;
+}
+
+// Some requests have buffers that an I/O thread cannot use.
 static bool write_as_lane(struct guest *guest, const struct request *request)
 {
     struct pass *pass = open_file_pass(guest->disk);
     uint64_t place, run;
-    if (!pass_enter(pass, PASS_WRITE))
+    if (draw(guest, 8) == 0 || !pass_enter(pass, PASS_WRITE))
         return false;
-    bool is_done = pass_translate(pass, true, request->offset, &place, &run) &&
-                   run >= request->bytes &&
-                   block_device_write(guest->node.path, guest->node.volume->scheduler, place,
-                                      request->buffer, request->bytes) == 0;
+    bool is_done = pass_translate(pass, true, request->offset, &place, &run)
+                       ? run >= request->bytes && write_lun(guest, place, request)
+                       : write_first(guest, pass, request);
     pass_leave(pass);
     return is_done && !atomic_load(&pass->is_unsettled);
+}
+
+static bool read_as_lane(struct guest *guest, const struct request *request)
+{
+    struct pass *pass = open_file_pass(guest->disk);
+    uint64_t place, run;
+    if (!pass_enter(pass, PASS_READ))
+        return false;
+    bool is_done = pass_translate(pass, false, request->offset, &place, &run) &&
+                   run >= request->bytes &&
+                   block_device_read(guest->node.path, guest->node.volume->scheduler, place,
+                                     request->buffer, request->bytes) == 0;
+    pass_leave(pass);
+    return is_done;
 }
 
 static bool serve(struct guest *guest, const struct request *request, bool zeroes)
@@ -83,14 +130,11 @@ static bool serve(struct guest *guest, const struct request *request, bool zeroe
     return result >= 0 && operation_settle_file(volume, guest->disk) == 0;
 }
 
-static void change(struct guest *guest, unsigned zone)
+static void change_sectors(struct guest *guest, unsigned zone, unsigned first, unsigned count)
 {
-    unsigned grain = draw(guest, 4) == 0 ? 1 : BLOCK_BYTES / SECTOR;
-    unsigned count = (1 + draw(guest, 3)) * grain;
-    unsigned first = draw(guest, (ZONE_SECTORS - count) / grain + 1) * grain;
     uint64_t number = draw(guest, 8) == 0 ? 0 : ++guest->number;
     struct sector *sectors = &guest->sectors[zone][first];
-    struct request request = {(uint64_t)zone * ZONE_STRIDE + first * SECTOR, count * SECTOR,
+    struct request request = {zone_offset(guest, zone) + first * SECTOR, count * SECTOR,
                               block_buffer_new(ZONE_BYTES)};
     for (unsigned i = 0; i < count; i++) {
         sectors[i].asked = number;
@@ -100,6 +144,50 @@ static void change(struct guest *guest, unsigned zone)
     for (unsigned i = 0; i < count && !guest->node.is_stopping; i++)
         sectors[i].answered = number;
     free(request.buffer);
+}
+
+// Now and then the whole zone, or the same sectors twice.
+static void change(struct guest *guest, unsigned zone)
+{
+    unsigned grain = draw(guest, 4) == 0 ? 1 : BLOCK_BYTES / SECTOR;
+    unsigned count = draw(guest, 8) == 0 ? ZONE_SECTORS : (1 + draw(guest, 3)) * grain;
+    unsigned first = draw(guest, (ZONE_SECTORS - count) / grain + 1) * grain;
+    bool repeats = draw(guest, count == ZONE_SECTORS ? 2 : 8) == 0;
+    change_sectors(guest, zone, first, count);
+    if (repeats && !guest->node.is_stopping)
+        change_sectors(guest, zone, first, count);
+}
+
+// A read sees each write that was answered.
+static void read_back(struct guest *guest, unsigned zone)
+{
+    unsigned index = draw(guest, ZONE_SECTORS);
+    struct request request = {zone_offset(guest, zone) + index * SECTOR, SECTOR,
+                              block_buffer_new(ZONE_BYTES)};
+    uint64_t number, answered = guest->sectors[zone][index].answered;
+    bool is_read = read_as_lane(guest, &request) ||
+                   operation_read(guest->node.volume, guest->disk, request.offset, request.buffer,
+                                  SECTOR) == SECTOR;
+    memcpy(&number, request.buffer, sizeof(number));
+    if (is_read && !guest->node.is_stopping && number != answered)
+        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES,
+                 "sector %u of zone %u reads %llx after %llx was answered", index, zone,
+                 (unsigned long long)number, (unsigned long long)answered);
+    free(request.buffer);
+}
+
+static bool sum_zones(struct guest *guest, struct open_file *file, uint32_t *checksum)
+{
+    uint8_t *bytes = block_buffer_new(ZONE_BYTES + 2 * BLOCK_BYTES);
+    bool is_read = true;
+    *checksum = 0;
+    for (unsigned zone = 0; zone < ZONES && is_read; zone++) {
+        is_read = operation_read(guest->node.volume, file, zone_offset(guest, zone), bytes,
+                                 ZONE_BYTES) == ZONE_BYTES;
+        *checksum = crc32c(*checksum, bytes, ZONE_BYTES);
+    }
+    free(bytes);
+    return is_read;
 }
 
 static int make_file(struct guest *guest, uint64_t *inode, struct open_file **file)
@@ -117,11 +205,15 @@ static int make_file(struct guest *guest, uint64_t *inode, struct open_file **fi
 static void snapshot(struct guest *guest)
 {
     struct open_file *file;
-    uint64_t inode;
-    if (make_file(guest, &inode, &file) != 0)
+    struct volume *volume = guest->node.volume;
+    struct snapshot made;
+    if (make_file(guest, &made.inode, &file) != 0)
         return;
-    operation_clone(guest->node.volume, guest->inode, file);
-    operation_release(guest->node.volume, file);
+    if (operation_clone(volume, guest->inode, file) == 0 && guest->snapshot.inode == 0 &&
+        sum_zones(guest, file, &made.checksum) && operation_sync_file(volume, file, false) == 0 &&
+        !guest->node.is_stopping)
+        guest->snapshot = made;
+    operation_release(volume, file);
 }
 
 static void end_work(struct guest *guest)
@@ -140,6 +232,8 @@ static void run_queue(void *argument)
             snapshot(guest);
         else if (luck < 3)
             operation_sync_file(guest->node.volume, guest->disk, true);
+        else if (luck < 15)
+            read_back(guest, draw(guest, ZONES / QUEUES) * QUEUES + queue);
         else
             change(guest, draw(guest, ZONES / QUEUES) * QUEUES + queue);
     }
@@ -166,6 +260,17 @@ static void write_other(void *argument)
     free(bytes);
 }
 
+// The disk begins like a clone of a template: with shared blocks, and without spare ones.
+static void share_zones(struct guest *guest, struct open_file *file)
+{
+    uint8_t *zeroes = block_buffer_new(ZONE_BYTES);
+    for (unsigned zone = 0; zone < ZONES; zone++)
+        CHECK(operation_write(guest->node.volume, file, zone_offset(guest, zone), zeroes,
+                              ZONE_BYTES) == ZONE_BYTES);
+    free(zeroes);
+    snapshot(guest);
+}
+
 static void make_disk(void *argument)
 {
     struct guest *guest = argument;
@@ -175,6 +280,8 @@ static void make_disk(void *argument)
     struct open_file *file;
     CHECK(make_file(guest, &guest->inode, &file) == 0);
     CHECK(operation_set_attributes(volume, guest->inode, &wanted, SET_SIZE, &out) == 0);
+    if (draw(guest, 4) == 0)
+        share_zones(guest, file);
     CHECK(operation_claim(volume, file, &wish) == 0 && operation_end_claim(file, true) == 0);
     CHECK(operation_release(volume, file) == 0);
     guest->claim = wish.claim;
@@ -205,17 +312,29 @@ static void verify_sector(struct guest *guest, unsigned zone, unsigned index, co
     *sector = (struct sector){number, number};
 }
 
+static void verify_snapshot(struct guest *guest)
+{
+    struct open_file *file;
+    uint32_t checksum;
+    CHECK(operation_open(guest->node.volume, guest->snapshot.inode, O_RDONLY, &file) == 0);
+    if (!sum_zones(guest, file, &checksum) || checksum != guest->snapshot.checksum)
+        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "a snapshot has changed");
+    CHECK(operation_release(guest->node.volume, file) == 0);
+}
+
 static void verify(void *argument)
 {
     struct guest *guest = argument;
     uint8_t *bytes = block_buffer_new(ZONE_BYTES + 2 * BLOCK_BYTES);
     for (unsigned zone = 0; zone < ZONES; zone++) {
-        CHECK(operation_read(guest->node.volume, guest->disk, (uint64_t)zone * ZONE_STRIDE, bytes,
+        CHECK(operation_read(guest->node.volume, guest->disk, zone_offset(guest, zone), bytes,
                              ZONE_BYTES) == ZONE_BYTES);
         for (unsigned i = 0; i < ZONE_SECTORS; i++)
             verify_sector(guest, zone, i, bytes + i * SECTOR);
     }
     free(bytes);
+    if (guest->snapshot.inode != 0)
+        verify_snapshot(guest);
 }
 
 static void let_go(void *argument)
@@ -278,6 +397,7 @@ bool guest_lives_run(uint64_t seed, char failure[GUEST_LIVES_FAILURE_BYTES])
     failure[0] = '\0';
     wait_queue_init(&guest->ended);
     random_init(&guest->random, seed);
+    guest->is_dense = draw(guest, 2) == 0;
     world_init(&guest->world, seed, scheduler);
     struct sim_disk *lun = sim_disk_new(&guest->world, &options);
     ring2_format(&guest->world, lun, &geometry);

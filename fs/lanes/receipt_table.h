@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of write-intent records of one file, in memory that outlives the worker
+// (fs/files/receipts.h says what they prove). The worker may be killed between any two stores, so
+// each change leaves a table that the next worker can apply. Callers exclude each other.
+#pragma once
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    RECEIPTS_VERSION = 2, // version 1 has no flags and no empty records
+    RECEIPTS_MAX = 4096,
+    RECEIPT_BLOCKS_MAX = 512, // of one record
+};
+
+enum {
+    RECEIPT_SETTLED = 1, // may have been acknowledged, whatever `settled_count` says
+    RECEIPT_COPY = 2,    // spare blocks that replace shared ones
+};
+
+struct receipt {
+    uint64_t file_block, volume_block;
+    // Version 1 has a count of 32 bits here. A count of 0 marks an empty record.
+#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+    uint16_t block_count, flags;
+#else
+    uint16_t flags, block_count;
+#endif
+    uint32_t checksum; // crc32c of the blocks
+};
+
+// In the host's byte order. All zero: there are none.
+struct receipts {
+    uint32_t version;
+    _Atomic uint32_t count; // raised when a record is complete
+    uint32_t block_count;   // of all
+    // The records before this index may have been acknowledged: the allocation of their blocks is
+    // committed.
+    _Atomic uint32_t settled_count;
+    struct receipt all[RECEIPTS_MAX];
+};
+_Static_assert(sizeof(struct receipts) == 16 + 24 * RECEIPTS_MAX, "the next lunfsd reads it");
+
+// False: there is no room until the records' writes are committed.
+bool receipts_add(struct receipts *receipts, const struct receipt *receipt);
+bool receipts_are_full(const struct receipts *receipts);
+// Whether to commit now, while the rest of the table can take the writes that go on meanwhile.
+bool receipts_are_due(const struct receipts *receipts);
+// Removes the first `count` records, whose writes are committed. The others have RECEIPT_SETTLED.
+void receipts_drop(struct receipts *receipts, uint32_t count);
+void receipts_clear(struct receipts *receipts);

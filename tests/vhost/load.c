@@ -6,7 +6,7 @@
 // each block has had its turn, with a flush that is timed, too: who leaves all in the LUN's cache
 // has not written it yet. DEPTH requests are in flight on each queue, which has a thread of its
 // own. Prints "OPERATIONS_A_SECOND LONGEST_US KICKS": whole seconds are measured after a tenth of
-// one in which it warms up.
+// one in which it warms up. With -once a fourth number follows: the rate before the flush.
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +21,7 @@ struct job {
     size_t block_bytes;
     unsigned depth;
     uint64_t block_count, next_block, random;
-    uint64_t begin_ns, end_ns;
+    uint64_t begin_ns, end_ns, flush_begin_ns;
     uint64_t done, failed, longest_ns;
     uint64_t submitted_ns[FRONT_SLOTS_MAX];
 };
@@ -87,6 +87,7 @@ static void kick_and_wait(const struct job *job)
 
 static void flush(struct job *job)
 {
+    job->flush_begin_ns = job->end_ns;
     front_submit(job->queue, front_take_slot(job->queue),
                  &(struct front_request){.type = VIRTIO_BLK_T_FLUSH});
     do {
@@ -132,7 +133,7 @@ int main(int argc, char **argv)
     uint64_t seconds = (uint64_t)atol(argv[6]), begin = now_ns() + 100000000;
     static struct job jobs[FRONT_QUEUES_MAX];
     pthread_t threads[FRONT_QUEUES_MAX];
-    uint64_t done = 0, failed = 0, longest = 0, kicks = 0;
+    uint64_t done = 0, failed = 0, longest = 0, kicks = 0, unflushed = 0;
     front_start(front);
     for (unsigned i = 0; i < options.queues; i++) {
         jobs[i] = (struct job){
@@ -153,13 +154,18 @@ int main(int argc, char **argv)
     for (unsigned i = 0; i < options.queues; i++) {
         pthread_join(threads[i], NULL);
         done += jobs[i].done * 1000000000u / (jobs[i].end_ns - begin);
+        if (jobs[i].is_once)
+            unflushed += jobs[i].done * 1000000000u / (jobs[i].flush_begin_ns - begin);
         failed += jobs[i].failed;
         kicks += jobs[i].queue->kicks;
         longest = jobs[i].longest_ns > longest ? jobs[i].longest_ns : longest;
     }
     front_stop(front);
     front_close(front);
-    printf("%lu %lu %lu\n", done, longest / 1000, kicks);
+    printf("%lu %lu %lu", done, longest / 1000, kicks);
+    if (jobs[0].is_once)
+        printf(" %lu", unflushed);
+    putchar('\n');
     if (failed > 0)
         fprintf(stderr, "load: %lu requests failed\n", failed);
     return failed > 0;

@@ -48,6 +48,7 @@ struct guest {
     unsigned next_queue, working;
     struct wait_queue ended;
     struct snapshot snapshot;
+    bool is_filling; // this life begins with an empty disk, and neither discards nor shares blocks
     bool is_served, has_lost_cache, is_dense;
 };
 
@@ -132,7 +133,7 @@ static bool serve(struct guest *guest, const struct request *request, bool zeroe
 
 static void change_sectors(struct guest *guest, unsigned zone, unsigned first, unsigned count)
 {
-    uint64_t number = draw(guest, 8) == 0 ? 0 : ++guest->number;
+    uint64_t number = !guest->is_filling && draw(guest, 8) == 0 ? 0 : ++guest->number;
     struct sector *sectors = &guest->sectors[zone][first];
     struct request request = {zone_offset(guest, zone) + first * SECTOR, count * SECTOR,
                               block_buffer_new(ZONE_BYTES)};
@@ -228,7 +229,7 @@ static void run_queue(void *argument)
     unsigned queue = guest->next_queue++ % QUEUES;
     while (!guest->node.is_stopping) {
         unsigned luck = draw(guest, 60);
-        if (luck == 0)
+        if (luck == 0 && !guest->is_filling)
             snapshot(guest);
         else if (luck < 3)
             operation_sync_file(guest->node.volume, guest->disk, true);
@@ -337,6 +338,15 @@ static void verify(void *argument)
         verify_snapshot(guest);
 }
 
+static void discard_all(void *argument)
+{
+    struct guest *guest = argument;
+    int punch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    CHECK(operation_allocate(guest->node.volume, guest->disk, punch, 0, ZONES * ZONE_STRIDE) == 0);
+    CHECK(operation_sync_file(guest->node.volume, guest->disk, true) == 0);
+    memset(guest->sectors, 0, sizeof(guest->sectors));
+}
+
 static void let_go(void *argument)
 {
     struct guest *guest = argument;
@@ -375,8 +385,11 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
         CHECK(ring2_unmount(&guest->node, 1) == 0);
         return;
     }
+    guest->is_filling = guest->is_served && draw(guest, 2) == 0;
+    if (guest->is_filling)
+        ring2_run(&guest->world, discard_all, guest);
     if (guest->is_served)
-        work(guest, run_queue, QUEUES, draw(guest, 8u << draw(guest, 7)));
+        work(guest, run_queue, QUEUES, draw(guest, guest->is_filling ? 100 : 8u << draw(guest, 7)));
     guest->has_lost_cache = lives_left == 1;
     guest->node.spares_disk = !guest->has_lost_cache;
     ring2_crash(&guest->node, let_go, guest);

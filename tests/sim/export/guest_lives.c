@@ -11,11 +11,14 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
+#include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
+#include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/lanes/pass.h"
 #include "fs/operations/operation.h"
+#include "journal/journal.h"
 #include "tests/sim/node/ring2_fsck.h"
 #include "tests/sim/node/ring2_node.h"
 
@@ -49,6 +52,7 @@ struct guest {
     struct wait_queue ended;
     struct snapshot snapshot;
     bool is_filling; // this life begins with an empty disk, and neither discards nor shares blocks
+    bool dies_early, must_die; // at an answer while an early batch of spare blocks is not durable
     bool is_served, has_lost_cache, is_dense;
 };
 
@@ -56,6 +60,7 @@ struct request {
     uint64_t offset;
     size_t bytes;
     uint8_t *buffer;
+    bool overwrites; // data that was answered
 };
 
 static const struct credentials root = {.uid = 0};
@@ -84,6 +89,8 @@ static bool write_first(struct guest *guest, struct pass *pass, const struct req
     struct first_write write;
     if (!first_write_begin(pass, request->offset, request->bytes, &write))
         return false;
+    if (request->overwrites)
+        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "a written block was offered");
     if (write_lun(guest, write.volume_block * BLOCK_BYTES, request))
         return first_write_end(pass, &write, crc32c(0, request->buffer, request->bytes));
     first_write_abandon(pass, &write);
@@ -95,7 +102,7 @@ static bool write_as_lane(struct guest *guest, const struct request *request)
 {
     struct pass *pass = open_file_pass(guest->disk);
     uint64_t place, run;
-    if (draw(guest, 8) == 0 || !pass_enter(pass, PASS_WRITE))
+    if (draw(guest, 5) == 0 || !pass_enter(pass, PASS_WRITE))
         return false;
     bool is_done = pass_translate(pass, true, request->offset, &place, &run)
                        ? run >= request->bytes && write_lun(guest, place, request)
@@ -131,19 +138,29 @@ static bool serve(struct guest *guest, const struct request *request, bool zeroe
     return result >= 0 && operation_settle_file(volume, guest->disk) == 0;
 }
 
+static bool awaits_early_batch(const struct guest *guest)
+{
+    struct journal_status status;
+    journal_status_get(guest->node.volume->journal, &status);
+    return guest->disk->inode->spare_batch.early_ticket > status.ticket_durable;
+}
+
 static void change_sectors(struct guest *guest, unsigned zone, unsigned first, unsigned count)
 {
     uint64_t number = !guest->is_filling && draw(guest, 8) == 0 ? 0 : ++guest->number;
     struct sector *sectors = &guest->sectors[zone][first];
     struct request request = {zone_offset(guest, zone) + first * SECTOR, count * SECTOR,
-                              block_buffer_new(ZONE_BYTES)};
+                              block_buffer_new(ZONE_BYTES), false};
     for (unsigned i = 0; i < count; i++) {
+        request.overwrites |= sectors[i].answered != 0;
         sectors[i].asked = number;
         memcpy(request.buffer + i * SECTOR, &number, sizeof(number));
     }
     CHECK(serve(guest, &request, number == 0) || guest->node.is_stopping);
     for (unsigned i = 0; i < count && !guest->node.is_stopping; i++)
         sectors[i].answered = number;
+    if (guest->dies_early && !guest->node.is_stopping && awaits_early_batch(guest))
+        guest->must_die |= draw(guest, 3) == 0;
     free(request.buffer);
 }
 
@@ -164,7 +181,7 @@ static void read_back(struct guest *guest, unsigned zone)
 {
     unsigned index = draw(guest, ZONE_SECTORS);
     struct request request = {zone_offset(guest, zone) + index * SECTOR, SECTOR,
-                              block_buffer_new(ZONE_BYTES)};
+                              block_buffer_new(ZONE_BYTES), false};
     uint64_t number, answered = guest->sectors[zone][index].answered;
     bool is_read = read_as_lane(guest, &request) ||
                    operation_read(guest->node.volume, guest->disk, request.offset, request.buffer,
@@ -227,6 +244,10 @@ static void run_queue(void *argument)
 {
     struct guest *guest = argument;
     unsigned queue = guest->next_queue++ % QUEUES;
+    // One hole after the other uses the spare blocks up as fast as possible.
+    for (unsigned zone = queue; guest->dies_early && zone < ZONES && !guest->node.is_stopping;
+         zone += QUEUES)
+        change_sectors(guest, zone, 0, BLOCK_BYTES / SECTOR);
     while (!guest->node.is_stopping) {
         unsigned luck = draw(guest, 60);
         if (luck == 0 && !guest->is_filling)
@@ -347,6 +368,39 @@ static void discard_all(void *argument)
     memset(guest->sectors, 0, sizeof(guest->sectors));
 }
 
+// As a freeze does.
+static void return_spare_blocks(void *argument)
+{
+    struct guest *guest = argument;
+    inode_table_settle(guest->node.volume->inodes);
+    CHECK(operation_sync_volume(guest->node.volume) == 0);
+}
+
+// So many coroutines, until they have ended or the steps are over.
+static void work(struct guest *guest, void (*body)(void *argument), unsigned count, unsigned steps)
+{
+    guest->working = count;
+    guest->must_die = false;
+    for (unsigned i = 0; i < count; i++)
+        coroutine_start(guest->node.volume->scheduler, "guest", body, guest);
+    scheduler_run(guest->node.volume->scheduler);
+    while (guest->working > 0 && !guest->must_die && steps-- > 0)
+        CHECK(world_step(&guest->world));
+}
+
+// Many lives are short, so that workers die while the first spare blocks are being committed.
+static void run_guest(struct guest *guest)
+{
+    guest->is_filling = draw(guest, 2) == 0;
+    if (guest->is_filling)
+        ring2_run(&guest->world, discard_all, guest);
+    if (draw(guest, 2) == 0)
+        ring2_run(&guest->world, return_spare_blocks, guest);
+    guest->dies_early = guest->is_filling && draw(guest, 3) == 0;
+    unsigned steps_max = 8u << draw(guest, guest->is_filling ? 5 : 7);
+    work(guest, run_queue, QUEUES, guest->dies_early ? 100 : draw(guest, steps_max));
+}
+
 static void let_go(void *argument)
 {
     struct guest *guest = argument;
@@ -358,17 +412,6 @@ static void let_go(void *argument)
     }
     guest->disk = NULL;
     guest->is_served = false;
-}
-
-// So many coroutines, until they have ended or the steps are over.
-static void work(struct guest *guest, void (*body)(void *argument), unsigned count, unsigned steps)
-{
-    guest->working = count;
-    for (unsigned i = 0; i < count; i++)
-        coroutine_start(guest->node.volume->scheduler, "guest", body, guest);
-    scheduler_run(guest->node.volume->scheduler);
-    while (guest->working > 0 && steps-- > 0)
-        CHECK(world_step(&guest->world));
 }
 
 static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
@@ -385,11 +428,8 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
         CHECK(ring2_unmount(&guest->node, 1) == 0);
         return;
     }
-    guest->is_filling = guest->is_served && draw(guest, 2) == 0;
-    if (guest->is_filling)
-        ring2_run(&guest->world, discard_all, guest);
     if (guest->is_served)
-        work(guest, run_queue, QUEUES, draw(guest, guest->is_filling ? 100 : 8u << draw(guest, 7)));
+        run_guest(guest);
     guest->has_lost_cache = lives_left == 1;
     guest->node.spares_disk = !guest->has_lost_cache;
     ring2_crash(&guest->node, let_go, guest);

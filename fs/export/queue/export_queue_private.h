@@ -13,7 +13,7 @@ struct export_front {
     void (*submit)(struct export_request *request, struct export_transfer *transfer);
     // A transfer has failed. True if the front has put the request back, to begin it again.
     bool (*retry)(struct export_request *request, int error);
-    // Before the core gets the request: 0 or -errno.
+    // Before the vectors are read or written, by the core or for a first write: 0 or -errno.
     int (*load)(struct export_request *request);
     // 0, -ENOSPC or -EIO. The request has been put back. Also called when the queue is broken.
     void (*answer)(struct export_request *request, int error);

@@ -415,7 +415,9 @@ static bool submit_first_write(struct export_request *request)
     run.descriptor =
         lun_map_find(disk->volume->luns, run.volume_offset, &run.lun_offset, &run.length);
     bool is_on_one_lun = run.descriptor >= 0 && run.length == length;
-    request->buffer = is_on_one_lun ? io_buffers_take(disk->buffers, length) : NULL;
+    const struct export_front *front = request->queue->front;
+    bool is_ready = is_on_one_lun && (front == NULL || front->load(request) == 0);
+    request->buffer = is_ready ? io_buffers_take(disk->buffers, length) : NULL;
     if (request->buffer == NULL) {
         first_write_abandon(disk->pass, &request->first_write);
         return false;

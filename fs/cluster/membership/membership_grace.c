@@ -16,6 +16,9 @@
 
 // Well below the shortest round timeout that another process may use.
 #define START_INTERVAL_NS ((uint64_t)100 * 1000 * 1000)
+// Any START serves all who wait. So members take turns by their slots, and the first one's START
+// usually arrives before the next is due. Otherwise N members would cause N * N deliveries.
+#define START_STAGGER_NS ((uint64_t)3 * 1000 * 1000)
 
 static bool has_drained(const struct membership *self, const struct membership_member *member)
 {
@@ -96,6 +99,21 @@ bool membership_grace_delays_sync(struct membership *self)
     return true;
 }
 
+static uint32_t rank_by_slot(const struct membership *self)
+{
+    const struct membership_view *view = &self->state->view;
+    uint32_t own_slot = 0, rank = 0;
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        if (membership_member_is(&view->members[i], self->config.self))
+            own_slot = view->members[i].slot;
+    }
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        uint32_t slot = view->members[i].slot;
+        rank += slot < own_slot && (self->grace.awaited_slots >> slot & 1) == 0;
+    }
+    return rank;
+}
+
 uint64_t membership_grace_deadline_ns(const struct membership *self)
 {
     if (self->grace.awaited_slots == 0 || self->round.phase != ROUND_SYNCING ||
@@ -104,7 +122,7 @@ uint64_t membership_grace_deadline_ns(const struct membership *self)
     // The last START has not been delivered, so more would only queue up in corosync.
     if (self->grace.started_ns > self->round.began_ns)
         return UINT64_MAX;
-    return self->round.began_ns + START_INTERVAL_NS;
+    return self->round.began_ns + START_INTERVAL_NS + rank_by_slot(self) * START_STAGGER_NS;
 }
 
 static const struct membership_member *absent_member(const struct membership *self,

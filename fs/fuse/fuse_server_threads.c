@@ -263,7 +263,7 @@ static bool serve_next(struct fuse_reader *reader, struct fuse_in_header *buffer
 {
     struct fuse_server *server = reader->server;
     atomic_store_explicit(&reader->is_reading, true, memory_order_relaxed);
-    ssize_t bytes = read(server->config.descriptor, buffer, FUSE_STATE_REQUEST_BYTES);
+    ssize_t bytes = read(server->config.descriptor, buffer, FUSE_STATE_READ_BYTES);
     reader->may_be_old_page = !atomic_load(&server->old_pages_are_gone);
     atomic_store_explicit(&reader->is_reading, false, memory_order_release);
     atomic_fetch_add_explicit(&reader->read_count, 1, memory_order_release);
@@ -293,8 +293,8 @@ static void *reader_body(void *argument)
     struct fuse_reader *reader = argument;
     struct fuse_server *server = reader->server;
     uint32_t index = (uint32_t)(reader - server->readers);
-    void *buffer = memset(server->state->lane_buffers[index], 0, FUSE_STATE_REQUEST_BYTES);
-    fuse_state_cover(&server->state->lane_count, index);
+    struct fuse_in_header *buffer = fuse_state_lane_request(server->state, index);
+    fuse_state_prepare_lane(server->state, index);
     pthread_setspecific(server->reader_key, reader);
     if (index == 0)
         repeat_all(reader);

@@ -47,11 +47,11 @@ static bool is_stored(const struct fuse_state *state, uint64_t unique)
 static void collect_lane(const struct fuse_standby *standby, uint32_t lane, bool is_final)
 {
     struct fuse_state *state = standby->map->state;
-    struct fuse_in_header *header = (struct fuse_in_header *)(void *)state->lane_buffers[lane];
+    struct fuse_in_header *header = fuse_state_lane_request(state, lane);
     uint64_t unique = header->unique;
     if (fuse_channel_is_waiting(standby->channel, unique) && !is_stored(state, unique)) {
         uint32_t bytes = header->len;
-        if (bytes > FUSE_STATE_REQUEST_BYTES || fuse_slot_store(state, header, bytes) == NULL)
+        if (bytes > FUSE_STATE_READ_BYTES || fuse_slot_store(state, header, bytes) == NULL)
             fuse_channel_answer(standby->channel, unique, EIO, NULL, 0);
     }
     if (is_final)

@@ -13,15 +13,29 @@ enum {
     // The first slots keep their pages, so that a steady stream of large writes causes no faults.
     WARM_SLOTS = 32,
     SMALL_REQUEST_BYTES = 16384,
+    HUGE_PAGE_BYTES = 2 << 20,
+    ADVICE_COLLAPSE = 25, // MADV_COLLAPSE, Linux 6.1
 };
 
 // The kernel numbers requests in steps of two; an odd number names the INTERRUPT of the one below.
 static const uint64_t interrupt_bit = 1;
 
+// On the boundary of a huge page, so that parts of it can become huge pages.
+static void *map_aligned(int descriptor, size_t bytes)
+{
+    uint8_t *range = mmap(NULL, bytes + HUGE_PAGE_BYTES, PROT_NONE,
+                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (range == MAP_FAILED)
+        return MAP_FAILED;
+    size_t before = -(uintptr_t)range % HUGE_PAGE_BYTES;
+    munmap(range, bytes + HUGE_PAGE_BYTES);
+    return mmap(range + before, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE,
+                descriptor, 0); // the address is a hint
+}
+
 static int map_state(struct fuse_state_map *map, int descriptor)
 {
-    void *memory = mmap(NULL, sizeof(*map->state), PROT_READ | PROT_WRITE,
-                        MAP_SHARED | MAP_NORESERVE, descriptor, 0);
+    void *memory = map_aligned(descriptor, sizeof(*map->state));
     if (memory == MAP_FAILED)
         return -errno;
     madvise(memory, sizeof(*map->state), MADV_DONTDUMP);
@@ -51,7 +65,10 @@ int fuse_state_open(struct fuse_state_map *map, int descriptor)
     if (pread(descriptor, &version, sizeof(version), 0) < 0 ||
         fcntl(descriptor, F_SETFD, FD_CLOEXEC) != 0)
         return -errno;
-    return version == FUSE_STATE_VERSION ? map_state(map, descriptor) : -EPROTO;
+    int result = version == FUSE_STATE_VERSION ? map_state(map, descriptor) : -EPROTO;
+    if (result == 0)
+        atomic_store(&map->state->lane_count, 0);
+    return result;
 }
 
 void fuse_state_close(struct fuse_state_map *map)
@@ -75,6 +92,16 @@ struct fuse_file_record *fuse_state_file(struct fuse_state *state, uint64_t id)
 }
 
 // --- requests ------------------------------------------------------------------------------------
+
+// In huge pages, if the host has some, a large write is pinned quickly and is one or two segments
+// for the LUN's adapter. Lanes start in order, so no other lane uses a page that is replaced.
+void fuse_state_prepare_lane(struct fuse_state *state, uint32_t lane)
+{
+    uint8_t *buffer = memset(state->lane_buffers[lane], 0, FUSE_STATE_REQUEST_BYTES);
+    size_t before = (uintptr_t)buffer % HUGE_PAGE_BYTES, bytes = before + FUSE_STATE_REQUEST_BYTES;
+    madvise(buffer - before, bytes + -bytes % HUGE_PAGE_BYTES, ADVICE_COLLAPSE);
+    fuse_state_cover(&state->lane_count, lane);
+}
 
 static struct fuse_slot *take_slot(struct fuse_state *state)
 {

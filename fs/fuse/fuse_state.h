@@ -27,6 +27,8 @@
 enum {
     FUSE_STATE_VERSION = 2,
     FUSE_STATE_REQUEST_BYTES = (1 << 20) + 4096, // the largest WRITE with its headers
+    FUSE_STATE_READ_BYTES =                      // of these, how many read(2) may fill
+    (1 << 20) + sizeof(struct fuse_in_header) + sizeof(struct fuse_write_in),
     FUSE_STATE_LANES = 65,
     FUSE_STATE_SLOTS = 32768,
     FUSE_STATE_FILES = 1 << 20,
@@ -126,6 +128,18 @@ void fuse_state_cover(_Atomic uint32_t *count, uint32_t index);
 struct fuse_file_record *fuse_state_file(struct fuse_state *state, uint64_t id);
 
 // --- requests; any thread ------------------------------------------------------------------------
+
+// Where a lane reads its requests: at the end of its buffer, so that the data of a WRITE begins on
+// a page and goes to the LUN without a copy. Other builds may use another place. That needs no new
+// version: the supervisor moves every request to a slot before it executes another build, and
+// fuse_state_open forgets the buffers.
+static inline struct fuse_in_header *fuse_state_lane_request(struct fuse_state *state,
+                                                             uint32_t lane)
+{
+    return (void *)(state->lane_buffers[lane] + FUSE_STATE_REQUEST_BYTES - FUSE_STATE_READ_BYTES);
+}
+// Before a lane's first read: makes its buffer empty and resident, and known to the supervisor.
+void fuse_state_prepare_lane(struct fuse_state *state, uint32_t lane);
 
 // Copies a request into a free slot. NULL: all are in use.
 struct fuse_slot *fuse_slot_store(struct fuse_state *state, const void *request, size_t bytes);

@@ -13,6 +13,7 @@
 //                   still wait when `fail` comes fail for good, as when a device's timeout ends
 //     full          writes that need new space in a sparse BACKING get ENOSPC, as from a thin LUN
 //     delay MS      each write waits MS before it goes to BACKING
+//     hold BYTES    writes of exactly BYTES wait until the next command; each logs `held MS OFFSET`
 //     rescan        `lun` has the size that BACKING has now; until then, the one of the start
 //
 // LOG gets a line for each write that reached BACKING, `write BEGIN_MS END_MS OFFSET SIZE`, and one
@@ -41,6 +42,7 @@ enum {
     LUN_INODE = 2,
     CONTROL_INODE = 3,
     THREADS_MAX = 256, // all may hang, and control must still be served
+    QUEUE_DEPTH = 192, // of asynchronous requests
     TRANSFER_BYTES_MAX = 1 << 20,
     ALIGNMENT_BYTES = 4096,
 };
@@ -56,6 +58,7 @@ struct proxy {
     enum mode mode;
     unsigned long failures; // how often `fail` was said
     long delay_ms;
+    size_t held_bytes;
 };
 
 static struct proxy *proxy_of(fuse_req_t request)
@@ -94,6 +97,20 @@ static void log_append(struct proxy *proxy, const char *line, int length)
         abort();
 }
 
+static void wait_while_held(struct proxy *proxy, size_t size, off_t offset)
+{
+    char line[64];
+
+    pthread_mutex_lock(&proxy->lock);
+    if (size == proxy->held_bytes)
+        log_append(proxy, line,
+                   snprintf(line, sizeof(line), "held %" PRId64 " %" PRId64 "\n", clock_ms(),
+                            (int64_t)offset));
+    while (size == proxy->held_bytes)
+        pthread_cond_wait(&proxy->mode_changed, &proxy->lock);
+    pthread_mutex_unlock(&proxy->lock);
+}
+
 static ssize_t proxied_write(struct proxy *proxy, const void *buffer, size_t size, off_t offset)
 {
     int64_t begin_ms = clock_ms();
@@ -128,6 +145,7 @@ static int command_carry_out(struct proxy *proxy, const char *command)
 {
     enum mode mode = MODE_PASS;
     long delay_ms = 0;
+    size_t held_bytes = 0;
     char line[128];
 
     if (strcmp(command, "rescan") == 0)
@@ -138,12 +156,14 @@ static int command_carry_out(struct proxy *proxy, const char *command)
         mode = MODE_HANG;
     else if (strcmp(command, "full") == 0)
         mode = MODE_FULL;
-    else if (strcmp(command, "pass") != 0 && sscanf(command, "delay %ld", &delay_ms) != 1)
+    else if (strcmp(command, "pass") != 0 && sscanf(command, "delay %ld", &delay_ms) != 1 &&
+             sscanf(command, "hold %zu", &held_bytes) != 1)
         return -EINVAL;
     pthread_mutex_lock(&proxy->lock);
     proxy->mode = mode;
     proxy->failures += mode == MODE_FAIL;
     proxy->delay_ms = delay_ms;
+    proxy->held_bytes = held_bytes;
     pthread_cond_broadcast(&proxy->mode_changed);
     pthread_mutex_unlock(&proxy->lock);
     log_append(proxy, line,
@@ -265,6 +285,7 @@ static void op_write(fuse_req_t request, fuse_ino_t inode, const char *data, siz
         control_write(request, data, size);
         return;
     }
+    wait_while_held(proxy, size, offset);
     if (!path_is_open(proxy, &delay_ms)) {
         fuse_reply_err(request, EIO);
         return;
@@ -319,6 +340,7 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
 {
     (void)userdata;
     connection->max_write = TRANSFER_BYTES_MAX;
+    connection->max_background = connection->congestion_threshold = QUEUE_DEPTH;
 }
 
 static const struct fuse_lowlevel_ops operations = {

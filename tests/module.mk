@@ -9,6 +9,8 @@ TEST_PROGRAMS += tests/null_fuse tests/lun_proxy tests/nodes tests/survivor test
                  tests/visibility_rights tests/witness $(addprefix tests/posix_,$(POSIX_TESTS))
 
 tests/null_fuse_SOURCES := tests/bench/null_fuse.c
+TEST_PROGRAMS += tests/null_paths
+tests/null_paths_SOURCES := $(wildcard tests/bench/null_paths/*.c)
 
 tests/nodes_SOURCES     := tests/bench/nodes.c
 tests/survivor_SOURCES  := tests/bench/survivor.c
@@ -94,6 +96,7 @@ lint:
 bench: test-packages
 	@$(MAKE) --no-print-directory -j2 all tests
 	@BUILD=$(BUILD) tests/bench/bench
+	@BUILD=$(BUILD) tests/bench/mount
 	@BUILD=$(BUILD) tests/bench/exports
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/slices

@@ -19,6 +19,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "fs/files/inode_table.h"
+#include "fs/fuse/fuse_async.h"
 #include "fs/fuse/fuse_held_locks.h"
 #include "fs/fuse/fuse_server_request.h"
 #include "fs/lanes/io_buffers.h"
@@ -68,6 +69,7 @@ static void *session_body(void *argument)
     struct fuse_server *server = argument;
     pthread_setname_np(pthread_self(), "lunfs-fuse");
     fuse_server_run_readers(server);
+    fuse_async_stop(server->async);
     // Behind all that lanes forwarded: they are gone.
     environment_event_post(server->volume->environment, &server->ended_post);
     return NULL;
@@ -219,6 +221,7 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     server->sweep_timer.fire = fuse_handles_sweep_timer;
     pthread_mutex_init(&server->readers_mutex, NULL);
     sem_init(&server->readers_stopped, 0, 0);
+    sem_init(&server->reader_unparked, 0, 0);
     server->lane_volume = (struct lane_volume){
         .gate = volume->gate,
         .luns = config->luns,
@@ -263,6 +266,8 @@ static void server_deinit(struct fuse_server *server)
     pthread_key_delete(server->reader_key);
     pthread_mutex_destroy(&server->readers_mutex);
     sem_destroy(&server->readers_stopped);
+    sem_destroy(&server->reader_unparked);
+    fuse_async_free(server->async);
     fuse_held_locks_free(server->held_locks);
     free(server->handle_table);
     fuse_server_locks_deinit(server);
@@ -278,7 +283,8 @@ static int server_open(struct fuse_server *server)
         return -ENOMEM;
     server->buffers = io_buffers_new();
     server->handle_table = calloc(FUSE_STATE_FILES, sizeof(struct fuse_handle *));
-    if (server->buffers == NULL || server->handle_table == NULL ||
+    server->async = fuse_async_new(server);
+    if (server->buffers == NULL || server->handle_table == NULL || server->async == NULL ||
         fuse_server_locks_init(server) != 0)
         return -ENOMEM;
     return fuse_server_recall_start(server);
@@ -365,6 +371,16 @@ static uint64_t get(const _Atomic uint64_t *counter)
     return atomic_load_explicit(counter, memory_order_relaxed);
 }
 
+void fuse_server_add_lane_counters(const struct lane_counters *lane,
+                                   struct fuse_server_counters *sum)
+{
+    sum->lane_reads += get(&lane->reads);
+    sum->lane_writes += get(&lane->writes);
+    sum->lane_read_bytes += get(&lane->read_bytes);
+    sum->lane_write_bytes += get(&lane->written_bytes);
+    sum->lane_errors += get(&lane->errors);
+}
+
 void fuse_server_counters(const struct fuse_server *server, struct fuse_server_counters *out)
 {
     *out = (struct fuse_server_counters){
@@ -379,14 +395,9 @@ void fuse_server_counters(const struct fuse_server *server, struct fuse_server_c
         .recalls = get(&server->recall_count),
         .epochs = get(&server->epoch_count),
     };
-    for (uint32_t i = 0; i < atomic_load(&server->lane_count); i++) {
-        const struct lane_counters *lane = &server->lanes[i].counters;
-        out->lane_reads += get(&lane->reads);
-        out->lane_writes += get(&lane->writes);
-        out->lane_read_bytes += get(&lane->read_bytes);
-        out->lane_write_bytes += get(&lane->written_bytes);
-        out->lane_errors += get(&lane->errors);
-    }
+    for (uint32_t i = 0; i < atomic_load(&server->lane_count); i++)
+        fuse_server_add_lane_counters(&server->lanes[i].counters, out);
+    fuse_async_add_counters(server->async, out);
 }
 
 void fuse_server_visit_files(const struct fuse_server *server,
@@ -440,4 +451,5 @@ void fuse_server_visit_waits(struct fuse_server *server, request_wait_visit *vis
         if (lane_wait_read(&server->lanes[i].wait, boot_ns, &wait))
             visit(context, &wait);
     }
+    fuse_async_visit_waits(server->async, boot_ns, visit, context);
 }

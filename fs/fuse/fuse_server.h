@@ -73,6 +73,7 @@ uint32_t fuse_server_connection(const struct fuse_server *server);
 struct fuse_server_counters {
     uint64_t lane_reads, lane_writes; // served without the core (I5)
     uint64_t lane_read_bytes, lane_write_bytes;
+    uint64_t async_transfers;         // that no thread waited for
     uint64_t lane_errors;             // the LUN refused a lane's I/O
     uint64_t core_reads, core_writes; // data requests that the core served
     uint64_t core_requests;           // all that the core served

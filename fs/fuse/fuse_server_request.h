@@ -30,6 +30,7 @@
 #include "fs/locks/range_locks.h"
 #include "fs/operations/operation.h"
 
+struct fuse_async;
 struct fuse_held_locks;
 struct fuse_recall;
 struct fuse_request;
@@ -190,7 +191,7 @@ struct fuse_reader {
     const struct fuse_in_header *request; // that it dispatches
     struct fuse_slot *repeated;           // where that is, if an earlier worker left it
     bool may_be_old_page;                 // of that request
-    _Atomic bool is_reading, has_ended;
+    _Atomic bool is_reading, is_parked, has_ended;
     _Atomic uint32_t read_count;
     _Atomic uint32_t round_count; // a round is one read(2) and the dispatch of its request
 };
@@ -221,6 +222,10 @@ struct fuse_server {
     _Atomic uint32_t reader_count, idle_reader_count;
     _Atomic bool readers_stop;
     sem_t readers_stopped;
+    uint32_t parked_reader_count; // under readers_mutex
+    sem_t reader_unparked;
+    _Atomic uint32_t transfer_count; // fast-path requests in progress, blocking or not
+    struct fuse_async *async;
     struct fuse_reader readers[FUSE_SERVER_LANES_MAX];
     pthread_key_t lane_key; // the calling thread's lane
     _Atomic uint32_t lane_count;
@@ -360,9 +365,23 @@ struct lane *fuse_server_lane(struct fuse_server *server);
 // thread) is called, and returns when no lane runs any more.
 void fuse_server_run_readers(struct fuse_server *server);
 void fuse_server_stop_readers(struct fuse_server *server);
+// How many readers wait in read(2) at most, and how many transfers may block a reader before small
+// ones become asynchronous (rule P2).
+static inline uint32_t fuse_server_width(const struct fuse_server *server)
+{
+    return server->config.lane_count < 8 ? 2 : server->config.lane_count / 4;
+}
+// Any thread: if no reader is idle, wakes or starts one. A reader calls it before it may block.
+void fuse_server_keep_reading(struct fuse_server *server);
+// Whether a transfer that the fast path has served with `result` is answered. If not, it must be
+// forwarded.
+bool fuse_lane_may_answer(const struct fuse_server *server, struct fuse_handle *handle,
+                          bool is_write, ssize_t result);
+void fuse_server_add_lane_counters(const struct lane_counters *lane,
+                                   struct fuse_server_counters *sum);
 // Any thread. Once the noted rounds have ended, every request that the kernel had handed out by
-// then is answered or forwarded. The second call ends the wait of idle readers, and does not wait
-// itself.
+// then is answered or forwarded, or is an asynchronous direct transfer. The second call ends the
+// wait of idle readers, and does not wait itself.
 void fuse_server_note_rounds(struct fuse_server *server, struct fuse_reader_rounds *rounds);
 bool fuse_server_rounds_have_ended(struct fuse_server *server,
                                    const struct fuse_reader_rounds *rounds);

@@ -4,7 +4,8 @@
 // clone is closed, so they would die with the worker.
 //
 // The first thread repeats what an earlier worker left: the INIT exchange, then the unanswered
-// requests in the kernel's order. More threads start while all others are busy.
+// requests in the kernel's order. Only a few threads wait in read(2), because the kernel would wake
+// another one for each request. The others are parked until all of those block in a transfer.
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
@@ -191,23 +192,68 @@ static void repeat_all(struct fuse_reader *reader)
 
 static void *reader_body(void *argument);
 
+// Under the mutex.
 static int start_reader(struct fuse_server *server)
 {
-    int error = 0;
-    pthread_mutex_lock(&server->readers_mutex);
     uint32_t index = atomic_load(&server->reader_count);
-    if (index < server->config.lane_count && !atomic_load(&server->readers_stop)) {
-        struct fuse_reader *reader = &server->readers[index];
-        reader->server = server;
+    if (index == server->config.lane_count || atomic_load(&server->readers_stop))
+        return 0;
+    struct fuse_reader *reader = &server->readers[index];
+    reader->server = server;
+    atomic_fetch_add(&server->idle_reader_count, 1);
+    int error = pthread_create(&reader->thread, NULL, reader_body, reader);
+    if (error == 0)
+        atomic_store(&server->reader_count, index + 1);
+    else
+        atomic_fetch_sub(&server->idle_reader_count, 1);
+    return -error;
+}
+
+static int add_idle_reader(struct fuse_server *server)
+{
+    int result = 0;
+    pthread_mutex_lock(&server->readers_mutex);
+    if (server->parked_reader_count > 0) {
+        server->parked_reader_count--;
         atomic_fetch_add(&server->idle_reader_count, 1);
-        error = pthread_create(&reader->thread, NULL, reader_body, reader);
-        if (error == 0)
-            atomic_store(&server->reader_count, index + 1);
-        else
-            atomic_fetch_sub(&server->idle_reader_count, 1);
+        sem_post(&server->reader_unparked);
+    } else {
+        result = start_reader(server);
     }
     pthread_mutex_unlock(&server->readers_mutex);
-    return -error;
+    return result;
+}
+
+void fuse_server_keep_reading(struct fuse_server *server)
+{
+    if (atomic_load(&server->idle_reader_count) == 0)
+        add_idle_reader(server);
+}
+
+static bool try_to_become_idle(struct fuse_server *server)
+{
+    uint32_t count = atomic_load(&server->idle_reader_count);
+    while (count < fuse_server_width(server)) {
+        if (atomic_compare_exchange_weak(&server->idle_reader_count, &count, count + 1))
+            return true;
+    }
+    return false;
+}
+
+// The second try is under the mutex, so a reader that finds none idle also finds this one parked.
+static void become_idle(struct fuse_reader *reader)
+{
+    struct fuse_server *server = reader->server;
+    if (try_to_become_idle(server))
+        return;
+    pthread_mutex_lock(&server->readers_mutex);
+    bool parks = !try_to_become_idle(server) && !atomic_load(&server->readers_stop);
+    server->parked_reader_count += parks;
+    pthread_mutex_unlock(&server->readers_mutex);
+    atomic_store(&reader->is_parked, parks);
+    while (parks && sem_wait(&server->reader_unparked) != 0)
+        continue;
+    atomic_store(&reader->is_parked, false);
 }
 
 // The kernel has handed out every write of an old page (fuse_server_recall.c), but another reader
@@ -247,7 +293,7 @@ bool fuse_server_rounds_have_ended(struct fuse_server *server,
     pthread_mutex_lock(&server->readers_mutex);
     for (uint32_t i = 0; i < rounds->reader_count; i++) {
         struct fuse_reader *reader = &server->readers[i];
-        if (atomic_load(&reader->has_ended) ||
+        if (atomic_load(&reader->has_ended) || atomic_load(&reader->is_parked) ||
             atomic_load(&reader->round_count) != rounds->round_counts[i])
             continue;
         have_ended = false;
@@ -276,14 +322,16 @@ static bool serve_next(struct fuse_reader *reader, struct fuse_in_header *buffer
         return false;
     }
     if (atomic_fetch_sub(&server->idle_reader_count, 1) == 1 &&
-        atomic_load(&server->reader_count) < server->config.lane_count)
-        start_reader(server);
+        atomic_load(&server->reader_count) < fuse_server_width(server))
+        add_idle_reader(server);
     if (buffer->opcode == FUSE_NOTIFY_REPLY)
         note_marker(server, buffer->unique);
     else
         dispatch(reader, buffer, (size_t)bytes);
-    atomic_fetch_add(&server->idle_reader_count, 1);
-    return !fuse_session_exited(server->session);
+    if (fuse_session_exited(server->session))
+        return false;
+    become_idle(reader);
+    return true;
 }
 
 // The buffer's pages are mapped before the first read. A page fault in a process that is being
@@ -326,6 +374,8 @@ static void join_readers(struct fuse_server *server)
 {
     pthread_mutex_lock(&server->readers_mutex);
     uint32_t count = atomic_load(&server->reader_count), running = count;
+    for (; server->parked_reader_count > 0; server->parked_reader_count--)
+        sem_post(&server->reader_unparked);
     pthread_mutex_unlock(&server->readers_mutex);
     while (running > 0) {
         running = 0;
@@ -346,7 +396,7 @@ static void join_readers(struct fuse_server *server)
 void fuse_server_run_readers(struct fuse_server *server)
 {
     sigaction(SIGURG, &(struct sigaction){.sa_handler = on_signal}, NULL);
-    int result = start_reader(server);
+    int result = add_idle_reader(server);
     if (result != 0) {
         log_error(server->volume->log, 0, "cannot start a thread to serve %s: %s",
                   server->directory, strerror(-result));

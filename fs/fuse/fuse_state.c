@@ -9,10 +9,15 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "fs/lanes/lane_async.h"
+
 enum {
     // The first slots keep their pages, so that a steady stream of large writes causes no faults.
     WARM_SLOTS = 32,
     SMALL_REQUEST_BYTES = 16384,
+    // So do the slots of a deep queue of asynchronous writes.
+    QUEUE_SLOTS = 256,
+    QUEUED_REQUEST_BYTES = LANE_ASYNC_BYTES_MAX + 4096,
     HUGE_PAGE_BYTES = 2 << 20,
     ADVICE_COLLAPSE = 25, // MADV_COLLAPSE, Linux 6.1
 };
@@ -66,9 +71,11 @@ int fuse_state_open(struct fuse_state_map *map, int descriptor)
         fcntl(descriptor, F_SETFD, FD_CLOEXEC) != 0)
         return -errno;
     int result = version == FUSE_STATE_VERSION ? map_state(map, descriptor) : -EPROTO;
-    if (result == 0)
-        atomic_store(&map->state->lane_count, 0);
-    return result;
+    if (result != 0)
+        return result;
+    for (uint32_t i = 0; i < fuse_state_count(&map->state->lane_count, FUSE_STATE_LANES); i++)
+        fuse_state_lane_request(map->state, i)->unique = 0; // it may be another build's data
+    return 0;
 }
 
 void fuse_state_close(struct fuse_state_map *map)
@@ -94,7 +101,7 @@ struct fuse_file_record *fuse_state_file(struct fuse_state *state, uint64_t id)
 // --- requests ------------------------------------------------------------------------------------
 
 // In huge pages, if the host has some, a large write is pinned quickly and is one or two segments
-// for the LUN's adapter. Lanes start in order, so no other lane uses a page that is replaced.
+// for the LUN's adapter.
 void fuse_state_prepare_lane(struct fuse_state *state, uint32_t lane)
 {
     uint8_t *buffer = memset(state->lane_buffers[lane], 0, FUSE_STATE_REQUEST_BYTES);
@@ -136,7 +143,9 @@ struct fuse_slot *fuse_slot_store(struct fuse_state *state, const void *request,
 void fuse_slot_free(const struct fuse_state_map *map, struct fuse_slot *slot)
 {
     struct fuse_state *state = map->state;
-    if (slot - state->slots >= WARM_SLOTS && slot->bytes > SMALL_REQUEST_BYTES)
+    ptrdiff_t index = slot - state->slots;
+    uint32_t kept_bytes = index < QUEUE_SLOTS ? QUEUED_REQUEST_BYTES : SMALL_REQUEST_BYTES;
+    if (index >= WARM_SLOTS && slot->bytes > kept_bytes)
         fallocate(map->descriptor, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                   (char *)fuse_slot_request(state, slot) - (char *)state, FUSE_STATE_REQUEST_BYTES);
     atomic_store(&slot->state, FUSE_SLOT_FREE);

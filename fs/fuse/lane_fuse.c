@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fs/fuse/fuse_async.h"
+#include "fs/lanes/lane_async.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
 
@@ -34,6 +36,12 @@ static bool may_acknowledge(struct fuse_handle *handle)
     if (atomic_load(flag) == 0)
         atomic_store(flag, 1);
     return true;
+}
+
+bool fuse_lane_may_answer(const struct fuse_server *server, struct fuse_handle *handle,
+                          bool is_write, ssize_t result)
+{
+    return !is_for_successor(server, result) && (!is_write || may_acknowledge(handle));
 }
 
 static void answer_data(fuse_req_t fuse, const uint8_t *data, ssize_t result)
@@ -67,43 +75,75 @@ static bool is_misaligned_probe(const struct fuse_server *server, const struct f
            (info->flags & O_DIRECT) != 0 && !fills_pages(info);
 }
 
+// A thread that waits for its transfer is faster as long as there are few (rule P2). True: an
+// engine has the request.
+static bool hand_to_engine(fuse_req_t fuse, const struct fuse_file_info *info, off_t offset,
+                           size_t length, const void *written)
+{
+    struct fuse_server *server = fuse_server_of(fuse);
+    const struct fuse_handle *handle = fuse_handle_of(fuse, info);
+    uint32_t count = atomic_load(&server->transfer_count);
+    if (!has_pass(handle) ||
+        (count < fuse_server_width(server) && count + 1 < server->config.lane_count))
+        return false;
+    struct lane_range range = {.pass = handle->pass,
+                               .is_write = written != NULL,
+                               .is_access = (info->flags & O_NOATIME) == 0,
+                               .offset = (uint64_t)offset,
+                               .length = length};
+    atomic_fetch_add(&server->transfer_count, 1);
+    if (fuse_async_submit(server->async, fuse, info, &range, written))
+        return true;
+    atomic_fetch_sub(&server->transfer_count, 1);
+    return false;
+}
+
 // The lane of this thread, on which the request is visible until end_on_lane. NULL: the request is
 // the core's.
 static struct lane *begin_on_lane(fuse_req_t fuse, const struct fuse_handle *handle,
                                   const char *operation)
 {
-    struct lane *lane = fuse_server_lane(fuse_server_of(fuse));
+    struct fuse_server *server = fuse_server_of(fuse);
+    struct lane *lane = fuse_server_lane(server);
     if (lane == NULL || !has_pass(handle))
         return NULL;
+    atomic_fetch_add(&server->transfer_count, 1);
+    fuse_server_keep_reading(server);
     lane_wait_begin_for(&lane->wait, operation, handle->inode, (uint32_t)fuse_req_ctx(fuse)->pid);
     return lane;
 }
 
-static void end_on_lane(struct lane *lane)
+static void end_on_lane(struct fuse_server *server, struct lane *lane)
 {
-    if (lane != NULL)
-        lane_wait_end(&lane->wait);
+    if (lane == NULL)
+        return;
+    lane_wait_end(&lane->wait);
+    atomic_fetch_sub(&server->transfer_count, 1);
 }
 
 static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t offset,
                         struct fuse_file_info *info)
 {
+    // Reads into pages stay with their thread: their order matters (needs_order).
+    if (!fills_pages(info) && hand_to_engine(fuse, info, offset, length, NULL))
+        return;
+    struct fuse_server *server = fuse_server_of(fuse);
     struct fuse_handle *handle = fuse_handle_of(fuse, info);
     struct lane *lane = begin_on_lane(fuse, handle, "read");
     const uint8_t *data;
     ssize_t result;
     bool is_page = fills_pages(info);
-    unsigned kind = is_page && fuse_server_of(fuse)->keeps_pages ? PASS_FILL : PASS_READ;
-    if (is_misaligned_probe(fuse_server_of(fuse), info, offset, length))
+    unsigned kind = is_page && server->keeps_pages ? PASS_FILL : PASS_READ;
+    if (is_misaligned_probe(server, info, offset, length))
         fuse_reply_err(fuse, EINVAL);
     else if (lane != NULL &&
              lane_read(lane, handle->pass, kind, (info->flags & O_NOATIME) == 0, (uint64_t)offset,
                        length, &data, &result) &&
-             !is_for_successor(fuse_server_of(fuse), result) && !needs_order(is_page, result))
+             fuse_lane_may_answer(server, handle, false, result) && !needs_order(is_page, result))
         answer_data(fuse, data, result);
     else
         fuse_files_forward_read(fuse, node, (uint64_t)offset, length, info, is_page);
-    end_on_lane(lane);
+    end_on_lane(server, lane);
 }
 
 // The core places an append behind the size that it finds under the lock, makes durable what was
@@ -124,18 +164,22 @@ static bool is_plain(fuse_req_t fuse, const struct fuse_file_info *info)
 static void handle_write(fuse_req_t fuse, fuse_ino_t node, const char *data, size_t length,
                          off_t offset, struct fuse_file_info *info)
 {
+    if (!info->writepage && is_plain(fuse, info) &&
+        hand_to_engine(fuse, info, offset, length, data))
+        return;
+    struct fuse_server *server = fuse_server_of(fuse);
     struct fuse_handle *handle = fuse_handle_of(fuse, info);
     struct lane *lane = begin_on_lane(fuse, handle, "write");
     ssize_t result;
     if (lane == NULL || !is_plain(fuse, info) ||
         !lane_write(lane, handle->pass, (uint64_t)offset, data, length, &result) ||
-        is_for_successor(fuse_server_of(fuse), result) || !may_acknowledge(handle))
+        !fuse_lane_may_answer(server, handle, true, result))
         fuse_files_forward_write(fuse, node, (uint64_t)offset, data, length, info);
     else if (result < 0)
         fuse_reply_err(fuse, (int)-result);
     else
         fuse_reply_write(fuse, (size_t)result);
-    end_on_lane(lane);
+    end_on_lane(server, lane);
 }
 
 void fuse_server_add_lanes(struct fuse_lowlevel_ops *operations)

@@ -11,8 +11,7 @@
 //        │
 //     pread / pwrite, O_DIRECT ──► answer ──► pass_leave
 //
-// Blocking calls on purpose: behind FUSE a pool of blocking threads beats an asynchronous engine on
-// few cores (rule P2).
+// These calls block. Deep queues of small requests use lane_async.h (rule P2).
 #pragma once
 
 #include <stdatomic.h>

@@ -279,6 +279,11 @@ tests/unit/test_format_decode_SOURCES   := tests/unit/fs/format/test_format_deco
 tests/unit/test_format_decode_LIBRARIES := fs/probe fs/format base
 tests/unit/test_format_decode_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_lane_async
+tests/unit/test_lane_async_SOURCES   := tests/unit/fs/lanes/test_lane_async.c
+tests/unit/test_lane_async_LIBRARIES := fs base
+tests/unit/test_lane_async_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_pass
 tests/unit/test_pass_SOURCES   := tests/unit/fs/lanes/test_pass.c
 tests/unit/test_pass_LIBRARIES := fs base

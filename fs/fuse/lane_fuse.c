@@ -11,6 +11,8 @@
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
 
+enum { SHORT_TRANSFER_BYTES = 64 << 10 };
+
 static bool has_pass(const struct fuse_handle *handle)
 {
     return handle->pass != NULL && !atomic_load_explicit(&handle->is_lost, memory_order_relaxed);
@@ -75,16 +77,22 @@ static bool is_misaligned_probe(const struct fuse_server *server, const struct f
            (info->flags & O_DIRECT) != 0 && !fills_pages(info);
 }
 
-// A thread that waits for its transfer is faster as long as there are few (rule P2). True: an
-// engine has the request.
+// A thread that waits for its transfer is faster as long as there are few (rule P2). An
+// asynchronous write is copied twice, so a long transfer blocks while there are threads to spare.
+static bool prefers_blocking(const struct fuse_server *server, size_t length)
+{
+    uint32_t count = atomic_load(&server->transfer_count);
+    return count + 1 < server->config.lane_count &&
+           (count < fuse_server_width(server) || length > SHORT_TRANSFER_BYTES);
+}
+
+// True: an engine has the request.
 static bool hand_to_engine(fuse_req_t fuse, const struct fuse_file_info *info, off_t offset,
                            size_t length, const void *written)
 {
     struct fuse_server *server = fuse_server_of(fuse);
     const struct fuse_handle *handle = fuse_handle_of(fuse, info);
-    uint32_t count = atomic_load(&server->transfer_count);
-    if (!has_pass(handle) ||
-        (count < fuse_server_width(server) && count + 1 < server->config.lane_count))
+    if (!has_pass(handle) || prefers_blocking(server, length))
         return false;
     struct lane_range range = {.pass = handle->pass,
                                .is_write = written != NULL,

@@ -16,8 +16,8 @@
 
 enum {
     LANE_ASYNC_DEPTH = 256,
-    // A larger transfer would lose more by its copies than it gains.
-    LANE_ASYNC_BYTES_MAX = 65536,
+    // Blocking threads fill a link with larger transfers, and copy less.
+    LANE_ASYNC_BYTES_MAX = 256 << 10,
 };
 
 struct lane_async;

@@ -17,7 +17,7 @@
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
 
-enum { BLOCK = 4096, LUN_BLOCKS = 256, FILE_BLOCKS = 48, FIRST_AT = 100, SECOND_AT = 10 };
+enum { BLOCK = 4096, LUN_BLOCKS = 256, FILE_BLOCKS = 96, FIRST_AT = 100, SECOND_AT = 10 };
 
 static struct {
     int lun;
@@ -63,10 +63,10 @@ static void on_drained(struct pass *pass)
     (void)pass;
 }
 
-// The file: 32 blocks, 8 shared ones, and a hole.
+// The file: 80 blocks, 8 shared ones, and a hole.
 static int setup(void **state)
 {
-    const struct pass_extent extents[] = {{0, FIRST_AT, 32, false}, {32, SECOND_AT, 8, true}};
+    const struct pass_extent extents[] = {{0, FIRST_AT, 80, false}, {80, SECOND_AT, 8, true}};
     (void)state;
     memset(&world, 0, sizeof(world));
     world.lun = memfd_create("lun", MFD_CLOEXEC | MFD_ALLOW_SEALING);
@@ -130,7 +130,7 @@ static void test_transfer_is_counted_until_it_ends(void **state)
     assert_int_not_equal(world.pass.modified_ns, 0);
 
     assert_int_equal(pwrite(world.lun, "r", 1, (off_t)SECOND_AT * BLOCK), 1);
-    run(begin(false, 32, BLOCK));
+    run(begin(false, 80, BLOCK));
     assert_true(world.is_served);
     assert_int_equal(world.first_byte, 'r');
     assert_int_not_equal(world.pass.accessed_ns, 0);
@@ -141,9 +141,9 @@ static void test_only_simple_ranges_qualify(void **state)
     (void)state;
     assert_null(begin(true, 0, 100));
     assert_null(begin(false, 0, LANE_ASYNC_BYTES_MAX + BLOCK));
-    assert_null(begin(false, 31, (size_t)2 * BLOCK)); // two extents
-    assert_null(begin(true, 32, BLOCK));              // shared
-    assert_null(begin(false, 40, BLOCK));             // a hole
+    assert_null(begin(false, 79, (size_t)2 * BLOCK)); // two extents
+    assert_null(begin(true, 80, BLOCK));              // shared
+    assert_null(begin(false, 88, BLOCK));             // a hole
     assert_null(begin(false, FILE_BLOCKS, BLOCK));
     pass_withdraw(&world.pass, PASS_WRITE);
     assert_null(begin(true, 0, BLOCK));

@@ -101,12 +101,17 @@ struct fuse_file_record *fuse_state_file(struct fuse_state *state, uint64_t id)
 // --- requests ------------------------------------------------------------------------------------
 
 // In huge pages, if the host has some, a large write is pinned quickly and is one or two segments
-// for the LUN's adapter.
+// for the LUN's adapter. The advice may unmap pages, so it leaves the buffers of earlier lanes
+// alone, and this one is touched again afterwards.
 void fuse_state_prepare_lane(struct fuse_state *state, uint32_t lane)
 {
     uint8_t *buffer = memset(state->lane_buffers[lane], 0, FUSE_STATE_REQUEST_BYTES);
-    size_t before = (uintptr_t)buffer % HUGE_PAGE_BYTES, bytes = before + FUSE_STATE_REQUEST_BYTES;
-    madvise(buffer - before, bytes + -bytes % HUGE_PAGE_BYTES, ADVICE_COLLAPSE);
+    uint8_t *huge = buffer - (uintptr_t)buffer % HUGE_PAGE_BYTES;
+    for (; huge < buffer + FUSE_STATE_REQUEST_BYTES; huge += HUGE_PAGE_BYTES) {
+        if (huge >= buffer || lane == 0)
+            madvise(huge, HUGE_PAGE_BYTES, ADVICE_COLLAPSE);
+    }
+    memset(buffer, 0, FUSE_STATE_REQUEST_BYTES);
     fuse_state_cover(&state->lane_count, lane);
 }
 

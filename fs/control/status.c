@@ -35,6 +35,7 @@
 #include "fs/protocol/log_daemon.h"
 #include "fs/protocol/mount_options.h"
 #include "fs/volume/gate.h"
+#include "fs/volume/gated_device.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -76,6 +77,14 @@ static void add_metadata_counters(struct volume *volume, struct json_object *cou
         journal_status_get(volume->journal, &journal);
     status_add_number(counters, "metadata_reads", cache.miss_count);
     status_add_number(counters, "metadata_writes", journal.image_count + journal.write_back_count);
+    status_add_number(counters, "device_flushes", gated_device_flush_count(volume->device));
+}
+
+static uint64_t lock_messages_sent(const struct status_source *source)
+{
+    if (source->locks == NULL)
+        return 0;
+    return dlm_core_counters(dlm_service_core(source->locks))->messages_sent;
 }
 
 static void add_counters(struct status_source *source, struct json_object *result)
@@ -93,6 +102,8 @@ static void add_counters(struct status_source *source, struct json_object *resul
     status_add_number(counters, "lane_errors", fuse.lane_errors);
     status_add_number(counters, "core_reads", fuse.core_reads);
     status_add_number(counters, "core_writes", fuse.core_writes);
+    status_add_number(counters, "fuse_requests", fuse.requests);
+    status_add_number(counters, "lock_messages_sent", lock_messages_sent(source));
     status_add_number(counters, "core_requests", fuse.core_requests);
     status_add_number(counters, "core_wakeups", fuse.core_wakeups);
     status_add_number(counters, "requests_alive", fuse.requests_alive);

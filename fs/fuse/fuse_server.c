@@ -379,6 +379,8 @@ void fuse_server_counters(const struct fuse_server *server, struct fuse_server_c
         .recalls = get(&server->recall_count),
         .epochs = get(&server->epoch_count),
     };
+    for (uint32_t i = 0; i < FUSE_SERVER_LANES_MAX; i++)
+        out->requests += get(&server->readers[i].request_count);
     for (uint32_t i = 0; i < atomic_load(&server->lane_count); i++) {
         const struct lane_counters *lane = &server->lanes[i].counters;
         out->lane_reads += get(&lane->reads);

@@ -71,6 +71,7 @@ bool fuse_server_holds_locks(const struct fuse_server *server);
 uint32_t fuse_server_connection(const struct fuse_server *server);
 
 struct fuse_server_counters {
+    uint64_t requests;                // all that were read from the kernel
     uint64_t lane_reads, lane_writes; // served without the core (I5)
     uint64_t lane_read_bytes, lane_write_bytes;
     uint64_t lane_errors;             // the LUN refused a lane's I/O

@@ -192,7 +192,8 @@ struct fuse_reader {
     bool may_be_old_page;                 // of that request
     _Atomic bool is_reading, has_ended;
     _Atomic uint32_t read_count;
-    _Atomic uint32_t round_count; // a round is one read(2) and the dispatch of its request
+    _Atomic uint64_t request_count; // written by this thread only
+    _Atomic uint32_t round_count;   // a round is one read(2) and the dispatch of its request
 };
 
 // The round that each reader was in at one moment.

@@ -44,6 +44,8 @@ static void dispatch(struct fuse_reader *reader, struct fuse_in_header *request,
     uint64_t small[SMALL_REQUEST_WORDS];
     void *large = NULL;
     struct fuse_buf buffer = {.size = bytes, .mem = request};
+    uint64_t count = atomic_load_explicit(&reader->request_count, memory_order_relaxed);
+    atomic_store_explicit(&reader->request_count, count + 1, memory_order_relaxed);
     reader->request = request;
     if (request->opcode == FUSE_INIT && server->state->init_bytes == 0 &&
         bytes <= sizeof(server->state->init)) {

@@ -40,6 +40,7 @@ struct gated_device {
     bool is_polling;
     struct io_retry *retry; // NULL: every error is final
     unsigned in_flight;
+    uint64_t flush_count;
     struct write_log *writes;        // NULL: nobody will ask
     void (*shut_out)(void *context); // NULL: nobody wants to know
     void *context;
@@ -144,6 +145,7 @@ static void pass_on(struct gated_device *device, struct block_request *outer)
     struct gated_request *request = request_take(device);
     request->outer = outer;
     request->attempts = (struct io_attempts){0};
+    device->flush_count += outer->operation == BLOCK_FLUSH;
     attempt(request);
 }
 
@@ -288,4 +290,10 @@ struct block_device *gated_device_new(struct block_device *inner, struct gate *g
     device->poll.fire = poll_fired;
     TAILQ_INIT(&device->held);
     return &device->device;
+}
+
+uint64_t gated_device_flush_count(const struct block_device *device)
+{
+    bool is_gated = device->operations->submit == submit;
+    return is_gated ? ((const struct gated_device *)device)->flush_count : 0;
 }

@@ -35,3 +35,5 @@ bool gated_device_waits_for_space(const struct block_device *device);
 void gated_device_note_writes(struct block_device *device, struct write_log *writes);
 // Requests handed to the inner device and not completed yet.
 unsigned gated_device_in_flight(const struct block_device *device);
+// Flushes handed to the inner device so far, without retries. 0 for a device of another kind.
+uint64_t gated_device_flush_count(const struct block_device *device);

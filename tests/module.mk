@@ -13,6 +13,8 @@ tests/null_fuse_SOURCES := tests/bench/null_fuse.c
 tests/nodes_SOURCES     := tests/bench/nodes.c
 tests/survivor_SOURCES  := tests/bench/survivor.c
 tests/entries_SOURCES   := tests/bench/entries.c
+TEST_PROGRAMS += tests/small_files
+tests/small_files_SOURCES := tests/bench/small_files.c
 tests/hold_open_SOURCES := tests/cluster/programs/hold_open.c
 TEST_PROGRAMS += tests/descriptor
 tests/descriptor_SOURCES := tests/cluster/programs/descriptor.c
@@ -94,6 +96,7 @@ lint:
 bench: test-packages
 	@$(MAKE) --no-print-directory -j2 all tests
 	@BUILD=$(BUILD) tests/bench/bench
+	@BUILD=$(BUILD) tests/bench/metadata
 	@BUILD=$(BUILD) tests/bench/exports
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/slices

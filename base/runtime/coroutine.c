@@ -10,6 +10,7 @@
 #include <sys/mman.h>
 
 #include "base/check.h"
+#include "base/runtime/guest_turn.h"
 #include "base/sanitizer.h"
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -46,6 +47,7 @@ struct coroutine {
     void *argument;
     const void *local;
     bool is_waiting;
+    bool is_movable;
 };
 
 TAILQ_HEAD(coroutine_list, coroutine);
@@ -58,6 +60,7 @@ struct scheduler {
     struct coroutine_list pool;
     size_t pool_count, pool_max;
     size_t alive;
+    bool has_guest;
     struct coroutine *current;
     struct coroutine *finished; // to be recycled once its stack is left
     struct context main;
@@ -298,6 +301,7 @@ struct coroutine *coroutine_start(struct scheduler *scheduler, const char *name,
     coroutine->argument = argument;
     coroutine->local = NULL;
     coroutine->is_waiting = false;
+    coroutine->is_movable = false;
     context_prepare(coroutine, scheduler);
     coroutine->context.sanitizer_stack = sanitizer_stack_new();
     scheduler->alive++;
@@ -310,6 +314,8 @@ void scheduler_run(struct scheduler *scheduler)
     CHECK(scheduler->current == NULL);
     struct coroutine *coroutine;
     while ((coroutine = TAILQ_FIRST(&scheduler->ready)) != NULL) {
+        if (scheduler->has_guest && !coroutine->is_movable)
+            return;
         TAILQ_REMOVE(&scheduler->ready, coroutine, link);
         run(scheduler, coroutine);
         recycle_finished(scheduler);
@@ -323,6 +329,16 @@ void scheduler_run_slice(struct scheduler *scheduler, bool (*is_over)(void *cont
     scheduler_run(scheduler);
     scheduler->is_slice_over = NULL;
     TAILQ_CONCAT(&scheduler->ready, &scheduler->postponed, link);
+}
+
+void scheduler_set_guest(struct scheduler *scheduler, bool is_guest)
+{
+    scheduler->has_guest = is_guest;
+}
+
+void coroutine_set_movable(struct coroutine *coroutine)
+{
+    coroutine->is_movable = true;
 }
 
 bool scheduler_has_ready(const struct scheduler *scheduler)

@@ -18,14 +18,17 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "base/runtime/coroutine.h"
+#include "base/runtime/guest_turn.h"
 #include "base/runtime/post_list.h"
 #include "base/runtime/timer_heap.h"
+#include "base/runtime/turn_lock.h"
 
 enum {
     AWAKE_NS = 50000,   // about what two wake-ups take
     LOOK_NS = 10000,    // for as long may descriptors and timers wait beside posts
     SLICE_NS = 1000000, // after this, coroutines that pause wait for the next turn (rule P4)
     CPU_SAMPLE_AGE_NS_MAX = 1000000,
+    GUEST_TURNS_MAX = 4, // its own post, lock messages, and what others post meanwhile
 };
 
 struct event_environment {
@@ -40,6 +43,10 @@ struct event_environment {
     struct post_list posts;
     _Atomic bool is_asleep; // or about to: whoever posts wakes it
     _Atomic bool is_stopping;
+    struct turn_lock turn_lock; // offered to guests while the core sleeps in libevent
+    _Atomic bool has_refused_guest;
+    bool has_guest;
+    bool guest_changed_watch;                  // since the core went to sleep
     bool may_stay_awake, stays_awake;          // for a moment behind its work
     uint64_t looked_ns;                        // at descriptors and timers
     uint64_t turn_began_ns;                    // first callback of this turn; 0: none yet
@@ -153,6 +160,7 @@ static void timers_fire(evutil_socket_t fd, short what, void *argument)
 {
     struct event_environment *self = argument;
     (void)what;
+    turn_lock_reclaim(&self->turn_lock);
     turn_begin(self);
     uint64_t expirations;
     if (read(fd, &expirations, sizeof(expirations)) == sizeof(expirations))
@@ -199,8 +207,10 @@ static void posts_run(struct event_environment *self)
 // The posts themselves are run behind this.
 static void woken(evutil_socket_t fd, short what, void *argument)
 {
+    struct event_environment *self = argument;
     uint64_t count;
-    (void)what, (void)argument;
+    (void)what;
+    turn_lock_reclaim(&self->turn_lock);
     ssize_t got = read(fd, &count, sizeof(count));
     (void)got;
 }
@@ -216,8 +226,12 @@ void environment_event_post_cancel(struct environment *environment, struct envir
 static void watch_ready(evutil_socket_t fd, short what, void *argument)
 {
     struct environment_watch *watch = argument;
+    struct event_environment *self = watch->environment;
     (void)fd;
-    turn_begin(watch->environment);
+    turn_lock_reclaim(&self->turn_lock);
+    if (self->guest_changed_watch)
+        return; // the watch may be gone; if it is not, it fires again
+    turn_begin(self);
     unsigned interest = 0;
     if (what & EV_READ)
         interest |= ENVIRONMENT_READABLE;
@@ -241,8 +255,19 @@ struct environment_watch *environment_event_watch_fd(struct environment *environ
     return watch;
 }
 
+// libevent may be changed from a callback, but not beside its wait. So a guest wakes the core,
+// which then stands at the start of a callback until the guest leaves.
+static void stop_libevent_for_guest(struct event_environment *self)
+{
+    wake(self);
+    turn_lock_wait_for_owner(&self->turn_lock);
+    self->guest_changed_watch = true;
+}
+
 void environment_event_watch_change(struct environment_watch *watch, unsigned interest)
 {
+    if (watch->environment->has_guest)
+        stop_libevent_for_guest(watch->environment);
     if (watch->event != NULL)
         event_free(watch->event);
     watch->event = NULL;
@@ -317,6 +342,7 @@ struct environment *environment_event_new(struct scheduler *scheduler)
     uint64_t seed;
     CHECK(getrandom(&seed, sizeof(seed), 0) == sizeof(seed));
     random_init(&self->random, seed);
+    turn_lock_init(&self->turn_lock);
     self->base = base_new();
     self->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
     self->post_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
@@ -331,6 +357,7 @@ void environment_event_free(struct environment *environment)
 {
     struct event_environment *self = event_environment(environment);
     timer_heap_deinit(&self->timers);
+    turn_lock_deinit(&self->turn_lock);
     event_free(self->timer_event);
     event_free(self->post_event);
     event_base_free(self->base);
@@ -343,6 +370,8 @@ void environment_event_free(struct environment *environment)
 static void look(struct event_environment *self, int how)
 {
     CHECK(event_base_loop(self->base, how) == 0);
+    turn_lock_reclaim(&self->turn_lock);
+    self->guest_changed_watch = false;
     self->looked_ns = environment_event_now_ns();
 }
 
@@ -365,14 +394,16 @@ static void stay_awake(struct event_environment *self, uint64_t until_ns)
 static void sleep_until_woken(struct event_environment *self)
 {
     atomic_store(&self->is_asleep, true);
-    if (post_list_is_empty(&self->posts))
+    if (post_list_is_empty(&self->posts)) {
+        turn_lock_offer(&self->turn_lock);
         look(self, EVLOOP_ONCE);
+    }
     atomic_store(&self->is_asleep, false);
 }
 
 // To be woken takes longer than most of what the core is asked for. So it stays awake for a moment
 // if its last rest was shorter than that, and a question of this node's ended it: other nodes take
-// longer.
+// longer. A guest is faster still, and needs the core asleep.
 static void wait_for_work(struct event_environment *self)
 {
     uint64_t began_ns = environment_event_now_ns();
@@ -381,8 +412,9 @@ static void wait_for_work(struct event_environment *self)
     if (!has_work(self))
         sleep_until_woken(self);
     uint64_t now_ns = environment_event_now_ns();
-    self->stays_awake =
-        self->may_stay_awake && now_ns - began_ns < AWAKE_NS && !post_list_is_empty(&self->posts);
+    bool has_refused_guest = atomic_exchange(&self->has_refused_guest, false);
+    self->stays_awake = self->may_stay_awake && !has_refused_guest &&
+                        now_ns - began_ns < AWAKE_NS && !post_list_is_empty(&self->posts);
     if (now_ns - self->looked_ns >= LOOK_NS)
         look(self, EVLOOP_ONCE | EVLOOP_NONBLOCK);
 }
@@ -399,6 +431,48 @@ void environment_event_run(struct environment *environment)
         turn_end(self);
     }
     atomic_store_explicit(&self->is_stopping, false, memory_order_relaxed);
+}
+
+static void set_guest(struct event_environment *self, bool has_guest)
+{
+    self->has_guest = has_guest;
+    scheduler_set_guest(self->environment.scheduler, has_guest);
+    self->cpu_sampled_at_ns = 0; // the sample is another thread's
+}
+
+// Nobody wakes the core while the guest is at work. Afterwards the guest looks for posts as the
+// core does before it sleeps.
+static void run_guest_turns(struct event_environment *self)
+{
+    struct scheduler *scheduler = self->environment.scheduler;
+    set_guest(self, true);
+    for (unsigned i = 0; i < GUEST_TURNS_MAX && !post_list_is_empty(&self->posts); i++) {
+        posts_run(self);
+        turn_end(self);
+        if (scheduler_has_ready(scheduler))
+            break;
+    }
+    set_guest(self, false);
+    atomic_store(&self->is_asleep, true);
+    bool has_more = !post_list_is_empty(&self->posts) || scheduler_has_ready(scheduler);
+    turn_lock_leave(&self->turn_lock);
+    if (has_more && atomic_exchange(&self->is_asleep, false))
+        wake(self);
+}
+
+void environment_event_post_as_guest(struct environment *environment, struct environment_post *post)
+{
+    struct event_environment *self = event_environment(environment);
+    if (!turn_lock_try(&self->turn_lock)) {
+        atomic_store_explicit(&self->has_refused_guest, true, memory_order_relaxed);
+        environment_event_post(environment, post);
+        return;
+    }
+    post_list_add(&self->posts, post);
+    if (atomic_exchange(&self->is_asleep, false))
+        run_guest_turns(self);
+    else
+        turn_lock_leave(&self->turn_lock); // somebody has woken the core
 }
 
 void environment_event_stop(struct environment *environment)

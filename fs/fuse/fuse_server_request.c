@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/runtime/guest_turn.h"
 #include "fs/fuse/fuse_caller.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/volume/volume.h"
@@ -128,7 +129,7 @@ void fuse_request_forward(struct fuse_request *request)
     } while (!atomic_compare_exchange_weak_explicit(&server->forwarded, &first, request,
                                                     memory_order_acq_rel, memory_order_relaxed));
     if (first == NULL)
-        environment_event_post(server->volume->environment, &server->drain_post);
+        environment_event_post_as_guest(server->volume->environment, &server->drain_post);
 }
 
 // --- core side -------------------------------------------------------------------------------
@@ -353,6 +354,7 @@ void fuse_request_drain(struct fuse_server *server)
         atomic_fetch_add_explicit(&server->core_requests, 1, memory_order_relaxed);
         request->coroutine =
             coroutine_start(server->volume->scheduler, request->type->name, request_body, request);
+        coroutine_set_movable(request->coroutine);
     }
     if (!LIST_EMPTY(&server->alive))
         arm_patrol(server);

@@ -19,6 +19,17 @@ enum {
 };
 
 static const uint64_t remembered_ns = 5000000000, patience_ns = 250000000;
+static const uint64_t series_gap_ns = 100000000;
+
+// A series must have waited for one in `entries_per_miss` of the directory's files. An exclusive
+// lock that is got in vain costs its holder more.
+static const struct {
+    enum lock_mode mode;
+    unsigned entries_per_miss;
+} uses[LOOK_AHEAD_USES] = {
+    [LOOK_AHEAD_LOOKUP] = {LOCK_SHARED, 32},
+    [LOOK_AHEAD_REMOVAL] = {LOCK_EXCLUSIVE, 16},
+};
 
 // Inodes that stand close together, each with its lock held.
 struct span {
@@ -60,24 +71,74 @@ static struct look_ahead_listing *find_listing(struct volume *volume, uint64_t d
 void look_ahead_note_listing(struct volume *volume, uint64_t directory, uint64_t cursor)
 {
     struct look_ahead_listing *listing = inode_table_listing(volume, directory);
-    if (cursor == 0 || listing->directory != directory)
-        *listing = (struct look_ahead_listing){.directory = directory, .cursor = cursor};
+    struct look_ahead_series *lookups = &listing->series[LOOK_AHEAD_LOOKUP];
+    if (cursor == 0 || listing->directory != directory) {
+        *listing = (struct look_ahead_listing){.directory = directory};
+        lookups->cursor = cursor;
+    }
+    lookups->is_expected = true;
     listing->until_ns = environment_boot_ns(volume->environment) + remembered_ns;
 }
 
-void look_ahead_note_look(struct volume *volume, uint64_t directory, uint64_t inode)
+static bool is_miss(struct volume *volume, enum look_ahead_use use, uint64_t inode)
 {
-    struct look_ahead_listing *listing = find_listing(volume, directory);
-    if (listing != NULL && !is_in_cache(volume, inode))
-        listing->miss_count++;
+    if (use == LOOK_AHEAD_LOOKUP)
+        return !is_in_cache(volume, inode);
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_inode(inode));
+    bool is_here = cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+    return !is_here;
 }
 
-struct look_ahead_listing *look_ahead_take_due(struct volume *volume, uint64_t directory)
+// NULL while another directory that is being looked through has its place.
+static struct look_ahead_listing *begin_listing(struct volume *volume, uint64_t directory,
+                                                uint64_t now_ns)
+{
+    struct look_ahead_listing *listing = inode_table_listing(volume, directory);
+    if (now_ns < listing->until_ns && listing->series[LOOK_AHEAD_LOOKUP].is_expected)
+        return NULL;
+    *listing =
+        (struct look_ahead_listing){.directory = directory, .until_ns = now_ns + remembered_ns};
+    return listing;
+}
+
+// A few files that another node keeps changing miss again and again, and make no series.
+static bool is_long_series(const struct look_ahead_series *series, uint64_t miss_count_min)
+{
+    return series->miss_count >= miss_count_min && series->miss_count >= LOOK_AHEAD_SERIES_MIN &&
+           __builtin_popcountll(series->missed_inodes) >= LOOK_AHEAD_SERIES_MIN / 2;
+}
+
+void look_ahead_note_use(struct volume *volume, enum look_ahead_use use, uint64_t directory,
+                         uint64_t entry_count, uint64_t inode)
+{
+    if (!is_miss(volume, use, inode))
+        return;
+    uint64_t now_ns = environment_boot_ns(volume->environment);
+    struct look_ahead_listing *listing = find_listing(volume, directory);
+    if (listing == NULL)
+        listing = begin_listing(volume, directory, now_ns);
+    if (listing == NULL)
+        return;
+    struct look_ahead_series *series = &listing->series[use];
+    if (!series->is_expected && now_ns - series->last_miss_ns > series_gap_ns)
+        *series = (struct look_ahead_series){0};
+    series->last_miss_ns = now_ns;
+    series->missed_inodes |= (uint64_t)1 << (inode * 0x9e3779b97f4a7c15U >> 58);
+    series->miss_count++;
+    series->is_expected |= is_long_series(series, entry_count / uses[use].entries_per_miss);
+    if (series->miss_count >= LOOK_AHEAD_SERIES_MIN)
+        listing->until_ns = now_ns + remembered_ns;
+}
+
+struct look_ahead_listing *look_ahead_take_due(struct volume *volume, enum look_ahead_use use,
+                                               uint64_t directory)
 {
     struct look_ahead_listing *listing = find_listing(volume, directory);
-    if (listing == NULL || listing->miss_count < LOOK_AHEAD_MISSES)
+    if (listing == NULL || !listing->series[use].is_expected ||
+        listing->series[use].miss_count < LOOK_AHEAD_MISSES)
         return NULL;
-    listing->miss_count = 0;
+    listing->series[use].miss_count = 0;
     listing->until_ns = environment_boot_ns(volume->environment) + remembered_ns;
     return listing;
 }
@@ -167,17 +228,17 @@ static size_t without_doubles(uint64_t *inodes, size_t count)
     return kept;
 }
 
-static void ask(struct volume *volume, const uint64_t *inodes, size_t count)
+static void ask(struct volume *volume, enum lock_mode mode, const uint64_t *inodes, size_t count)
 {
     struct lock_name names[BATCH_INODES];
     for (size_t i = 0; i < count; i++)
         names[i] = lock_name_inode(inodes[i]);
-    cluster_lock_prefetch(volume->locks, names, count, LOCK_SHARED, 0);
+    cluster_lock_prefetch(volume->locks, names, count, mode, 0);
 }
 
-static void wait_for_lock(struct volume *volume, uint64_t inode, uint64_t until_ns)
+void look_ahead_wait_for_lock(struct volume *volume, struct lock_name name, uint64_t until_ns)
 {
-    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_inode(inode));
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, name);
     int result = 0;
     while (result == 0 && cluster_lock_is_coming(lock)) {
         uint64_t now_ns = environment_boot_ns(volume->environment);
@@ -194,7 +255,7 @@ static size_t batch_of(size_t count)
     return count < BATCH_INODES ? count : BATCH_INODES;
 }
 
-void look_ahead(struct volume *volume, uint64_t *inodes, size_t count)
+void look_ahead(struct volume *volume, enum look_ahead_use use, uint64_t *inodes, size_t count)
 {
     CHECK(count <= LOOK_AHEAD_MAX);
     if (count == 0)
@@ -203,11 +264,11 @@ void look_ahead(struct volume *volume, uint64_t *inodes, size_t count)
     count = without_doubles(inodes, count);
     uint64_t until_ns = environment_boot_ns(volume->environment) + patience_ns;
     CLEANUP_FREE uint8_t *buffer = block_buffer_new(SPAN_BLOCKS * BLOCK_BYTES);
-    ask(volume, inodes, batch_of(count));
+    ask(volume, uses[use].mode, inodes, batch_of(count));
     for (size_t batch; (batch = batch_of(count)) > 0; inodes += batch, count -= batch) {
-        ask(volume, inodes + batch, batch_of(count - batch));
+        ask(volume, uses[use].mode, inodes + batch, batch_of(count - batch));
         for (size_t i = 0; i < batch; i++)
-            wait_for_lock(volume, inodes[i], until_ns);
+            look_ahead_wait_for_lock(volume, lock_name_inode(inodes[i]), until_ns);
         read_those_here(volume, inodes, batch, buffer);
     }
 }

@@ -22,6 +22,7 @@
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/live_inode.h"
+#include "fs/files/look_ahead.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/interruptible.h"
 #include "fs/locks/lock_set.h"
@@ -31,12 +32,18 @@
 
 enum {
     WORKERS_MAX = 2,
-    BATCH_MAX = 8, // inodes made dead on disk together
+    BATCH_MAX = 24,  // inodes made dead on disk together
+    SERIES_MIN = 16, // inodes in quick succession, after which the next ones wait for a full batch
     // Each waiter's stack takes two of the 65530 mappings that a process may have by default.
     WAITERS_MAX = 8192,
 };
 
 static const uint64_t open_lock_patience_ns = 1000000000, poll_period_ns = 1000000;
+// The longest gap within a series, and the longest wait for a full batch.
+static const uint64_t gather_ns = 100000000;
+static const uint64_t answer_patience_ns = 100000000;
+
+_Static_assert((int)BATCH_MAX <= (int)LOCK_SET_MAX, "a batch is locked as one set");
 
 // An inode to be freed; in the queue, in a batch, or with a coroutine that waits for LOCK_OPEN.
 struct doomed {
@@ -51,12 +58,17 @@ struct doomed {
 TAILQ_HEAD(doomed_list, doomed);
 
 struct reaper {
+    struct environment_timer gather_timer; // first
+    bool is_gathering;                     // it is armed
     struct volume *volume;
     struct doomed_list queue;
     struct doomed *waiting;    // by number
     struct doomed_list parked; // would wait, but WAITERS_MAX others do
     unsigned worker_count, waiter_count;
     uint64_t added_count, handled_count; // ever in the queue; freed, given up or left to a waiter
+    uint64_t taken_count;                // out of the queue
+    uint64_t due_count;                  // the first so many do not wait for a full batch
+    uint64_t series_count, last_added_ns;
     uint64_t freed_count;
     uint64_t patience_end_ns; // of the newest waiter
     unsigned freeing_waiter_count;
@@ -65,11 +77,14 @@ struct reaper {
     struct wait_queue progressed;
 };
 
+static void on_gathered(struct environment_timer *timer);
+
 struct reaper *reaper_new(struct volume *volume)
 {
     struct reaper *reaper = calloc(1, sizeof(*reaper));
     CHECK(reaper != NULL);
     reaper->volume = volume;
+    reaper->gather_timer.fire = on_gathered;
     TAILQ_INIT(&reaper->queue);
     TAILQ_INIT(&reaper->parked);
     wait_queue_init(&reaper->ended);
@@ -221,13 +236,28 @@ static void handled(struct reaper *reaper, size_t count)
     wait_queue_wake_all(reaper->volume->scheduler, &reaper->progressed);
 }
 
-// The next one whose LOCK_OPEN is ours; NULL when the queue is empty.
-static struct doomed *take_one(struct reaper *reaper)
+// One frame for each master, instead of a round trip for each inode.
+static void ask_for_open_locks(struct reaper *reaper)
+{
+    struct lock_name names[BATCH_MAX];
+    size_t count = 0;
+    for (const struct doomed *doomed = TAILQ_FIRST(&reaper->queue);
+         doomed != NULL && count < BATCH_MAX; doomed = TAILQ_NEXT(doomed, link))
+        names[count++] = lock_name_open(doomed->number);
+    if (count > 1)
+        cluster_lock_prefetch(reaper->volume->locks, names, count, LOCK_EXCLUSIVE, LOCK_TRY);
+}
+
+// The next one whose LOCK_OPEN is ours; NULL when the queue is empty. An answer that was asked for
+// ahead is awaited until `until_ns`.
+static struct doomed *take_one(struct reaper *reaper, uint64_t until_ns)
 {
     struct volume *volume = reaper->volume;
     struct doomed *doomed;
     for (size_t i = 0; (doomed = TAILQ_FIRST(&reaper->queue)) != NULL; i++) {
         TAILQ_REMOVE(&reaper->queue, doomed, link);
+        reaper->taken_count++;
+        look_ahead_wait_for_lock(volume, lock_name_open(doomed->number), until_ns);
         coroutine_pause_in_loop(volume->scheduler, i);
         // Whoever closes it here adds it again.
         if (open_inode_find(volume, doomed->number) != NULL || is_waiting(reaper, doomed->number)) {
@@ -250,23 +280,81 @@ static struct doomed *take_one(struct reaper *reaper)
     return NULL;
 }
 
+static bool has_batch(const struct reaper *reaper)
+{
+    return reaper->taken_count < reaper->due_count ||
+           reaper->added_count - reaper->taken_count >= BATCH_MAX;
+}
+
+static size_t take_batch(struct reaper *reaper, struct doomed **batch)
+{
+    uint64_t now_ns = environment_boot_ns(reaper->volume->environment);
+    bool is_alone = reaper->added_count - reaper->taken_count == 1;
+    uint64_t until_ns = is_alone ? now_ns : now_ns + answer_patience_ns;
+    size_t count = 0;
+    ask_for_open_locks(reaper);
+    while (count < BATCH_MAX && (batch[count] = take_one(reaper, until_ns)) != NULL)
+        count++;
+    return count;
+}
+
 static void work(void *argument)
 {
     struct reaper *reaper = argument;
     struct doomed *batch[BATCH_MAX];
-    size_t count, freed = 0;
-    do {
-        count = 0;
-        while (count < BATCH_MAX && (batch[count] = take_one(reaper)) != NULL)
-            count++;
+    size_t freed = 0;
+    while (has_batch(reaper)) {
+        size_t count = take_batch(reaper, batch);
         if (count > 0)
             reap(reaper->volume, batch, count);
         reaper->freed_count += count;
         handled(reaper, count);
         for (size_t i = 0; i < count; i++)
             coroutine_pause_in_loop(reaper->volume->scheduler, freed++);
-    } while (count > 0);
+    }
     ended(reaper, &reaper->worker_count);
+}
+
+static void start_worker(struct reaper *reaper)
+{
+    if (!has_batch(reaper) || reaper->worker_count >= WORKERS_MAX)
+        return;
+    reaper->worker_count++;
+    coroutine_start(reaper->volume->scheduler, "free unlinked inodes", work, reaper);
+}
+
+// What is in the queue waits for no more.
+static void end_gathering(struct reaper *reaper)
+{
+    if (reaper->is_gathering)
+        environment_timer_disarm(reaper->volume->environment, &reaper->gather_timer);
+    reaper->is_gathering = false;
+    reaper->due_count = reaper->added_count;
+    start_worker(reaper);
+}
+
+static void on_gathered(struct environment_timer *timer)
+{
+    struct reaper *reaper = (struct reaper *)timer;
+    reaper->is_gathering = false;
+    end_gathering(reaper);
+}
+
+static void schedule_added(struct reaper *reaper)
+{
+    struct environment *environment = reaper->volume->environment;
+    uint64_t now_ns = environment_boot_ns(environment);
+    if (now_ns - reaper->last_added_ns > gather_ns)
+        reaper->series_count = 0;
+    reaper->last_added_ns = now_ns;
+    if (++reaper->series_count <= SERIES_MIN || reaper->is_stopping) {
+        end_gathering(reaper);
+        return;
+    }
+    if (!reaper->is_gathering)
+        environment_timer_arm(environment, &reaper->gather_timer, now_ns + gather_ns);
+    reaper->is_gathering = true;
+    start_worker(reaper);
 }
 
 void reaper_add(struct reaper *reaper, uint64_t number, uint64_t generation)
@@ -280,10 +368,7 @@ void reaper_add(struct reaper *reaper, uint64_t number, uint64_t generation)
     doomed->generation = generation;
     TAILQ_INSERT_TAIL(&reaper->queue, doomed, link);
     reaper->added_count++;
-    if (reaper->worker_count >= WORKERS_MAX)
-        return;
-    reaper->worker_count++;
-    coroutine_start(reaper->volume->scheduler, "free unlinked inodes", work, reaper);
+    schedule_added(reaper);
 }
 
 // Workers end batches out of order, so a batch of each is waited for beyond; or they run dry.
@@ -292,6 +377,7 @@ bool reaper_catch_up(struct reaper *reaper)
     uint64_t enough = reaper->added_count + (uint64_t)WORKERS_MAX * BATCH_MAX;
     if (reaper->handled_count == reaper->added_count)
         return false;
+    end_gathering(reaper);
     while (reaper->handled_count < reaper->added_count && reaper->handled_count < enough) {
         if (interruptible_wait(reaper->volume, &reaper->progressed) != 0)
             return false;
@@ -321,6 +407,7 @@ void reaper_stop(struct reaper *reaper)
 {
     struct doomed *doomed, *next;
     reaper->is_stopping = true;
+    end_gathering(reaper);
     HASH_ITER (by_number, reaper->waiting, doomed, next) {
         if (doomed->waiter != NULL)
             cluster_lock_interrupt(doomed->open_lock, doomed->waiter, -ECANCELED);

@@ -10,6 +10,9 @@
 // "Dead on disk": before an inode's block is freed, its last content (no links) is written in
 // place. The block keeps it until it is used again, so a node that still knows the number, and no
 // longer the name, reads a dead inode and never one that seems alive.
+//
+// That costs a commit and a flush for each batch. So in a long series, as of `rm -r`, inodes wait
+// up to 100 ms for a full batch, unless somebody needs their space.
 #pragma once
 
 #include <stdbool.h>

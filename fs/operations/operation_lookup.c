@@ -121,7 +121,7 @@ static int look_up_once(struct volume *volume, uint64_t parent, const char *name
         return result;
     result = directory_lookup(&directory, name, &item);
     if (result == 0)
-        look_ahead_note_look(volume, parent, item.inode);
+        look_ahead_note_use(volume, LOOK_AHEAD_LOOKUP, parent, inode_size(&directory), item.inode);
     // Locks of inodes are taken in the order of their numbers.
     bool is_behind = result == 0 && item.inode > parent;
     if (is_behind)
@@ -151,7 +151,7 @@ int operation_lookup(struct volume *volume, uint64_t parent, const char *name,
 {
     if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
         return look_up_dots(volume, parent, name[1] == '.', out);
-    operation_look_ahead(volume, parent);
+    operation_look_ahead(volume, LOOK_AHEAD_LOOKUP, parent);
     int result;
     do {
         result = look_up_once(volume, parent, name, out);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "fs/files/live_inode.h"
+#include "fs/files/look_ahead.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
@@ -73,7 +74,7 @@ ssize_t operation_read_locked(struct open_file *file, struct inode *inode, uint6
 
 // Before a look into the directory, with no lock held: gets its next files if that is due
 // (fs/files/look_ahead.h). Waits.
-void operation_look_ahead(struct volume *volume, uint64_t number);
+void operation_look_ahead(struct volume *volume, enum look_ahead_use use, uint64_t number);
 
 // Whether a name of this file may be removed or replaced: 0, or -EBUSY, which is logged, while a
 // node serves it as the disk of a VM (rule 12). LOCK_INODE is held. Waits.

@@ -67,22 +67,22 @@ static bool collect_number(void *context, const struct directory_item *item)
 }
 
 // What goes wrong here is found again by whoever it concerns.
-void operation_look_ahead(struct volume *volume, uint64_t number)
+void operation_look_ahead(struct volume *volume, enum look_ahead_use use, uint64_t number)
 {
     struct inode directory;
     LOCK_SET(set);
-    struct look_ahead_listing *listing = look_ahead_take_due(volume, number);
+    struct look_ahead_listing *listing = look_ahead_take_due(volume, use, number);
     if (listing == NULL)
         return;
     CLEANUP_FREE struct numbers *numbers = memory_new(sizeof(*numbers));
-    numbers->cursor = listing->cursor;
+    numbers->cursor = listing->series[use].cursor;
     if (operation_acquire_directory(&directory, &set, volume, number, LOCK_SHARED) != 0)
         return;
     directory_iterate(&directory, numbers->cursor, collect_number, numbers);
     live_inode_release(&directory, &set);
     if (listing->directory == number)
-        listing->cursor = numbers->cursor;
-    look_ahead(volume, numbers->inodes, numbers->count);
+        listing->series[use].cursor = numbers->cursor;
+    look_ahead(volume, use, numbers->inodes, numbers->count);
 }
 
 // Whether it was taken.

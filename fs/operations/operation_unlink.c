@@ -124,14 +124,30 @@ static int unlink_planned(struct unlinking *u, uint64_t parent,
     return result;
 }
 
+static int plan(struct unlinking *u, uint64_t parent, struct directory_item *planned)
+{
+    struct inode directory;
+    LOCK_SET(set);
+    int result = operation_acquire_directory(&directory, &set, u->volume, parent, LOCK_SHARED);
+    if (result != 0)
+        return result;
+    result = directory_lookup(&directory, u->name, planned);
+    if (result == 0)
+        look_ahead_note_use(u->volume, LOOK_AHEAD_REMOVAL, parent, inode_size(&directory),
+                            planned->inode);
+    live_inode_release(&directory, &set);
+    return result;
+}
+
 static int unlink_name(struct unlinking *u, uint64_t parent)
 {
     struct directory_item planned;
     int result = transaction_check_writable(u->volume);
     if (result != 0)
         return result;
+    operation_look_ahead(u->volume, LOOK_AHEAD_REMOVAL, parent);
     do {
-        result = operation_look_up_name(u->volume, parent, u->name, &planned);
+        result = plan(u, parent, &planned);
         if (result == 0)
             result = unlink_planned(u, parent, &planned);
     } while (result == PLAN_CHANGED);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/runtime/guest_turn.h"
 #include "journal/state.h"
 
 #define SECOND_NS UINT64_C(1000000000)
@@ -134,7 +135,10 @@ int journal_open(const struct journal_config *config, struct journal **journal_o
         return result;
     struct journal *journal = journal_new(config, &header);
     journal->background_count = 2;
-    coroutine_start(journal->scheduler, "journal committer", journal_committer_run, journal);
+    // Each transaction wakes it, mostly for nothing: that must not cost the core's thread a
+    // wake-up.
+    coroutine_set_movable(
+        coroutine_start(journal->scheduler, "journal committer", journal_committer_run, journal));
     coroutine_start(journal->scheduler, "journal checkpointer", journal_checkpointer_run, journal);
     *journal_out = journal;
     return 0;

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment_event.h"
+#include "base/runtime/guest_turn.h"
 #include "base/runtime/post_list.h"
 
 enum { ASKERS = 3, ROUNDS = 600, REST_US_MAX = 120 };
@@ -143,6 +144,108 @@ static void test_asked_by_threads(void **state)
     free(world);
 }
 
+// --- guests ------------------------------------------------------------------------------------
+
+enum { GUEST_ROUNDS = 200 };
+
+struct visited {
+    struct scheduler *scheduler;
+    struct environment *environment;
+    pthread_t core;
+    struct environment_watch *watch; // of a pipe that each request makes readable
+    int pipe[2];
+    unsigned requests, bytes_read; // not atomic: one thread runs at a time
+    _Atomic unsigned guests_left;
+};
+
+struct guest {
+    struct environment_post post; // first
+    struct visited *visited;
+    bool is_movable;
+    bool was_served_by_guest;
+    _Atomic bool is_answered;
+    pthread_t thread;
+};
+
+static void on_byte(void *argument, unsigned what)
+{
+    struct visited *visited = argument;
+    char byte;
+    CHECK(what == ENVIRONMENT_READABLE && pthread_equal(pthread_self(), visited->core));
+    CHECK(read(visited->pipe[0], &byte, 1) == 1);
+    visited->bytes_read++;
+}
+
+// The core wakes for the byte, and the watch that it wakes for is gone by then.
+static void serve(void *argument)
+{
+    struct guest *guest = argument;
+    struct visited *visited = guest->visited;
+    guest->was_served_by_guest = !pthread_equal(pthread_self(), visited->core);
+    CHECK(guest->is_movable || !guest->was_served_by_guest);
+    visited->requests++;
+    CHECK(write(visited->pipe[1], "x", 1) == 1);
+    environment_event_unwatch(visited->watch);
+    visited->watch = environment_event_watch_fd(visited->environment, visited->pipe[0],
+                                                ENVIRONMENT_READABLE, on_byte, visited);
+    environment_sleep(visited->environment, 1000);
+    atomic_store(&guest->is_answered, true);
+}
+
+static void on_request(struct environment_post *post)
+{
+    struct guest *guest = (struct guest *)post;
+    struct coroutine *coroutine = coroutine_start(guest->visited->scheduler, "serve", serve, guest);
+    if (guest->is_movable)
+        coroutine_set_movable(coroutine);
+}
+
+// Goes on until it has been a guest at least once, however busy the host is.
+static void *visit(void *argument)
+{
+    struct guest *guest = argument;
+    bool was_guest = false;
+    for (unsigned i = 0; i < GUEST_ROUNDS || !was_guest; i++) {
+        guest->is_movable = i % 4 != 0;
+        atomic_store(&guest->is_answered, false);
+        environment_event_post_as_guest(guest->visited->environment, &guest->post);
+        while (!atomic_load(&guest->is_answered))
+            usleep(20);
+        was_guest |= guest->was_served_by_guest;
+    }
+    if (atomic_fetch_sub(&guest->visited->guests_left, 1) == 1)
+        environment_event_stop(guest->visited->environment);
+    return NULL;
+}
+
+static void test_guests_take_turns(void **state)
+{
+    (void)state;
+    struct visited visited = {.scheduler = scheduler_new(), .core = pthread_self()};
+    struct guest guests[ASKERS];
+    CHECK(pipe(visited.pipe) == 0);
+    visited.guests_left = ASKERS;
+    visited.environment = environment_event_new(visited.scheduler);
+    visited.watch = environment_event_watch_fd(visited.environment, visited.pipe[0],
+                                               ENVIRONMENT_READABLE, on_byte, &visited);
+    for (unsigned i = 0; i < ASKERS; i++) {
+        guests[i] = (struct guest){{.function = on_request}, .visited = &visited};
+        CHECK(pthread_create(&guests[i].thread, NULL, visit, &guests[i]) == 0);
+    }
+    environment_event_run(visited.environment);
+    for (unsigned i = 0; i < ASKERS; i++)
+        pthread_join(guests[i].thread, NULL);
+    assert_true(visited.requests >= ASKERS * GUEST_ROUNDS);
+    assert_true(visited.bytes_read > 0);
+    environment_event_unwatch(visited.watch);
+    environment_event_free(visited.environment);
+    scheduler_free(visited.scheduler);
+    close(visited.pipe[0]);
+    close(visited.pipe[1]);
+}
+
+// --- posts -------------------------------------------------------------------------------------
+
 static void count_down(struct environment_post *post)
 {
     struct asker *asker = (struct asker *)post;
@@ -195,6 +298,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_asked_by_threads),
+        cmocka_unit_test(test_guests_take_turns),
         cmocka_unit_test(test_posted_again),
         cmocka_unit_test(test_posted_while_queued),
     };

@@ -14,6 +14,7 @@
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
 #include "fs/structures/transaction.h"
+#include "journal/journal.h"
 #include "tests/unit/fs/operation_world.h"
 
 static uint64_t make_directory(struct operation_world *w, uint64_t parent, const char *name)
@@ -522,7 +523,81 @@ static uint64_t reads_of_looks(struct operation_world *w, enum directory_listing
 
 static void look_at_names(void *argument)
 {
-    assert_int_equal(reads_of_looks(argument, LIST_NAMES), LOOKED_AT);
+    assert_int_equal(reads_of_looks(argument, LIST_NAMES), LOOK_AHEAD_SERIES_MIN + 1);
+}
+
+static bool has_exclusive_right(struct operation_world *w, uint64_t inode)
+{
+    struct cluster_lock *lock = cluster_lock_get(w->volume->locks, lock_name_inode(inode));
+    bool is_cached = cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+    return is_cached;
+}
+
+static void look_slowly(void *argument)
+{
+    struct operation_world *w = argument;
+    struct cache_status before, after;
+    struct attributes now;
+    char name[16];
+    for (int i = 0; i < LOOKED_AT; i++) {
+        snprintf(name, sizeof(name), "f%d", i);
+        environment_sleep(w->volume->environment, 200000000);
+        cache_status_get(w->volume->cache, &before);
+        assert_int_equal(look_up(w, name, &now), 0);
+        cache_status_get(w->volume->cache, &after);
+        assert_true(after.miss_count > before.miss_count);
+    }
+}
+
+static void remove_file(struct operation_world *w, int number)
+{
+    char name[16];
+    snprintf(name, sizeof(name), "f%d", number);
+    assert_int_equal(operation_unlink(w->volume, w->root, name), 0);
+}
+
+static void remove_in_a_series(void *argument)
+{
+    struct operation_world *w = argument;
+    struct attributes last;
+    assert_int_equal(look_up(w, "f99", &last), 0);
+    for (int i = 0; i < LOOK_AHEAD_SERIES_MIN; i++)
+        remove_file(w, i);
+    assert_false(has_exclusive_right(w, last.inode));
+    remove_file(w, LOOK_AHEAD_SERIES_MIN);
+    assert_true(has_exclusive_right(w, last.inode));
+}
+
+static void test_removing_ahead(void **state)
+{
+    operation_world_run(*state, make_many);
+    operation_world_remount(*state);
+    operation_world_run(*state, remove_in_a_series);
+}
+
+// The pause lets each removal be freed by itself, unless it waits for a batch.
+static void remove_all(void *argument)
+{
+    struct operation_world *w = argument;
+    struct journal_status before, after;
+    uint64_t mark = operation_reclaim_mark(w->volume);
+    journal_status_get(w->volume->journal, &before);
+    for (int i = 0; i < LOOKED_AT; i++) {
+        remove_file(w, i);
+        environment_sleep(w->volume->environment, 4000000);
+    }
+    journal_status_get(w->volume->journal, &after);
+    assert_in_range(after.commit_count - before.commit_count, 1, LOOKED_AT / 4);
+    assert_true(operation_reclaim_mark(w->volume) - mark < LOOKED_AT);
+    environment_sleep(w->volume->environment, 300000000);
+    assert_int_equal(operation_reclaim_mark(w->volume) - mark, LOOKED_AT);
+}
+
+static void test_removals_share_commits(void **state)
+{
+    operation_world_run(*state, make_many);
+    operation_world_run(*state, remove_all);
 }
 
 static void look_ahead_of_looks(void *argument)
@@ -533,6 +608,8 @@ static void look_ahead_of_looks(void *argument)
 static void test_looking_ahead(void **state)
 {
     operation_world_run(*state, make_many);
+    operation_world_remount(*state);
+    operation_world_run(*state, look_slowly);
     operation_world_remount(*state);
     operation_world_run(*state, look_at_names);
     operation_world_remount(*state);
@@ -611,6 +688,8 @@ int main(void)
         OPERATION_TEST(test_exchange),
         OPERATION_TEST(test_listing_while_it_changes),
         OPERATION_TEST(test_looking_ahead),
+        OPERATION_TEST(test_removing_ahead),
+        OPERATION_TEST(test_removals_share_commits),
         OPERATION_TEST(test_times_of_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -57,7 +57,9 @@ static int run_get_attributes(struct fuse_request *request)
     fuse_remains_note(&request->server->remains, request->node, 0, out);
     if (request->node == FUSE_ROOT_ID)
         remember_root(request->server->state, &out->stat);
-    request->loan_s = fuse_loan_s(request->server, request->node, LOAN_ATTRIBUTES);
+    request->loan_s = request->server->is_lending
+                          ? fuse_loan_s(request->server, request->node, LOAN_ATTRIBUTES)
+                          : fuse_directory_cache_s(request);
     return 0;
 }
 
@@ -80,6 +82,7 @@ static int run_set_attributes(struct fuse_request *request)
     if (result != 0)
         return result;
     fuse_remains_note(&request->server->remains, request->node, 0, out);
+    fuse_directory_cache_note(request->server, out);
     if ((request->in.set.fields & SET_MODE) != 0)
         fuse_handles_note_mode(request->server, out->inode, out->stat.st_mode);
     return 0;
@@ -162,6 +165,7 @@ static int reply_statx(struct fuse_request *request)
     struct fuse_dialect_statx_out reply;
     fuse_dialect_fill_statx(&request->out.attributes, &reply);
     reply.valid_seconds = (uint64_t)request->loan_s;
+    reply.valid_nanoseconds = (uint32_t)((request->loan_s - (double)reply.valid_seconds) * 1e9);
     return fuse_reply_buf(request->fuse, (const char *)&reply, sizeof(reply));
 }
 

@@ -54,8 +54,7 @@ struct fuse_recall {
 
 // --- lending: core ---------------------------------------------------------------------------
 
-// Until the lease ends, in seconds; 0 if it has.
-static double lease_s(struct fuse_server *server)
+double fuse_server_lease_s(struct fuse_server *server)
 {
     struct volume *volume = server->volume;
     uint64_t now_ns = environment_boot_ns(volume->environment);
@@ -67,7 +66,7 @@ static double lease_s(struct fuse_server *server)
 double fuse_loan_s(struct fuse_server *server, fuse_ino_t node, unsigned loans)
 {
     struct volume *volume = server->volume;
-    double seconds = server->is_lending ? lease_s(server) : 0;
+    double seconds = server->is_lending ? fuse_server_lease_s(server) : 0;
     if (seconds == 0 || !operation_lend(volume, fuse_node_inode(server, node), node, loans))
         return 0;
     atomic_fetch_add_explicit(&server->loan_count, 1, memory_order_relaxed);
@@ -252,6 +251,7 @@ static void drop(struct fuse_server *server, fuse_ino_t node, unsigned loans)
 void fuse_server_drop_pages(struct fuse_server *server)
 {
     const struct fuse_handle *handle;
+    directory_loans_end_all(&server->directory_loans);
     if (!server->keeps_pages)
         return;
     LIST_FOREACH (handle, &server->handles, link)
@@ -270,6 +270,7 @@ void fuse_server_drop_all(struct fuse_server *server)
 void fuse_server_recall_init(struct fuse_server *server)
 {
     server->borrower.recall = recall;
+    fuse_directory_cache_init(server);
     server->recalled_post.function = on_recalled;
     wait_queue_init(&server->recall_waiters);
     sem_init(&server->recall_wakeups, 0, 0);
@@ -310,6 +311,7 @@ void fuse_server_end_lending(struct fuse_server *server)
 {
     server->is_lending = false;
     server->skips_recalls = true;
+    directory_loans_end_all(&server->directory_loans);
 }
 
 void fuse_server_recall_deinit(struct fuse_server *server)

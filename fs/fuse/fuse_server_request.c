@@ -386,6 +386,7 @@ int fuse_reply_request_entry(struct fuse_request *request)
     fuse_entry_from_attributes(request->server, &request->out.attributes, &entry);
     entry.entry_timeout = request->loan_s;
     fuse_remains_note(&request->server->remains, entry.ino, 1, &request->out.attributes);
+    fuse_directory_cache_note(request->server, &request->out.attributes);
     int result = fuse_reply_entry(request->fuse, &entry);
     if (result != 0)
         fuse_remains_forget(&request->server->remains, entry.ino, 1);

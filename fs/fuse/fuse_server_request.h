@@ -26,6 +26,7 @@
 #include "fs/fuse/fuse_state.h"
 #include "fs/lanes/lane.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/directory_loans.h"
 #include "fs/locks/lock_waits.h"
 #include "fs/locks/range_locks.h"
 #include "fs/operations/operation.h"
@@ -265,6 +266,7 @@ struct fuse_server {
     bool is_lending;    // names and attributes
     bool skips_recalls; // the readers stop, so the kernel could wait for an answer for ever
     struct borrower borrower;
+    struct directory_loans directory_loans;
     _Atomic(struct fuse_recall *) recalls;  // for the recall thread
     _Atomic(struct fuse_recall *) recalled; // back from it
     pthread_t recall_threads[FUSE_RECALL_THREADS];
@@ -432,6 +434,13 @@ void fuse_server_note_locks(struct fuse_server *server, struct fuse_handle *hand
 // Core, in a coroutine that has not waited since the operation returned what is to be lent
 // (operation.h's LOAN_*): how long the kernel may keep it, in seconds; 0: not at all.
 double fuse_loan_s(struct fuse_server *server, fuse_ino_t node, unsigned loans);
+// Seconds until the lease ends, at most an hour; 0 if it has ended.
+double fuse_server_lease_s(struct fuse_server *server);
+// As fuse_loan_s without `keep-names`, for the attributes that a GETATTR has in its results.
+double fuse_directory_cache_s(struct fuse_request *request);
+// Core: before any other reply that carries attributes.
+void fuse_directory_cache_note(struct fuse_server *server, const struct attributes *attributes);
+void fuse_directory_cache_init(struct fuse_server *server);
 void fuse_server_recall_init(struct fuse_server *server);
 // Starts its threads: 0 or -errno.
 int fuse_server_recall_start(struct fuse_server *server);

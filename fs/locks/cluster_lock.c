@@ -102,6 +102,7 @@ void cluster_lock_release(struct cluster_lock *lock, enum lock_mode mode)
     } else {
         CHECK(lock->has_exclusive_holder);
         lock->has_exclusive_holder = false;
+        cluster_lock_note_may_differ(lock);
     }
     if (has_holders(lock)) {
         if (lock->is_recalling)

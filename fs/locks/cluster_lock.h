@@ -120,6 +120,8 @@ struct borrower {
     // writes of pages of that node, and for nothing else. If that takes long it says so with
     // cluster_lock_recall_is_stuck.
     void (*recall)(struct borrower *borrower, const struct loan_recall *recall);
+    // This node may have changed the inode, or others may from now on. Does not wait. May be NULL.
+    void (*inode_may_differ)(struct borrower *borrower, uint64_t inode);
 };
 
 // Notes that the kernel keeps `loans` of `node` from now on; they are called in before the right

@@ -145,3 +145,5 @@ void cluster_lock_call_in(struct cluster_lock *lock, unsigned loans, uint64_t of
                           uint64_t length);
 // Tells the service that the right is down to `keep`.
 void cluster_lock_let_go(struct cluster_lock *lock, enum lock_right keep);
+// An exclusive hold ends, or the right goes so far that others may write (rule 71). Does not wait.
+void cluster_lock_note_may_differ(const struct cluster_lock *lock);

@@ -34,6 +34,8 @@ struct demotion_round {
 void cluster_lock_let_go(struct cluster_lock *lock, enum lock_right keep)
 {
     struct lock_service *service = lock->table->service;
+    if (keep != RIGHT_SHARED)
+        cluster_lock_note_may_differ(lock);
     lock->right = keep;
     if (keep != RIGHT_NONE) {
         service->operations->convert(service, lock->cookie, keep, false);

@@ -129,3 +129,10 @@ void cluster_lock_recall_pages(struct cluster_lock *lock, uint64_t offset, uint6
     cluster_lock_call_in(lock, LOAN_PAGES | LOAN_WRITABLE, offset, length);
     lock->recall_holds--;
 }
+
+void cluster_lock_note_may_differ(const struct cluster_lock *lock)
+{
+    struct borrower *borrower = lock->table->volume->borrower;
+    if (lock->key.type == LOCK_INODE && borrower != NULL && borrower->inode_may_differ != NULL)
+        borrower->inode_may_differ(borrower, lock->key.id);
+}

@@ -60,6 +60,7 @@ SEEDS_SOURCES := tests/sim/lib/seeds.c tests/sim/lib/seeds_jobs.c tests/sim/lib/
 
 # What kernels keep: the lock table of three nodes, and a model of a kernel on each.
 LOAN_SIM_SOURCES := tests/sim/lock/loan_history.c tests/sim/lock/loan_pages.c fs/files/page_loans.c \
+                    tests/sim/lock/loan_directory.c \
                     tests/sim/mutation/sabotage_switch.c
 
 TEST_PROGRAMS += tests/loan-sim

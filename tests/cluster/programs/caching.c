@@ -18,15 +18,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "tests/cluster/programs/fight.h"
 
-enum { BLOCK = 4096, FIGHT_NAMES = 4, THREADS = 3 };
+enum { BLOCK = 4096, FIGHT_NAMES = 4, THREADS = 3, WARM_LOOKS = 5, NOBODY = 65534 };
 
 // --- turns -----------------------------------------------------------------------------------
 
@@ -156,6 +158,85 @@ static void directories(int a, int b, long round)
     must(unlinkat(b, "moved", 0), "unlink");
 }
 
+static struct stat look_at_open(int directory)
+{
+    struct stat found = {0};
+
+    must(fstat(directory, &found), "fstat");
+    return found;
+}
+
+static struct stat warm_open(int directory)
+{
+    for (int i = 1; i < WARM_LOOKS; i++)
+        look_at_open(directory);
+    return look_at_open(directory);
+}
+
+// Several times, so that the kernel caches what it can; the first answer counts.
+static bool may_nobody_search(int directory)
+{
+    setfsuid(NOBODY);
+    bool may = is_there(directory, "inside");
+    for (int i = 1; i < WARM_LOOKS; i++)
+        is_there(directory, "inside");
+    setfsuid(0);
+    return may;
+}
+
+// Mode 0755, but no access for the user NOBODY.
+static void deny_nobody(int directory)
+{
+    static const char acl[] = "\2\0\0\0"
+                              "\1\0\7\0\377\377\377\377"
+                              "\2\0\0\0\376\377\0\0"
+                              "\4\0\5\0\377\377\377\377"
+                              "\20\0\5\0\377\377\377\377"
+                              "\40\0\5\0\377\377\377\377";
+
+    must(fsetxattr(directory, "system.posix_acl_access", acl, sizeof(acl) - 1, 0), "set an ACL");
+}
+
+static void directory_permissions(int changer, int watcher, long round)
+{
+    expect(may_nobody_search(watcher), "no access to a directory", round);
+    must(fchmod(changer, 0700), "chmod");
+    expect(!may_nobody_search(watcher), "access under a directory's old mode", round);
+    must(fchown(changer, NOBODY, 0), "chown");
+    expect(may_nobody_search(watcher), "no access for a directory's new owner", round);
+    must(fchown(changer, 0, 0), "chown");
+    expect(!may_nobody_search(watcher), "access for a directory's old owner", round);
+    must(fchmod(changer, 0755), "chmod");
+    expect(may_nobody_search(watcher), "no access under a directory's new mode", round);
+    deny_nobody(changer);
+    expect(!may_nobody_search(watcher), "access against a directory's new ACL", round);
+    must(fremovexattr(changer, "system.posix_acl_access"), "remove an ACL");
+    expect(may_nobody_search(watcher), "no access after an ACL was removed", round);
+}
+
+// No path leads to the directory while it is watched, so no LOOKUP refreshes its attributes.
+static void held_directory(int a, int b, long round)
+{
+    must(mkdirat(a, "held", 0755), "mkdir");
+    int changer = openat(a, "held", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int watcher = openat(b, "held", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    must(changer, "open");
+    must(watcher, "open");
+    must(fchmod(changer, 0755), "chmod");
+    off_t before = warm_open(watcher).st_size;
+    make(changer, "inside");
+    expect(look_at_open(watcher).st_size > before, "an old size of a directory", round);
+    directory_permissions(changer, watcher, round);
+    warm_open(watcher);
+    must(unlinkat(changer, "inside", 0), "unlink");
+    expect(look_at_open(watcher).st_size == before, "a directory's size before an unlink", round);
+    warm_open(watcher);
+    must(unlinkat(a, "held", AT_REMOVEDIR), "rmdir");
+    expect(look_at_open(watcher).st_nlink == 0, "links of a removed directory", round);
+    close(changer);
+    close(watcher);
+}
+
 static void turns(const int nodes[2], long amount)
 {
     make(nodes[0], "file");
@@ -167,6 +248,8 @@ static void turns(const int nodes[2], long amount)
         protection(a, round);
         names(a, b, round);
         directories(a, b, round);
+        held_directory(a, b, round);
+        held_directory(a, a, round);
     }
     must(unlinkat(nodes[0], "file", 0), "unlink");
 }

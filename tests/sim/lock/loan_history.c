@@ -320,11 +320,26 @@ static void operate(struct node *node)
     node->world->result->tally.operations++;
 }
 
+// The directory has a phase of its own, in which all processes contend for it.
+static void wait_for_all(struct world *world)
+{
+    if (++world->arrived_count < NODES * PROCESSES)
+        wait_queue_wait(world->scheduler, &world->all_arrived);
+    else
+        wait_queue_wake_all(world->scheduler, &world->all_arrived);
+}
+
 static void run_process(void *argument)
 {
     struct process *process = argument;
     for (unsigned i = 0; i < OPERATIONS; i++) {
         operate(process->node);
+        loan_delay(process->node->world);
+    }
+    uint32_t thread = (uint32_t)(process - process->node->world->processes) + 1;
+    wait_for_all(process->node->world);
+    for (unsigned i = 0; i < OPERATIONS; i++) {
+        loan_directory_operate(process->node, thread);
         loan_delay(process->node->world);
     }
     process->is_done = true;
@@ -343,6 +358,7 @@ static void make_node(struct world *world, int index)
     node->volume.journal = (struct journal *)(void *)world; // what stands for it takes it back
     wait_queue_init(&node->reads_ended);
     loan_pages_init(node);
+    loan_directory_init(node);
     node->service = dlm_service_new(&(struct dlm_service_config){
         .self = {(uint32_t)index + 1, 1},
         .clock = &node->volume.clock,
@@ -362,6 +378,7 @@ static struct world *make_world(uint64_t seed, FILE *trace, struct loan_result *
     world->trace = trace;
     world->scheduler = scheduler_new();
     random_init(&world->random, seed);
+    wait_queue_init(&world->all_arrived);
     for (int i = 0; i < NODES * NODES; i++)
         world->links[i / NODES][i % NODES].last = &world->links[i / NODES][i % NODES].first;
     for (int i = 0; i < NODES; i++) {

@@ -6,7 +6,7 @@
 // that were lent are used without a question; an answer is dated by its question (attribute
 // versions, epochs) and may arrive long after the recall that it crossed; dropping what is kept of
 // an inode may have to wait for that inode's reads, which need the right. Pages are in
-// loan_pages.c. Checked:
+// loan_pages.c, the attributes of directories in loan_directory.c. Checked:
 //
 //   no process is told less than what was complete when it asked, by whichever node
 //   no page is older than what was complete when it was read or changed, no older one is written
@@ -23,6 +23,7 @@ struct loan_tally {
     uint64_t operations, answered_by_kernel, recalls, recalls_behind_reads;
     uint64_t pages_kept, page_recalls, page_recalls_behind_reads, page_recalls_dirty;
     uint64_t writes_together;
+    uint64_t directories_kept;
 };
 
 struct loan_result {

@@ -56,6 +56,7 @@ static bool report(const void *context, const void *sum, uint64_t first, uint64_
            " of them behind reads, %" PRIu64 " of changed ones, %" PRIu64 " writes together\n",
            t->pages_kept, t->page_recalls, t->page_recalls_behind_reads, t->page_recalls_dirty,
            t->writes_together);
+    printf("%" PRIu64 " looks at a directory that the kernel answered\n", t->directories_kept);
     for (size_t i = 0; i < NUMBERS; i++)
         is_everything_seen = is_everything_seen && numbers[i] > 0;
     return histories < 100 || is_everything_seen;

@@ -8,6 +8,7 @@
 #include "base/runtime/coroutine.h"
 #include "fs/files/page_loans.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/locks/directory_loans.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/volume/volume.h"
 
@@ -15,7 +16,8 @@ enum {
     NODES = 3,
     PROCESSES = 3, // a node
     INODES = 2,
-    OPERATIONS = 12, // a process
+    DIRECTORY = INODES, // one more inode, whose page nobody uses
+    OPERATIONS = 12,    // a process
     SLEEPERS_MAX = 256,
 };
 
@@ -52,6 +54,17 @@ struct page {
     unsigned lanes;  // that do so
 };
 
+// Both only grow.
+struct directory_state {
+    uint32_t time, mode;
+};
+
+struct kept_directory {
+    struct directory_state state;
+    bool is_valid;
+    uint64_t version; // of the last invalidation by the daemon
+};
+
 struct world;
 
 struct node {
@@ -62,7 +75,9 @@ struct node {
     int index;
     uint64_t version, epoch; // the kernel's
     struct kept kept[INODES];
-    struct page pages[INODES];
+    struct page pages[INODES + 1];
+    struct kept_directory directory;
+    struct directory_loans directory_loans;
     struct wait_queue reads_ended, pages_changed;
 };
 
@@ -79,9 +94,12 @@ struct world {
     struct link links[NODES][NODES];
     struct coroutine *sleepers[SLEEPERS_MAX];
     unsigned sleeper_count;
+    unsigned arrived_count; // at the directory's phase
+    struct wait_queue all_arrived;
     uint64_t value[INODES];    // on the device
     uint64_t complete[INODES]; // what every later question must see
     uint64_t data[INODES], data_newest[INODES], data_complete[INODES]; // the same for data
+    struct directory_state directory, directory_complete;
     struct loan_result *result;
     FILE *trace; // NULL: none
 };
@@ -105,3 +123,9 @@ void loan_pages_drop(struct node *node, const struct loan_recall *what);
 // The daemon's part of giving up a right.
 void loan_pages_stop_filling(struct volume *volume, struct cluster_lock *lock);
 void loan_pages_quiesce(struct volume *volume, struct cluster_lock *lock, enum lock_right keep);
+
+// --- a directory (loan_directory.c) ------------------------------------------------------------
+
+void loan_directory_init(struct node *node);
+// One thread changes the directory, or looks at it a few times.
+void loan_directory_operate(struct node *node, uint32_t thread);

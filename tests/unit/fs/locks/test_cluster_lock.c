@@ -705,7 +705,7 @@ static void recall(struct borrower *borrower, const struct loan_recall *what)
         wait_queue_wait(world->scheduler, &recalls);
 }
 
-static struct borrower borrower = {recall};
+static struct borrower borrower = {.recall = recall};
 
 static struct world *world_with_loan(uint64_t seed)
 {

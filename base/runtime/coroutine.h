@@ -3,8 +3,8 @@
 // it waits for a lock, a block, a commit or a timer. One runs at a time, on one thread, so there
 // are no data races in the core; between two yields nothing else of the core runs.
 //
-// A scheduler belongs to one thread. Nothing here is thread-safe; other threads hand work to the
-// core through the environment.
+// A scheduler belongs to one thread at a time (guest_turn.h). Nothing here is thread-safe; other
+// threads hand work to the core through the environment.
 #pragma once
 
 #include <stdbool.h>

@@ -55,6 +55,12 @@ node_path() {
     echo "/proc/$(node_pid "$1")/root$MOUNT"
 }
 
+# node_visibly NODE COMMAND...: with the files of the test, but as a process that the node's daemon
+# can identify. For others the kernel caches no attributes of directories (rule 71).
+node_visibly() {
+    nsenter --target "$(node_pid "$1")" --pid -- "${@:2}"
+}
+
 # lun_path_watch NODE: from now on the node reaches the LUN through a lun_proxy of its own; its log
 # is $RUN_DIR/NODE/lun-writes. Before the node mounts.
 lun_path_watch() {

@@ -46,7 +46,7 @@ struct event_environment {
     struct turn_lock turn_lock; // offered to guests while the core sleeps in libevent
     _Atomic bool has_refused_guest;
     bool has_guest;
-    bool guest_changed_watch;                  // since the core went to sleep
+    bool defers_events; // a guest has changed a watch, or has left coroutines that must run first
     bool may_stay_awake, stays_awake;          // for a moment behind its work
     uint64_t looked_ns;                        // at descriptors and timers
     uint64_t turn_began_ns;                    // first callback of this turn; 0: none yet
@@ -90,6 +90,16 @@ static void turn_begin(struct event_environment *self)
         self->cpu_sample_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
         self->cpu_sampled_at_ns = self->turn_began_ns;
     }
+}
+
+// False: the event is left alone, and fires again at the next look.
+static bool begin_event(struct event_environment *self)
+{
+    turn_lock_reclaim(&self->turn_lock);
+    if (self->defers_events)
+        return false;
+    turn_begin(self);
+    return true;
 }
 
 static void raise_maximum(_Atomic uint64_t *maximum, uint64_t value)
@@ -160,8 +170,8 @@ static void timers_fire(evutil_socket_t fd, short what, void *argument)
 {
     struct event_environment *self = argument;
     (void)what;
-    turn_lock_reclaim(&self->turn_lock);
-    turn_begin(self);
+    if (!begin_event(self))
+        return;
     uint64_t expirations;
     if (read(fd, &expirations, sizeof(expirations)) == sizeof(expirations))
         self->timer_set_ns = 0;
@@ -228,10 +238,8 @@ static void watch_ready(evutil_socket_t fd, short what, void *argument)
     struct environment_watch *watch = argument;
     struct event_environment *self = watch->environment;
     (void)fd;
-    turn_lock_reclaim(&self->turn_lock);
-    if (self->guest_changed_watch)
-        return; // the watch may be gone; if it is not, it fires again
-    turn_begin(self);
+    if (!begin_event(self))
+        return; // the watch may be gone
     unsigned interest = 0;
     if (what & EV_READ)
         interest |= ENVIRONMENT_READABLE;
@@ -261,7 +269,7 @@ static void stop_libevent_for_guest(struct event_environment *self)
 {
     wake(self);
     turn_lock_wait_for_owner(&self->turn_lock);
-    self->guest_changed_watch = true;
+    self->defers_events = true;
 }
 
 void environment_event_watch_change(struct environment_watch *watch, unsigned interest)
@@ -371,7 +379,6 @@ static void look(struct event_environment *self, int how)
 {
     CHECK(event_base_loop(self->base, how) == 0);
     turn_lock_reclaim(&self->turn_lock);
-    self->guest_changed_watch = false;
     self->looked_ns = environment_event_now_ns();
 }
 
@@ -399,6 +406,10 @@ static void sleep_until_woken(struct event_environment *self)
         look(self, EVLOOP_ONCE);
     }
     atomic_store(&self->is_asleep, false);
+    if (self->defers_events) {
+        self->defers_events = false;
+        turn_end(self); // a coroutine that was woken runs before the next event
+    }
 }
 
 // To be woken takes longer than most of what the core is asked for. So it stays awake for a moment
@@ -441,22 +452,25 @@ static void set_guest(struct event_environment *self, bool has_guest)
 }
 
 // Nobody wakes the core while the guest is at work. Afterwards the guest looks for posts as the
-// core does before it sleeps.
+// core does before it sleeps. If it leaves coroutines, the core counts as woken, which keeps the
+// next guest out.
 static void run_guest_turns(struct event_environment *self)
 {
-    struct scheduler *scheduler = self->environment.scheduler;
+    bool leaves_coroutines = false;
+    unsigned turn_count = 0;
     set_guest(self, true);
-    for (unsigned i = 0; i < GUEST_TURNS_MAX && !post_list_is_empty(&self->posts); i++) {
+    do {
         posts_run(self);
         turn_end(self);
-        if (scheduler_has_ready(scheduler))
-            break;
-    }
+        leaves_coroutines = scheduler_has_ready(self->environment.scheduler);
+    } while (!leaves_coroutines && !post_list_is_empty(&self->posts) &&
+             ++turn_count < GUEST_TURNS_MAX);
     set_guest(self, false);
-    atomic_store(&self->is_asleep, true);
-    bool has_more = !post_list_is_empty(&self->posts) || scheduler_has_ready(scheduler);
+    self->defers_events |= leaves_coroutines;
+    atomic_store(&self->is_asleep, !leaves_coroutines);
+    bool leaves_posts = !post_list_is_empty(&self->posts);
     turn_lock_leave(&self->turn_lock);
-    if (has_more && atomic_exchange(&self->is_asleep, false))
+    if (leaves_coroutines || (leaves_posts && atomic_exchange(&self->is_asleep, false)))
         wake(self);
 }
 

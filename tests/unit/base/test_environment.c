@@ -154,7 +154,7 @@ struct visited {
     pthread_t core;
     struct environment_watch *watch; // of a pipe that each request makes readable
     int pipe[2];
-    unsigned requests, bytes_read; // not atomic: one thread runs at a time
+    unsigned requests, bytes_read, ready_count; // not atomic: one thread runs at a time
     _Atomic unsigned guests_left;
 };
 
@@ -173,10 +173,18 @@ static void on_byte(void *argument, unsigned what)
     char byte;
     CHECK(what == ENVIRONMENT_READABLE && pthread_equal(pthread_self(), visited->core));
     CHECK(read(visited->pipe[0], &byte, 1) == 1);
+    CHECK(visited->ready_count == 0);
     visited->bytes_read++;
 }
 
-// The core wakes for the byte, and the watch that it wakes for is gone by then.
+// Not movable, so a guest leaves it to the core, which must run it before any event.
+static void follow(void *argument)
+{
+    struct visited *visited = argument;
+    visited->ready_count--;
+}
+
+// The core wakes for the byte, and the watch that it wakes for may be gone by then.
 static void serve(void *argument)
 {
     struct guest *guest = argument;
@@ -185,9 +193,13 @@ static void serve(void *argument)
     CHECK(guest->is_movable || !guest->was_served_by_guest);
     visited->requests++;
     CHECK(write(visited->pipe[1], "x", 1) == 1);
-    environment_event_unwatch(visited->watch);
-    visited->watch = environment_event_watch_fd(visited->environment, visited->pipe[0],
-                                                ENVIRONMENT_READABLE, on_byte, visited);
+    if (visited->requests % 3 == 0) {
+        environment_event_unwatch(visited->watch);
+        visited->watch = environment_event_watch_fd(visited->environment, visited->pipe[0],
+                                                    ENVIRONMENT_READABLE, on_byte, visited);
+    }
+    visited->ready_count++;
+    coroutine_start(visited->scheduler, "follow", follow, visited);
     environment_sleep(visited->environment, 1000);
     atomic_store(&guest->is_answered, true);
 }

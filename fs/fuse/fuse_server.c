@@ -395,6 +395,8 @@ void fuse_server_counters(const struct fuse_server *server, struct fuse_server_c
         .recalls = get(&server->recall_count),
         .epochs = get(&server->epoch_count),
     };
+    for (uint32_t i = 0; i < FUSE_SERVER_LANES_MAX; i++)
+        out->requests += get(&server->readers[i].request_count);
     for (uint32_t i = 0; i < atomic_load(&server->lane_count); i++)
         fuse_server_add_lane_counters(&server->lanes[i].counters, out);
     fuse_async_add_counters(server->async, out);

@@ -83,6 +83,7 @@ static bool is_room_for_retire(const struct journal *journal)
 static void write_retires(struct journal *journal)
 {
     struct journal_transaction *record = journal_transaction_new(journal, 0);
+    record->is_for_locks = true;
     journal->counts.retire_record_count++;
     int result = journal_record_write(journal, record, NULL);
     if (result < 0) {

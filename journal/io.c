@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/sabotage.h"
 
 // --- groups of requests ------------------------------------------------------------------------
 
@@ -11,6 +12,12 @@ void journal_io_init(struct journal_io_group *group, struct block_device *device
                      struct scheduler *scheduler)
 {
     *group = (struct journal_io_group){.device = device, .scheduler = scheduler};
+}
+
+bool journal_io_use_fua(struct journal_io_group *group)
+{
+    group->is_fua = group->device->takes_fua && !SABOTAGE(journal_fua_not_set);
+    return group->device->takes_fua;
 }
 
 static void request_complete(struct block_request *request, int result)
@@ -33,6 +40,7 @@ void journal_io_submit(struct journal_io_group *group, struct block_request *req
         .offset = block * BLOCK_BYTES,
         .length = (size_t)block_count * BLOCK_BYTES,
         .buffer = bytes,
+        .is_fua = group->is_fua,
         .complete = request_complete,
         .context = group,
     };

@@ -20,11 +20,15 @@ struct journal_io_group {
     struct scheduler *scheduler;
     struct coroutine *waiting;
     uint32_t pending;
-    int result; // of the first that failed
+    int result;  // of the first that failed
+    bool is_fua; // its writes are durable when they complete
 };
 
 void journal_io_init(struct journal_io_group *group, struct block_device *device,
                      struct scheduler *scheduler);
+// For a few blocks that must be durable, when no other write has to be (rule 73). True if the
+// group's writes will be durable without a flush.
+bool journal_io_use_fua(struct journal_io_group *group);
 // `bytes` to or from `block_count` blocks at `block` of the volume. The request and the bytes
 // belong to the group until journal_io_wait returns.
 void journal_io_submit(struct journal_io_group *group, struct block_request *request,

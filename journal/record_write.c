@@ -180,14 +180,20 @@ static void submit_chunk(struct record_writer *writer, struct journal_io_group *
     }
 }
 
-static int submit_and_wait(struct record_writer *writer)
+// An fsync needs a flush anyway, for the data. A lock needs only the record (rule 73).
+static int submit_and_flush(struct record_writer *writer)
 {
     struct journal *journal = writer->journal;
     struct journal_io_group group;
     journal_io_init(&group, journal->config.device, journal->scheduler);
+    bool is_fua =
+        writer->transaction->is_for_locks && writer->chunk_count == 1 && journal_io_use_fua(&group);
     for (uint32_t i = 0; i < writer->chunk_count; i++)
         submit_chunk(writer, &group, i);
-    return journal_io_wait(&group);
+    int result = journal_io_wait(&group);
+    if (result != 0 || is_fua || journal->is_failed || SABOTAGE(journal_ack_before_flush))
+        return result;
+    return journal_barrier_flush(&journal->barrier);
 }
 
 // Rule 5, in three steps; a stopped journal takes none of them. Somebody else's flush since the
@@ -200,9 +206,7 @@ static int make_durable(struct record_writer *writer)
     if (data_flush > 0 && !journal->is_failed && !SABOTAGE(journal_skip_data_flush))
         result = journal_barrier_reach(&journal->barrier, data_flush);
     if (result == 0 && !journal->is_failed)
-        result = submit_and_wait(writer);
-    if (result == 0 && !journal->is_failed && !SABOTAGE(journal_ack_before_flush))
-        result = journal_barrier_flush(&journal->barrier);
+        result = submit_and_flush(writer);
     return journal->is_failed ? -ERROR_JOURNAL_FAILED : result;
 }
 

@@ -62,6 +62,7 @@ static int write_dirty_in_place(struct journal *journal, const struct lock_name 
 {
     while (is_any_dirty(journal, names, count)) {
         struct journal_write_back *write_back = journal_write_back_new(journal);
+        write_back->is_for_locks = true;
         collect_dirty(journal, names, count, write_back);
         bool has_written = write_back->count > 0;
         int result = journal_write_back_run(journal, write_back);
@@ -102,6 +103,8 @@ static int wait_for_freed(struct journal *journal)
 static int write_back_locks(struct journal *journal, const struct lock_name *names, size_t count)
 {
     if (is_any_uncommitted(journal, names, count)) {
+        if (journal_transaction_has_content(journal->running))
+            journal->running->is_for_locks = true;
         int result = journal_commit_reach(journal, UINT64_MAX);
         if (result < 0)
             return result;

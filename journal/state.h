@@ -36,6 +36,7 @@ struct journal_transaction {
     uint32_t open_handles;
     uint32_t credits_reserved; // of open handles, not spent yet
     bool is_wanted;            // somebody waits for its commit
+    bool is_for_locks;         // written so that locks can be released
     uint64_t data_flush;       // barrier ticket: data that it shows is durable after it; 0: none
     bool is_durable;
 
@@ -107,6 +108,7 @@ struct journal_write_back {
     TAILQ_ENTRY(journal_write_back) link; // pooled
     struct journal_write_back_entry *entries;
     size_t count, capacity;
+    bool is_for_locks; // so that locks can be released
 };
 TAILQ_HEAD(journal_write_back_list, journal_write_back);
 

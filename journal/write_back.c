@@ -16,7 +16,10 @@
 #include "base/sabotage.h"
 #include "journal/state.h"
 
-enum { CHUNKS_IN_FLIGHT = 4 };
+enum {
+    CHUNKS_IN_FLIGHT = 4,
+    FUA_BLOCKS_MAX = 2, // for a LUN without FUA the kernel may flush after each write
+};
 
 struct journal_write_back *journal_write_back_new(struct journal *journal)
 {
@@ -24,6 +27,7 @@ struct journal_write_back *journal_write_back_new(struct journal *journal)
     if (write_back != NULL) {
         TAILQ_REMOVE(&journal->free_write_backs, write_back, link);
         CHECK(write_back->count == 0);
+        write_back->is_for_locks = false;
         return write_back;
     }
     write_back = calloc(1, sizeof(*write_back));
@@ -112,13 +116,22 @@ static size_t submit_chunk(struct journal_write_back *write_back, size_t next,
     return next;
 }
 
+static bool uses_fua(const struct journal *journal, const struct journal_write_back *write_back)
+{
+    return write_back->is_for_locks && write_back->count <= FUA_BLOCKS_MAX &&
+           journal->config.device->takes_fua;
+}
+
 // Writes a few chunks and waits for them.
-static int write_some(struct journal *journal, struct journal_write_back *write_back, size_t *next)
+static int write_some(struct journal *journal, struct journal_write_back *write_back, bool is_fua,
+                      size_t *next)
 {
     struct journal_chunk *chunks[CHUNKS_IN_FLIGHT];
     struct journal_io_group group;
     uint32_t count = 0;
     journal_io_init(&group, journal->config.device, journal->scheduler);
+    if (is_fua)
+        journal_io_use_fua(&group);
     while (count < CHUNKS_IN_FLIGHT && *next < write_back->count) {
         chunks[count] = journal_pool_get_chunk(&journal->pool);
         *next = submit_chunk(write_back, *next, &group, chunks[count++]);
@@ -129,13 +142,13 @@ static int write_some(struct journal *journal, struct journal_write_back *write_
     return result;
 }
 
-static int write_all(struct journal *journal, struct journal_write_back *write_back)
+static int write_all(struct journal *journal, struct journal_write_back *write_back, bool is_fua)
 {
     int result = 0;
     for (size_t next = 0; next < write_back->count && result == 0;) {
         if (journal->is_failed)
             return -ERROR_JOURNAL_FAILED;
-        result = write_some(journal, write_back, &next);
+        result = write_some(journal, write_back, is_fua, &next);
     }
     return result;
 }
@@ -169,8 +182,9 @@ int journal_write_back_run(struct journal *journal, struct journal_write_back *w
     if (write_back->count > 1)
         qsort(write_back->entries, write_back->count, sizeof(*write_back->entries),
               compare_addresses);
-    int result = write_all(journal, write_back);
-    if (result == 0 && !journal->is_failed && !SABOTAGE(journal_tail_before_flush))
+    bool is_fua = uses_fua(journal, write_back);
+    int result = write_all(journal, write_back, is_fua);
+    if (result == 0 && !is_fua && !journal->is_failed && !SABOTAGE(journal_tail_before_flush))
         result = journal_barrier_flush(&journal->barrier);
     settle(journal, write_back, result == 0 && !journal->is_failed);
     if (result < 0)

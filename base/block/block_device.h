@@ -7,7 +7,8 @@
 //
 // Offsets and lengths are bytes, multiples of 512 and of the device's sector; buffers are aligned
 // to 4096. "Durable" means: on the medium, the LUN's volatile cache flushed. The one durability
-// barrier is BLOCK_FLUSH: what completed before it was submitted is durable when it completes.
+// barrier is BLOCK_FLUSH: what completed before it was submitted is durable when it completes. A
+// write with forced unit access (FUA) makes only itself durable.
 #pragma once
 
 #include <stdbool.h>
@@ -35,6 +36,7 @@ struct block_request {
     size_t length;     // bytes
     void *buffer;      // READ, WRITE only
     bool is_impatient; // a write that would rather fail than wait long for a full thin pool
+    bool is_fua;       // a write that is durable when it completes; only if the device takes_fua
     // Called on the core's thread, perhaps before submit returns. Result: 0 or -errno, never short.
     void (*complete)(struct block_request *request, int result);
     void *context;        // the caller's
@@ -52,6 +54,7 @@ struct block_device {
     uint64_t size_bytes;
     uint32_t sector_bytes;   // logical sector: 512 or 4096
     bool has_volatile_cache; // else a completed write is durable and flush costs nothing
+    bool takes_fua;          // is_fua on a few writes costs less than a flush after them
     bool is_read_only;
     bool takes_discards; // and gains something by them: a thin LUN, or one of flash
     bool makes_zeros;    // takes BLOCK_ZERO

@@ -205,11 +205,12 @@ static void complete(struct block_device_aio *aio, struct operation *operation, 
 static bool resubmit_blocking(struct block_device_aio *aio, struct operation *operation,
                               long result)
 {
-    if (operation->iocb.aio_rw_flags == 0 || (result != -EAGAIN && result != -EOPNOTSUPP))
+    if ((operation->iocb.aio_rw_flags & RWF_NOWAIT) == 0 ||
+        (result != -EAGAIN && result != -EOPNOTSUPP))
         return false;
     if (result == -EOPNOTSUPP)
         aio->submits_nowait = false;
-    operation->iocb.aio_rw_flags = 0;
+    operation->iocb.aio_rw_flags &= ~RWF_NOWAIT;
     blocker_queue(&aio->submitter, operation);
     return true;
 }
@@ -220,7 +221,8 @@ static void start_transfer(struct block_device_aio *aio, struct operation *opera
     struct iocb *iocb = &operation->iocb;
     uint64_t on_lun, run = request->length;
     int fd = lun_map_find(&aio->luns.map, request->offset, &on_lun, &run);
-    if (fd < 0 || run < request->length) {
+    // A LUN that is a file may have joined since the caller asked for FUA.
+    if (fd < 0 || run < request->length || (request->is_fua && !aio->device.takes_fua)) {
         blocker_queue(&aio->zeroer, operation);
         return;
     }
@@ -230,11 +232,12 @@ static void start_transfer(struct block_device_aio *aio, struct operation *opera
         io_prep_pwrite(iocb, fd, request->buffer, request->length, (long long)on_lun);
     io_set_eventfd(iocb, aio->event_fd);
     iocb->data = operation;
+    iocb->aio_rw_flags = request->is_fua ? RWF_DSYNC : 0;
     if (!aio->submits_nowait) {
         blocker_queue(&aio->submitter, operation);
         return;
     }
-    iocb->aio_rw_flags = RWF_NOWAIT;
+    iocb->aio_rw_flags |= RWF_NOWAIT;
     int result = submit_one(aio, iocb);
     if (result != 1 && !resubmit_blocking(aio, operation, result))
         complete(aio, operation, result);
@@ -390,6 +393,8 @@ static struct block_device_aio *aio_new(const char *path, unsigned flags,
         .size_bytes = opened->size_bytes,
         .sector_bytes = opened->sector_bytes,
         .has_volatile_cache = opened->has_volatile_cache || !opened->is_direct,
+        // The block layer sets FUA for RWF_DSYNC, or adds a flush. A file system may ignore it.
+        .takes_fua = opened->is_block_device && opened->is_direct && opened->has_volatile_cache,
         .is_read_only = (flags & BLOCK_DEVICE_READ_ONLY) != 0,
         .takes_discards = opened->takes_discards,
         .makes_zeros = opened->makes_zeros,

@@ -41,6 +41,8 @@ int block_device_luns_add(struct block_device_luns *luns, struct block_device *d
     device->size_bytes = block_device_luns_size(luns);
     device->has_volatile_cache =
         device->has_volatile_cache || opened->has_volatile_cache || !opened->is_direct;
+    if (opened->fd >= 0 && !opened->is_block_device)
+        device->takes_fua = false;
     return 0;
 }
 
@@ -96,7 +98,7 @@ int block_device_luns_transfer(const struct block_device_luns *luns,
         buffer += run;
         offset += run;
     }
-    return result;
+    return result == 0 && request->is_fua ? block_device_luns_sync(luns) : result;
 }
 
 // All of them, also after an error: each LUN's cache is its own.

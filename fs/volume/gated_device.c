@@ -134,6 +134,7 @@ static void attempt(struct gated_request *request)
         .offset = outer->offset,
         .length = outer->length,
         .buffer = outer->buffer,
+        .is_fua = outer->is_fua,
         .complete = completed,
     };
     device->in_flight++;
@@ -258,6 +259,7 @@ static uint64_t measure(struct block_device *block_device)
     struct gated_device *device = (struct gated_device *)block_device;
     block_device_measure(device->inner);
     device->device.has_volatile_cache = device->inner->has_volatile_cache; // a LUN may have joined
+    device->device.takes_fua = device->inner->takes_fua;
     return device->inner->size_bytes;
 }
 

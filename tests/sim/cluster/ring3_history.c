@@ -91,6 +91,7 @@ static void format_volume(struct ring3 *ring3)
                       ring3_moves_room(ring3, geometry.size_bytes),
         .sector_bytes = random_one_in(random, 3) ? 4096 : 512,
         .has_volatile_cache = !random_one_in(random, 4) || ring3->options.has_drills,
+        .takes_fua = ring3->options.seed % 3 == 0,
         .latency_ns_min = 10000,
         .latency_ns_max = 800000,
         .late_ns_max = ring3->late_ns_max,

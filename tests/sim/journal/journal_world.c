@@ -111,6 +111,7 @@ static struct sim_disk *make_disk(struct sim *sim)
         .size_bytes = UINT64_C(64) << 20,
         .sector_bytes = sim_random(sim, 2) == 0 ? 512 : 4096,
         .has_volatile_cache = sim_random(sim, 8) != 0,
+        .takes_fua = sim_random(sim, 2) == 0,
         .latency_ns_min = MICROSECOND_NS,
         .latency_ns_max = (20 + sim_random(sim, 200)) * MICROSECOND_NS,
     };

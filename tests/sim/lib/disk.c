@@ -20,6 +20,7 @@ struct flight {
     struct path *path;
     struct block_request *request; // NULL once the node has stopped
     enum block_operation operation;
+    bool is_fua;
     uint64_t offset;
     size_t length;
     uint64_t submitted_ns;
@@ -135,7 +136,7 @@ static const uint8_t *discard_or_bytes(const struct flight *flight, size_t done)
 static void land_whole(struct sim_disk *disk, struct flight *flight)
 {
     bool has_cache = disk->pages.has_volatile_cache;
-    if (flight->path->writes_through)
+    if (flight->path->writes_through || flight->is_fua)
         disk->pages.has_volatile_cache = false;
     write_pages(flight->path, &disk->pages, flight->offset, discard_or_bytes(flight, 0),
                 flight->length);
@@ -264,6 +265,7 @@ static struct flight *flight_new(struct path *path, struct block_request *reques
         .path = path,
         .request = request,
         .operation = request->operation,
+        .is_fua = request->is_fua,
         .offset = request->offset,
         .length = request->length,
         .submitted_ns = disk->world->now_ns,
@@ -360,6 +362,7 @@ struct block_device *sim_disk_attach(struct sim_disk *disk, const char *name)
     path->device.size_bytes = path->shown_bytes = disk->options.size_bytes;
     path->device.sector_bytes = disk->options.sector_bytes;
     path->device.has_volatile_cache = disk->options.has_volatile_cache;
+    path->device.takes_fua = disk->options.has_volatile_cache && disk->options.takes_fua;
     strncpy(path->device.name, name, sizeof(path->device.name) - 1);
     path->disk = disk;
     path->twin = disk->twin;

@@ -29,6 +29,7 @@ struct sim_disk_options {
     uint64_t size_bytes;     // a multiple of 4096
     uint32_t sector_bytes;   // 512 or 4096: what a write cannot tear
     bool has_volatile_cache; // else what has landed is durable
+    bool takes_fua;          // if it has a volatile cache
     uint64_t latency_ns_min; // of each request, uniform between
     uint64_t latency_ns_max;
     uint32_t slow_one_in; // one in so many takes up to slow_ns_max; 0: none

@@ -150,6 +150,15 @@ static void remember_unflushed(struct disk_pages *pages, struct disk_page *page,
     pages->unflushed_count++;
 }
 
+// What the cache had of these units is overwritten there, too, and can never reach the medium.
+static void write_through(struct disk_page *page, uint32_t units)
+{
+    struct disk_unflushed *older;
+    TAILQ_FOREACH (older, &page->unflushed, in_page)
+        older->units &= ~units;
+    content_merge(&page->durable, page->seen, units);
+}
+
 // Bytes [offset, offset + length) of one page become `bytes` (NULL: zeros).
 static void page_write(struct disk_pages *pages, struct disk_page *page, size_t offset,
                        const uint8_t *bytes, size_t length)
@@ -167,7 +176,7 @@ static void page_write(struct disk_pages *pages, struct disk_page *page, size_t 
     if (pages->has_volatile_cache)
         remember_unflushed(pages, page, units);
     else
-        content_merge(&page->durable, page->seen, units);
+        write_through(page, units);
 }
 
 // --- reading, writing, flushing ------------------------------------------------------------------

@@ -170,6 +170,7 @@ void ring2_history_format(struct ring2_history *history)
         .size_bytes = geometry.size_bytes + ring2_volume_rest(history),
         .sector_bytes = random_one_in(&history->random, 4) ? 4096 : 512,
         .has_volatile_cache = !random_one_in(&history->random, 4),
+        .takes_fua = history->options.seed % 3 == 0,
         .latency_ns_min = 10000,
         .latency_ns_max = 800000,
         .slow_one_in = ring2_is_about_clones(history) ? 16 : 0,

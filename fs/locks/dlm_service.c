@@ -11,7 +11,8 @@
 #include "base/memory.h"
 #include "base/runtime/environment.h"
 
-enum { LEISURE_NS = 5000000 };
+// Longer than a lock transfer on a slow host, whose next frame then carries what can wait.
+enum { LEISURE_NS = 50000000 };
 
 struct range_call {
     UT_hash_handle hh;

@@ -103,6 +103,7 @@ void cluster_lock_release(struct cluster_lock *lock, enum lock_mode mode)
         CHECK(lock->has_exclusive_holder);
         lock->has_exclusive_holder = false;
     }
+    lock_contention_note_use(lock, mode == LOCK_EXCLUSIVE);
     if (has_holders(lock)) {
         if (lock->is_recalling)
             cluster_lock_let_in(lock);

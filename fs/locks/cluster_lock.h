@@ -9,7 +9,8 @@
 //   callback: no new holders -> the holders end -> quiesce -> write back -> (retire) -> let go
 //
 // After a callback the waiters that were already there when the lock came are served before it goes
-// again, so each hand-over does some work.
+// again, so each hand-over does some work. A lock that keeps changing hands stays for a bounded
+// time longer while it is in use (fs/locks/lock_contention.h).
 //
 // All functions run on the core; acquire from a coroutine.
 #pragma once
@@ -89,6 +90,9 @@ void cluster_lock_set_object(struct cluster_lock *lock, void *object);
 // LOCK_TRY others keep what they have; without, it comes when they have given it up.
 void cluster_lock_prefetch(struct lock_table *table, const struct lock_name *names, size_t count,
                            enum lock_mode mode, unsigned flags);
+// A hint from a change that was preceded by a read, as a create is by its lookup: if other nodes
+// contend for the lock, the next read requests it EXCLUSIVE and saves the conversion.
+void lock_table_expect_change(struct lock_table *table, struct lock_name name);
 // Counts what may make a try succeed that failed before: an answer came, a lock that was in use
 // here is not any more, or was given up.
 uint64_t lock_table_changes(const struct lock_table *table);

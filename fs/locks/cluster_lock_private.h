@@ -10,6 +10,7 @@
 #include <uthash.h>
 
 #include "base/runtime/coroutine.h"
+#include "fs/locks/lock_contention.h"
 #include "fs/locks/lock_service.h"
 #include "fs/locks/lock_types.h"
 #include "fs/locks/lock_waits.h"
@@ -56,6 +57,7 @@ struct cluster_lock {
     bool has_exclusive_holder;
     bool is_blocking;    // another node waits for us
     bool is_called_back; // while is_blocking: because it asked, not because we give the right up
+    bool is_kept;        // while is_called_back: the minimum hold time is not over
     bool is_demoting;    // a coroutine gives the right up
     bool is_cancelled;   // the request in flight was taken back
     bool is_idle_linked;
@@ -68,6 +70,7 @@ struct cluster_lock {
     bool was_read_behind;  // some did: what they read may be kept by the kernel after all
     unsigned recall_holds; // shared holds of those who call in, or wait to
     void *object;
+    struct lock_contention *contention; // NULL: no other node has wanted it lately
     // For lock_waits.c.
     LIST_ENTRY(cluster_lock) contended_link;
     bool is_contended;
@@ -97,6 +100,7 @@ struct lock_table {
     uint64_t change_count;
     struct wait_queue changed; // lock_table_wait_change
     int failure;
+    struct lock_contention contentions[LOCK_CONTENTIONS];
 };
 
 static inline struct scheduler *scheduler_of(const struct cluster_lock *lock)

@@ -52,6 +52,7 @@ struct lock_table *lock_table_new(struct volume *volume, struct lock_service *se
 static void lock_free(struct cluster_lock *lock)
 {
     struct lock_table *table = lock->table;
+    lock_contention_detach(lock);
     if (lock->is_idle_linked) {
         TAILQ_REMOVE(&idle_locks_of(lock)->list, lock, idle_link);
         idle_locks_of(lock)->count--;
@@ -124,6 +125,7 @@ static struct cluster_lock *find_or_make(struct lock_table *table, struct lock_n
     lock->key = key;
     TAILQ_INIT(&lock->waiters);
     HASH_ADD(by_key, table->by_key, key, sizeof(lock->key), lock);
+    lock_contention_attach(lock);
     return lock;
 }
 

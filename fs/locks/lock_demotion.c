@@ -64,6 +64,7 @@ static void finish(struct going *going, int result)
     if (result == 0)
         cluster_lock_let_go(lock, going->keep);
     lock->is_demoting = false;
+    lock_contention_note_demoted(lock);
     // A callback for less may have come while we were at it; then the pump starts over.
     if (lock_right_kept(lock->right, lock->keep) == lock->right)
         lock->is_blocking = false;
@@ -175,6 +176,7 @@ void cluster_lock_start_demotion(struct cluster_lock *lock, enum lock_right keep
     lock->is_called_back = lock->is_called_back && lock->is_blocking;
     lock->is_blocking = true;
     lock->is_demoting = true;
+    lock_contention_note_demotion(lock);
     lock->table->demoting_count++;
     coroutine_start(scheduler_of(lock), "lock demotion", demote, lock);
 }

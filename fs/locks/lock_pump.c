@@ -30,6 +30,7 @@ void cluster_lock_ask(struct cluster_lock *lock, enum lock_right right, bool no_
     CHECK(lock_right_kept(lock->right, right) == lock->right);
     lock->wanted = right;
     lock->is_cancelled = false;
+    lock_contention_note_request(lock);
     if (lock->right != RIGHT_NONE) {
         service->operations->convert(service, lock->cookie, right, no_wait);
         return;
@@ -54,6 +55,7 @@ static void on_granted(struct lock_service_client *client, uint64_t cookie, enum
     lock->right = right;
     lock->wanted = RIGHT_NONE;
     lock->served_before_yield = lock->waiter_count;
+    lock_contention_note_grant(lock);
     lock_table_note_change(lock->table);
     cluster_lock_pump(lock);
 }
@@ -87,8 +89,10 @@ static void on_blocking(struct lock_service_client *client, uint64_t cookie, enu
     if (!lock_type_of((uint32_t)lock->key.type)->yields)
         return;
     lock->keep = lock_right_kept(lock->is_blocking ? lock->keep : lock->right, keep);
-    if (!lock->is_blocking || !lock->is_called_back)
+    if (!lock->is_blocking || !lock->is_called_back) {
         cluster_lock_note_wait(lock, &lock->callback_mark);
+        lock_contention_note_callback(lock);
+    }
     lock->is_blocking = lock->is_called_back = true;
     if (lock->wanted != RIGHT_NONE && !lock->is_cancelled) {
         lock->is_cancelled = true;
@@ -121,7 +125,7 @@ static bool is_compatible_locally(const struct cluster_lock *lock, enum lock_mod
 
 static bool must_yield(const struct cluster_lock *lock)
 {
-    return lock->is_blocking && lock->served_before_yield == 0;
+    return lock->is_blocking && lock->served_before_yield == 0 && !lock->is_kept;
 }
 
 // Shared by somebody who will not let go soon: one more of them changes nothing for who waits.
@@ -234,9 +238,11 @@ static void go_down_under_holders(struct cluster_lock *lock)
 // first.
 static void ask_for(struct cluster_lock *lock, const struct lock_waiter *first)
 {
-    if (lock->right < first->right && lock_right_kept(lock->right, first->right) == lock->right)
-        cluster_lock_ask(lock, first->right, first->is_try);
-    else {
+    if (lock->right < first->right && lock_right_kept(lock->right, first->right) == lock->right) {
+        enum lock_right right =
+            first->is_try ? first->right : lock_contention_choose_right(lock, first->right);
+        cluster_lock_ask(lock, right, first->is_try);
+    } else {
         cluster_lock_start_demotion(lock, RIGHT_NONE);
         cluster_lock_settle(lock);
     }
@@ -266,7 +272,8 @@ void cluster_lock_pump(struct cluster_lock *lock)
         bool is_stuck = first != NULL && !suffices(lock, first);
         if (is_stuck)
             lock->served_before_yield = 0;
-        if (must_yield(lock) || (first == NULL && !has_holders(lock))) {
+        bool is_unused = first == NULL && !has_holders(lock) && !lock->is_kept;
+        if (must_yield(lock) || is_stuck || is_unused) {
             if (!has_holders(lock))
                 cluster_lock_start_demotion(lock, kept);
             cluster_lock_settle(lock);

@@ -66,6 +66,7 @@ void operation_touch_directory(const struct transaction *t, struct inode *direct
 {
     inode_set_time(directory, INODE_MODIFIED, t->now);
     inode_set_time(directory, INODE_CHANGED, t->now);
+    lock_table_expect_change(t->volume->locks, lock_name_inode(directory->number));
 }
 
 // The child of a directory whose lock is held in `set`: it has a link, so it is there.

@@ -113,6 +113,7 @@ struct tls_context *tls_context_new(const uint8_t key[TLS_KEY_BYTES], const char
     CHECK(SSL_CTX_set_session_id_context(tls->ssl, session_context, sizeof(session_context)) == 1);
     SSL_CTX_set_session_cache_mode(tls->ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(tls->ssl, 0);
+    SSL_CTX_set_read_ahead(tls->ssl, 1); // one read(2) for a record's header and body
     SSL_CTX_set_mode(tls->ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_psk_use_session_callback(tls->ssl, offer_key);
     SSL_CTX_set_psk_find_session_callback(tls->ssl, find_key);
@@ -299,6 +300,9 @@ static void read_some(struct tls_stream *stream)
         if (result > 0) {
             stream->input_length += (size_t)result;
             if (!hand_on(stream))
+                return;
+            // The event loop calls again if the socket has more, which is rare.
+            if (!SSL_has_pending(stream->ssl) && !stream->read_wants_write)
                 return;
             continue;
         }

@@ -39,6 +39,7 @@ enum {
     AHEAD_BLOCKS_MAX = 16384, // 64 MiB
     AHEAD_GROWTH = 4,
     AHEAD_INSIDE_SHARE = 10, // of the stream so far
+    AHEAD_SHARED_SHARE = 4,  // of a file to which several nodes append
 };
 
 // One round of a write, at most PIECE_BYTES_MAX long.
@@ -128,6 +129,11 @@ static uint64_t blocks_ahead(struct writing *w, uint64_t block, uint64_t needed,
     bool goes_on = w->offset == open->next_offset && w->offset > 0 && !takes_spare(w);
     if (goes_on && w->is_growing) {
         wanted = next_ahead(open);
+    } else if (w->offset == w->size && open_inode_has_rivals(open)) {
+        // Nodes that append in turn would each allocate single blocks in their own groups. What is
+        // left over stays with the file once the lock has gone, so it is little.
+        uint64_t share = w->size / BLOCK_BYTES / AHEAD_SHARED_SHARE;
+        wanted = needed + (share < AHEAD_BLOCKS_MIN ? share : AHEAD_BLOCKS_MIN);
     } else if (!w->is_growing) {
         // Inside the file, up to a multiple: what is written next to it later finds its place.
         uint64_t size_blocks = w->size / BLOCK_BYTES;

@@ -133,6 +133,18 @@ int live_inode_load_orphan(struct inode *inode, struct volume *volume, uint64_t 
     return result != 0 ? result : inode_load(inode, volume, number);
 }
 
+bool live_inode_is_cached_unlinked(struct volume *volume, uint64_t number, uint64_t generation)
+{
+    struct cache_identity identity = identity_of(number);
+    struct cache_block *block = cache_find(volume->cache, &identity);
+    if (block == NULL)
+        return false;
+    const struct inode_disk *disk = (const struct inode_disk *)block->bytes;
+    bool is_unlinked = le64_get(disk->generation) == generation && le32_get(disk->link_count) == 0;
+    cache_put(block);
+    return is_unlinked;
+}
+
 int live_inode_acquire(struct inode *inode, struct lock_set *set, struct volume *volume,
                        uint64_t number, enum lock_mode mode)
 {

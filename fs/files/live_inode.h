@@ -62,9 +62,12 @@ static inline void live_inode_mean(struct scheduler *scheduler,
 // else as inode_load. An unlinked inode is alive while this node has it open. Waits.
 int live_inode_load(struct inode *inode, struct volume *volume, uint64_t number);
 // The same for one that may stand on an orphan list, in that life: it is alive if it does.
-// LOCK_INODE is held EXCLUSIVE; takes the list's lock. Waits.
+// LOCK_INODE is held; takes the list's lock. Waits.
 int live_inode_load_orphan(struct inode *inode, struct volume *volume, uint64_t number,
                            uint64_t generation);
+// Whether the cache has this generation of the inode, without links. If so its lock is here, and
+// the number belongs to no newer file. Needs no hold, and does not wait.
+bool live_inode_is_cached_unlinked(struct volume *volume, uint64_t number, uint64_t generation);
 // The entry behind `after` of a slot's orphan list, as orphan_list_next. Takes the list's lock.
 // Waits.
 int live_inode_next_orphan(struct volume *volume, uint32_t slot, uint64_t after, uint64_t *number,

@@ -49,11 +49,13 @@ _Static_assert((int)BATCH_MAX <= (int)LOCK_SET_MAX, "a batch is locked as one se
 struct doomed {
     TAILQ_ENTRY(doomed) link;
     struct reaper *reaper;
-    uint64_t number, generation;
+    uint64_t number, generation;    // together the key of `waiting`
     struct cluster_lock *open_lock; // held EXCLUSIVE while in a batch
     struct coroutine *waiter;
     UT_hash_handle by_number; // while it waits
 };
+
+enum { DOOMED_KEY_BYTES = 2 * sizeof(uint64_t) };
 
 TAILQ_HEAD(doomed_list, doomed);
 
@@ -173,11 +175,31 @@ static void ended(struct reaper *reaper, unsigned *count)
     wait_queue_wake_all(reaper->volume->scheduler, &reaper->ended);
 }
 
-static bool is_waiting(const struct reaper *reaper, uint64_t number)
+static bool is_waiting(const struct reaper *reaper, const struct doomed *doomed)
 {
-    const struct doomed *doomed;
-    HASH_FIND(by_number, reaper->waiting, &number, sizeof(number), doomed);
-    return doomed != NULL;
+    const uint64_t key[] = {doomed->number, doomed->generation};
+    const struct doomed *found;
+    HASH_FIND(by_number, reaper->waiting, key, DOOMED_KEY_BYTES, found);
+    return found != NULL;
+}
+
+// While the inode was queued, a node that had it open may have freed it and given its number to a
+// new file. A request for that file's LOCK_OPEN would block its opens until it is closed (rule 75).
+static bool may_queue_for(struct volume *volume, const struct doomed *doomed)
+{
+    struct inode inode;
+    LOCK_SET(set);
+    if (live_inode_is_cached_unlinked(volume, doomed->number, doomed->generation) ||
+        SABOTAGE(handoff_free_unchecked))
+        return true;
+    lock_set_add(&set, lock_name_inode(doomed->number), LOCK_SHARED);
+    if (lock_set_acquire(&set, volume) != 0)
+        return false;
+    bool is_doomed = load_doomed(volume, doomed, &inode);
+    if (is_doomed)
+        inode_unload(&inode);
+    lock_set_release(&set);
+    return is_doomed;
 }
 
 static void wait_and_reap_one(struct doomed *doomed)
@@ -185,7 +207,8 @@ static void wait_and_reap_one(struct doomed *doomed)
     struct reaper *reaper = doomed->reaper;
     int result = -ECANCELED;
     doomed->waiter = coroutine_current(reaper->volume->scheduler);
-    if (!reaper->is_stopping)
+    bool may_queue = !reaper->is_stopping && may_queue_for(reaper->volume, doomed);
+    if (may_queue && !reaper->is_stopping) // which may have begun meanwhile
         result = cluster_lock_acquire(doomed->open_lock, LOCK_EXCLUSIVE, 0);
     doomed->waiter = NULL;
     HASH_DELETE(by_number, reaper->waiting, doomed);
@@ -217,7 +240,7 @@ static void wait_and_reap(void *argument)
 static void start_waiting(struct doomed *doomed)
 {
     struct reaper *reaper = doomed->reaper;
-    HASH_ADD(by_number, reaper->waiting, number, sizeof(doomed->number), doomed);
+    HASH_ADD(by_number, reaper->waiting, number, DOOMED_KEY_BYTES, doomed);
     reaper->patience_end_ns =
         environment_boot_ns(reaper->volume->environment) + open_lock_patience_ns;
     if (reaper->waiter_count >= WAITERS_MAX) {
@@ -236,16 +259,20 @@ static void handled(struct reaper *reaper, size_t count)
     wait_queue_wake_all(reaper->volume->scheduler, &reaper->progressed);
 }
 
-// One frame for each master, instead of a round trip for each inode.
+// One frame for each master, instead of a round trip for each inode. The requests wait: the node
+// that created a file caches its lock, and would refuse a try.
 static void ask_for_open_locks(struct reaper *reaper)
 {
+    struct volume *volume = reaper->volume;
     struct lock_name names[BATCH_MAX];
-    size_t count = 0;
+    size_t seen = 0, count = 0;
     for (const struct doomed *doomed = TAILQ_FIRST(&reaper->queue);
-         doomed != NULL && count < BATCH_MAX; doomed = TAILQ_NEXT(doomed, link))
-        names[count++] = lock_name_open(doomed->number);
+         doomed != NULL && seen++ < BATCH_MAX; doomed = TAILQ_NEXT(doomed, link)) {
+        if (live_inode_is_cached_unlinked(volume, doomed->number, doomed->generation))
+            names[count++] = lock_name_open(doomed->number);
+    }
     if (count > 1)
-        cluster_lock_prefetch(reaper->volume->locks, names, count, LOCK_EXCLUSIVE, LOCK_TRY);
+        cluster_lock_prefetch(volume->locks, names, count, LOCK_EXCLUSIVE, 0);
 }
 
 // The next one whose LOCK_OPEN is ours; NULL when the queue is empty. An answer that was asked for
@@ -260,7 +287,7 @@ static struct doomed *take_one(struct reaper *reaper, uint64_t until_ns)
         look_ahead_wait_for_lock(volume, lock_name_open(doomed->number), until_ns);
         coroutine_pause_in_loop(volume->scheduler, i);
         // Whoever closes it here adds it again.
-        if (open_inode_find(volume, doomed->number) != NULL || is_waiting(reaper, doomed->number)) {
+        if (open_inode_find(volume, doomed->number) != NULL || is_waiting(reaper, doomed)) {
             free(doomed);
             handled(reaper, 1);
             continue;
@@ -409,8 +436,9 @@ void reaper_stop(struct reaper *reaper)
     reaper->is_stopping = true;
     end_gathering(reaper);
     HASH_ITER (by_number, reaper->waiting, doomed, next) {
-        if (doomed->waiter != NULL)
-            cluster_lock_interrupt(doomed->open_lock, doomed->waiter, -ECANCELED);
+        if (doomed->waiter != NULL &&
+            !cluster_lock_interrupt(doomed->open_lock, doomed->waiter, -ECANCELED))
+            lock_table_interrupt(reaper->volume->locks, doomed->waiter, -ECANCELED);
     }
     while (reaper->worker_count > 0 || reaper->waiter_count > 0)
         wait_queue_wait(reaper->volume->scheduler, &reaper->ended);

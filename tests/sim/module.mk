@@ -105,6 +105,17 @@ tests/sabotage-scrub_LIBRARIES := $(tests/sabotage-export_LIBRARIES)
 tests/sabotage-scrub_LDLIBS    := -lz
 endif
 
+# Delayed work when locks change hands (tests/unit/fs/operations/test_handoff.c).
+ifneq ($(SABOTAGE),)
+TEST_PROGRAMS += tests/sabotage-handoff
+tests/sabotage-handoff_SOURCES   := tests/sim/mutation/sabotage_handoff.c tests/sim/mutation/sabotage_hunt.c tests/sim/mutation/sabotage_switch.c \
+                                    tests/sim/node/handoff_races.c tests/sim/node/handoff_world.c tests/sim/node/ring2_fsck.c \
+                                    tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_node.c \
+                                    tests/sim/lib/disk.c tests/sim/lib/disk_pages.c tests/sim/lib/world.c
+tests/sabotage-handoff_LIBRARIES := $(tests/sabotage-export_LIBRARIES)
+tests/sabotage-handoff_LDLIBS    := -lz
+endif
+
 # Joiners in rings that break (tests/unit/fs/cluster/test_membership_merge.c).
 ifneq ($(SABOTAGE),)
 TEST_PROGRAMS += tests/sabotage-merge

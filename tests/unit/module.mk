@@ -344,6 +344,12 @@ tests/unit/test_operation_protection_SOURCES   := tests/unit/fs/operations/test_
 tests/unit/test_operation_protection_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_protection_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_handoff
+tests/unit/test_handoff_SOURCES   := tests/unit/fs/operations/test_handoff.c tests/sim/node/handoff_races.c \
+                                     tests/sim/node/handoff_world.c $(OPERATION_WORLD)
+tests/unit/test_handoff_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_handoff_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_create_ahead
 tests/unit/test_create_ahead_SOURCES   := tests/unit/fs/operations/test_create_ahead.c tests/unit/fs/silent_masters.c \
                                           $(OPERATION_WORLD)

@@ -134,8 +134,8 @@ void cluster_lock_prefetch(struct lock_table *table, const struct lock_name *nam
     batch_begin(table->service);
     for (size_t i = 0; i < count && table->failure == 0; i++) {
         struct cluster_lock *lock = cluster_lock_get(table, names[i]);
-        bool is_quiet = lock->wanted == RIGHT_NONE && !lock->is_demoting && !has_holders(lock) &&
-                        TAILQ_EMPTY(&lock->waiters);
+        bool is_quiet = lock->wanted == RIGHT_NONE && !lock->is_demoting && !lock->is_kept &&
+                        !has_holders(lock) && TAILQ_EMPTY(&lock->waiters);
         bool is_beside = lock_right_kept(lock->right, right_for(mode)) == lock->right;
         if (is_quiet && is_beside && lock->right < right_for(mode))
             cluster_lock_ask(lock, right_for(mode), (flags & LOCK_TRY) != 0);

@@ -15,6 +15,7 @@
 #include "journal/state.h"
 
 enum { BLOCKS_PER_FLUSH_MAX = 4096 }; // what is sorted and settled in one slice (rule P4)
+enum { ONE_OPERATION_BLOCKS_MAX = 8 };
 
 // --- below PW ------------------------------------------------------------------------------------
 
@@ -57,6 +58,23 @@ static void collect_dirty(struct journal *journal, const struct lock_name *names
     }
 }
 
+// Whoever wants a directory after one create in it is likely to want the new inode next, and then
+// need not wait for another write. A checkpoint could write these blocks at any time too.
+static void collect_related(struct journal *journal, struct journal_write_back *write_back)
+{
+    const struct journal_transaction *newest = TAILQ_LAST(&journal->log, journal_transaction_list);
+    if (write_back->count == 0 || newest->block_count > ONE_OPERATION_BLOCKS_MAX)
+        return;
+    const struct journal_block *wanted = write_back->entries[0].block;
+    struct journal_block *block;
+    if (wanted->dirty != newest)
+        return;
+    TAILQ_FOREACH (block, &newest->dirty, dirty_link) {
+        if (block->lock.type == wanted->lock.type && journal_block_can_write_back(block))
+            journal_write_back_add(write_back, block);
+    }
+}
+
 static int write_dirty_in_place(struct journal *journal, const struct lock_name *names,
                                 size_t count)
 {
@@ -64,6 +82,7 @@ static int write_dirty_in_place(struct journal *journal, const struct lock_name 
         struct journal_write_back *write_back = journal_write_back_new(journal);
         write_back->is_for_locks = true;
         collect_dirty(journal, names, count, write_back);
+        collect_related(journal, write_back);
         bool has_written = write_back->count > 0;
         int result = journal_write_back_run(journal, write_back);
         if (result < 0)

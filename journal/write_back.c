@@ -18,7 +18,7 @@
 
 enum {
     CHUNKS_IN_FLIGHT = 4,
-    FUA_BLOCKS_MAX = 2, // for a LUN without FUA the kernel may flush after each write
+    FUA_BLOCKS_MAX = 4, // for a LUN without FUA the kernel may flush after each write
 };
 
 struct journal_write_back *journal_write_back_new(struct journal *journal)

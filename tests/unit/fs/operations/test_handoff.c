@@ -140,12 +140,13 @@ static void create_and_stat(struct trial *trial)
     }
 }
 
-// A hold in every round would add several times the LUN's latency.
+// A round waits for the LUN five times: the commit, the writes in place, and three reads. A hold in
+// every round, or a separate write of the new inode, would add to that.
 static void test_strict_turns_are_not_delayed(void **state)
 {
     (void)state;
     struct handoff_costs costs = run(&(struct trial){.measured = create_and_stat});
-    assert_in_range(costs.ns, 0, latency_ns * ROUNDS * 13 / 2);
+    assert_in_range(costs.ns, 0, latency_ns * ROUNDS * 5);
 }
 
 static void test_fua_replaces_the_flushes_of_a_release(void **state)

@@ -10,6 +10,7 @@
 enum {
     IDLE_COSTS = 3,
     HOLD_COSTS = 32,
+    SKIP_COUNT_FIRST = 16,
     SKIP_GROWTH = 4,
     SKIP_COUNT_MAX = 256,
 };
@@ -97,15 +98,31 @@ static bool is_recent(const struct lock_contention *entry)
     return entry->demoted_ns != 0 && now_ns(entry->lock) - entry->demoted_ns < remembered_ns;
 }
 
+static uint64_t waited_ns(const struct lock_contention *entry)
+{
+    return entry->granted_ns > entry->asked_ns ? entry->granted_ns - entry->asked_ns : 0;
+}
+
+// A process that waits for the next holder's result cannot be back so soon after the release.
+static bool is_back_at_once(const struct lock_contention *entry)
+{
+    uint64_t cost_ns = larger(entry->release_cost_ns, waited_ns(entry) / HOLD_COSTS);
+    return now_ns(entry->lock) - entry->demoted_ns <= cost_ns / 2;
+}
+
 void lock_contention_note_request(struct cluster_lock *lock)
 {
     struct lock_contention *entry = lock->contention;
     if (entry == NULL)
         return;
-    entry->asked_ns = now_ns(lock);
+    if (!entry->has_returned) {
+        entry->skip_count = entry->skip_count_last = SKIP_COUNT_FIRST;
+        entry->was_judged = false;
+    }
     entry->has_returned = is_recent(entry);
-    if (!entry->has_returned)
+    if (!entry->was_judged && is_back_at_once(entry))
         entry->skip_count = entry->skip_count_last = 0;
+    entry->asked_ns = now_ns(lock);
 }
 
 void lock_contention_note_grant(struct cluster_lock *lock)
@@ -151,11 +168,6 @@ void lock_contention_note_demoted(struct cluster_lock *lock)
 
 // --- the hold ------------------------------------------------------------------------------------
 
-static uint64_t waited_ns(const struct lock_contention *entry)
-{
-    return entry->granted_ns > entry->asked_ns ? entry->granted_ns - entry->asked_ns : 0;
-}
-
 // A reader's release is free. It may keep the lock for as long as it has waited for the writers.
 static uint64_t cost_ns(const struct lock_contention *entry)
 {
@@ -196,6 +208,7 @@ static void judge_hold(struct lock_contention *entry)
     bool has_paid = entry->used_ns >= entry->called_back_ns + idle_ns(entry);
     bool was_cut_short = now_ns(entry->lock) >= hold_end_ns(entry) &&
                          (entry->used_ns > entry->called_back_ns || has_holders(entry->lock));
+    entry->was_judged = true;
     if (has_paid || was_cut_short) {
         entry->skip_count_last = 0;
         return;

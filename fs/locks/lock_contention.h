@@ -33,6 +33,7 @@ struct lock_contention {
     unsigned skip_count;       // callbacks to obey at once before the next hold
     unsigned skip_count_last;  // its value after the last hold
     bool has_returned;         // this node asked again soon after it gave the lock up
+    bool was_judged;           // a hold has ended since it first did
     bool was_held_exclusively; // since the grant
     bool expects_change;
 };

@@ -21,6 +21,11 @@ static struct wait_queue lun;
 static unsigned done[COUNT];
 static bool has_returned;
 
+bool export_has_server(const struct export *export)
+{
+    return export->server != NULL;
+}
+
 void export_state_visit(const uint8_t run_id[16],
                         void (*found)(void *context, const struct export_options *options,
                                       const struct disk_claim *claim),

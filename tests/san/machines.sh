@@ -21,6 +21,9 @@ HOST_COUNT=${HOST_COUNT:-3}
 # yes: the LUN is blank, and the hosts have neither lunfs nor a cluster (getting-started).
 BARE=${BARE:-no}
 
+# For a script that sources this file and needs more in its hosts. It must then set IMAGES to a folder of its own.
+MORE_PACKAGES=() MORE_MODULES=() MORE_HOST_OPTIONS=()
+
 VOLUME=/vm
 IMAGES=$BUILD/san
 LOGS=$BUILD/test-logs/${SAN_LOGS:-san}
@@ -75,7 +78,7 @@ _kernel_prepare() {
     local suite=()
     [ "$1" = stable ] || suite=(trixie-backports)
     "$REPOSITORY/tests/vm/fetch-kernel" "${KERNEL[$1]}" amd64 "${suite[@]}"
-    "$REPOSITORY/tests/san/build-boot" "${KERNEL[$1]}" "$IMAGES/boot-$1"
+    "$REPOSITORY/tests/san/build-boot" "${KERNEL[$1]}" "$IMAGES/boot-$1" "${MORE_MODULES[@]}"
 }
 
 _archive() { (cd "$1" && find . | cpio --quiet --create --format=newc); }
@@ -170,7 +173,7 @@ machines_define() {
     local bridge host root
     rm -rf "$LOGS"
     mkdir -p "$LOGS" "$IMAGES"
-    "$REPOSITORY/tests/san/build-root" "$IMAGES/root" &
+    "$REPOSITORY/tests/san/build-root" "$IMAGES/root" "${MORE_PACKAGES[@]}" &
     root=$!
     _kernel_prepare "$ARRAY_KERNEL"
     _kernel_prepare "$HOST_KERNEL"
@@ -249,7 +252,7 @@ host_boot() {
     for port in writer probe qemu lunvm; do
         options+=(-chardev "file,id=$port,path=$LOGS/$1.$port,append=on" -device "virtserialport,chardev=$port,name=$port")
     done
-    _vm_boot "$1" 1024 /sbin/init "${options[@]}"
+    _vm_boot "$1" 1024 /sbin/init "${options[@]}" "${MORE_HOST_OPTIONS[@]}"
 }
 
 # Waits until systemd has mounted the volume from fstab.

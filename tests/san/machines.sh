@@ -22,7 +22,7 @@ HOST_COUNT=${HOST_COUNT:-3}
 BARE=${BARE:-no}
 
 # For a script that sources this file and needs more in its hosts. It must then set IMAGES to a folder of its own.
-MORE_PACKAGES=() MORE_MODULES=() MORE_HOST_OPTIONS=()
+MORE_PACKAGES=() MORE_MODULES=() MORE_HOST_OPTIONS=() HOST_INIT=/sbin/init
 
 VOLUME=/vm
 IMAGES=$BUILD/san
@@ -252,7 +252,7 @@ host_boot() {
     for port in writer probe qemu lunvm; do
         options+=(-chardev "file,id=$port,path=$LOGS/$1.$port,append=on" -device "virtserialport,chardev=$port,name=$port")
     done
-    _vm_boot "$1" 1024 /sbin/init "${options[@]}" "${MORE_HOST_OPTIONS[@]}"
+    _vm_boot "$1" 1024 "$HOST_INIT" "${options[@]}" "${MORE_HOST_OPTIONS[@]}"
 }
 
 # Waits until systemd has mounted the volume from fstab.

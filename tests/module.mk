@@ -13,6 +13,8 @@ tests/null_fuse_SOURCES := tests/bench/null_fuse.c
 tests/nodes_SOURCES     := tests/bench/nodes.c
 tests/survivor_SOURCES  := tests/bench/survivor.c
 tests/entries_SOURCES   := tests/bench/entries.c
+TEST_PROGRAMS += tests/peers_workload
+tests/peers_workload_SOURCES := $(wildcard tests/bench/peers/*.c)
 tests/hold_open_SOURCES := tests/cluster/programs/hold_open.c
 TEST_PROGRAMS += tests/descriptor
 tests/descriptor_SOURCES := tests/cluster/programs/descriptor.c
@@ -102,6 +104,12 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/restart
 	@BUILD=$(BUILD) HOST_COUNT=2 tests/lib/contain bench-hosts tests/hosts/run tests/bench/beside-qemu.sh
 	@BUILD=$(BUILD) HOST_COUNT=1 HOST_MIB=4096 tests/lib/contain bench-hosts tests/hosts/run tests/bench/density.sh
+
+# lunfs, GFS2 and OCFS2 on emulated hosts. Its settings reach tests/bench/peers/run through the environment.
+.PHONY: bench-peers
+bench-peers: test-packages
+	@$(MAKE) --no-print-directory -j2 all >&2
+	@BUILD=$(BUILD) tests/lib/contain bench-peers tests/bench/peers/run
 
 # TIME=10m, SEED=n, NODES=3..5. Interrupted it reports and leaves nothing behind; killed, the next run cleans.
 torture: test-packages

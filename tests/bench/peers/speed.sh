@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash disable=SC2153 # names in capitals are set by the other files
+# The tables of `make bench-peers` that are measured at each pace. For each table:
+#   TABLE_prepare   once for each $TARGET, if it exists
+#   TABLE_turn      one sample of each row for $TARGET, in the new directory $FOLDER
+#   TABLE_print     the tables for $PACE
+
+FILE_COUNT=60
+GUEST_COUNT=8
+TEMPLATE_MIB=16
+IN_USE_MIB=32
+
+# --- jobs ----------------------------------------------------------------------------------------------
+
+# job "HOST..." JOB PATH AMOUNT: the workload program on these hosts. In PATH, % stands for the host's name.
+job() {
+    local hosts rank pid pids=() status=0
+    read -r -a hosts <<< "$1"
+    for rank in "${!hosts[@]}"; do
+        call "${hosts[rank]}" workload "$2" "${3//%/${hosts[rank]}}" "$4" "$rank" "${#hosts[@]}" "10.78.0.${hosts[0]#h}" &
+        pids+=($!)
+    done
+    for pid in "${pids[@]}"; do wait "$pid" || status=$?; done
+    return "$status"
+}
+
+# measure ROW FORMULA COMMAND...: leaves the command's results in RESULTS.
+measure() {
+    RESULTS=$("${@:3}") || fail "$1: $RESULTS"
+    record "$1" "$2" "$RESULTS"
+}
+
+_counters_of() { call "$1" peers counters "$TARGET"; }
+_sync_of() { call "$1" workload sync "$FOLDER" 1 > /dev/null; }
+
+# counted ROW FORMULA COMMAND...: measure. The first run also records what an operation costs all hosts together.
+counted() {
+    local before after
+    [ "$RUN" -eq 1 ] || { measure "$@" && return; }
+    before=$(each _counters_of "${HOSTS[@]}")
+    measure "$@"
+    after=$(each _counters_of "${HOSTS[@]}")
+    local name column=0 operations
+    operations=$(awk '{ sum += $1 } END { print sum }' <<< "$RESULTS")
+    for name in writes flushes requests messages; do
+        column=$((column + 1))
+        sample_add "$1.$name" "$(paste -d ' ' <(echo "$before") <(echo "$after") |
+            awk -v c="$column" -v operations="$operations" '{ sum += $(c + 4) - $c } END { print sum / operations }')"
+    done
+}
+
+_disk_cell() { echo "$(single_cell "$1.writes" "$2") / $(single_cell "$1.flushes" "$2")"; }
+
+# costs_print "ROW TEXT"...
+costs_print() {
+    local row name
+    table_head "For each operation, all hosts together, in the first run" "lunfs: FUSE requests" "lunfs: lock messages" \
+        {lunfs,GFS2,OCFS2}": LUN writes / flushes"
+    for row; do
+        name=${row%% *}
+        table_row "${row#* } | $(single_cell "$name.requests" lunfs) | $(single_cell "$name.messages" lunfs)" _disk_cell "$name" "${FILE_SYSTEMS[@]}"
+    done
+}
+
+# --- data ----------------------------------------------------------------------------------------------
+
+DATA_ROWS=("read-4k-1 4k random read, depth 1" "read-4k-16 4k random read, depth 16"
+    "write-4k-1 4k random write, depth 1" "write-4k-16 4k random write, depth 16"
+    "read-1m 1 MiB sequential read, depth 4" "write-1m 1 MiB sequential write, depth 4")
+
+_data_file() { if [ "$TARGET" = raw ]; then echo /dev/luns/raw; else echo "/mnt/$TARGET/data"; fi; }
+
+data_prepare() { job h1 fill "$(_data_file)" "$FILE_MIB"; }
+
+data_turn() {
+    local row
+    for row in "${DATA_ROWS[@]%% *}"; do
+        measure "$row" rate job h1 "$row" "$(_data_file)" $((JOB_MS * 3 / 4))
+        record "$row.cpu" cpu-us "$RESULTS"
+    done
+    if [ "$TARGET" = raw ]; then
+        measure fill rate job h1 fill "$(_data_file)" $((FILE_MIB / 2))
+    else
+        measure fill rate job h1 fill "$FOLDER/new" $((FILE_MIB / 2))
+        call h1 peers images_remove "$TARGET" "$FOLDER"
+    fi
+}
+
+data_print() {
+    local row
+    table_head "O_DIRECT on a file of $FILE_MIB MiB" "raw, requests a second" {lunfs,GFS2,OCFS2}", of raw"
+    for row in "${DATA_ROWS[@]}"; do table_row "${row#* } | $(cell "${row%% *}" raw)" ratio_cell "${row%% *}" "${FILE_SYSTEMS[@]}"; done
+    table_head "CPU time of the host, µs a request" raw lunfs GFS2 OCFS2
+    for row in "${DATA_ROWS[@]}"; do table_row "${row#* }" cell "${row%% *}.cpu" raw "${FILE_SYSTEMS[@]}"; done
+    table_head "MiB/s" "raw, overwriting" lunfs GFS2 OCFS2
+    table_row "1 MiB writes into new space: a sparse file of $((FILE_MIB / 2)) MiB, depth 1, one fdatasync" cell fill raw "${FILE_SYSTEMS[@]}"
+}
+
+# --- metadata ------------------------------------------------------------------------------------------
+
+METADATA_ROWS=("create-one Create with 4 KiB, one node" "create-own Create, three nodes in their own directories"
+    "create-shared Create, three nodes in one directory" "stat stat of another node's files"
+    "list-own \`ls -l\` on the node that made the files" "list-other \`ls -l\` of another node's files" "unlink Unlink of another node's files")
+
+_own_directory_make() { call "$1" mkdir "$FOLDER/$1"; }
+
+# Each row that says "another node's" is the first access of any other node to its files. Unlink follows stat on the same node.
+metadata_turn() {
+    call h1 mkdir "$FOLDER"/{first,second,shared}
+    each _own_directory_make "${HOSTS[@]}"
+    each _sync_of "${HOSTS[@]}"
+    job h1 create-count "$FOLDER/second" "$FILE_COUNT"
+    counted create-one rate job h1 create-count "$FOLDER/first" "$FILE_COUNT"
+    counted list-own rate call h1 peers list "$FOLDER/second" "$FILE_COUNT" 5
+    counted list-other rate call h2 peers list "$FOLDER/second" "$FILE_COUNT" 1
+    counted stat rate job h2 stat "$FOLDER/first" "$FILE_COUNT"
+    counted unlink rate job h2 unlink "$FOLDER/first" "$FILE_COUNT"
+    counted create-own rate job "${HOSTS[*]}" create-timed "$FOLDER/%" "$JOB_MS"
+    counted create-shared rate job "${HOSTS[*]}" create-timed "$FOLDER/shared" "$JOB_MS"
+}
+
+metadata_print() {
+    table_head "Files a second" lunfs GFS2 OCFS2
+    table_rows "${METADATA_ROWS[@]}"
+    costs_print "${METADATA_ROWS[@]}"
+    echo
+    echo "Three nodes create for $JOB_MS ms; the other rows have $FILE_COUNT files. Creates and unlinks include a final sync."
+}
+
+# --- hand-offs -----------------------------------------------------------------------------------------
+
+HANDOFF_ROWS=("write-read A writes 4 KiB and B reads them" "write-write Both write one block in turn, each write"
+    "create-stat A creates a file and B stats it" "append Both append 4 KiB in turn, each append")
+
+handoff_turn() {
+    local row
+    for row in "${HANDOFF_ROWS[@]%% *}"; do counted "$row" each-ms job "h1 h2" "$row" "$FOLDER" "$JOB_MS"; done
+}
+
+handoff_print() {
+    table_head "Hand-off, mean ms" lunfs GFS2 OCFS2
+    table_rows "${HANDOFF_ROWS[@]}"
+    costs_print "${HANDOFF_ROWS[@]}"
+}
+
+# --- VM work -------------------------------------------------------------------------------------------
+
+vm_prepare() { call h1 peers image_make "/mnt/$TARGET/template" "$TEMPLATE_MIB"; }
+
+# _images_make HOST: those of its guests in $IMAGE_FOLDER, as clones of $TEMPLATE unless that is empty.
+_images_make() {
+    local numbers
+    mapfile -t numbers < <(seq $((${1#h} - 1)) "${#HOSTS[@]}" $((GUEST_COUNT - 1)))
+    call "$1" peers guest_images "$TARGET" "$IMAGE_FOLDER" "$TEMPLATE" "${numbers[@]}"
+}
+
+_disk_in_use() {
+    local results
+    call h1 peers image_make "$FOLDER/vm/disk" "$IN_USE_MIB"
+    RESULTS=$(call h1 peers in_use "$TARGET" "$FOLDER/vm/disk" "$FOLDER/clone") || fail "a disk in use: $RESULTS"
+    mapfile -t results <<< "$RESULTS"
+    record snapshot ms "${results[0]}"
+    record clone ms "${results[1]}"
+    record longest-write ms "${results[2]}"
+}
+
+vm_turn() {
+    call h1 mkdir "$FOLDER"/{install,boot,vm}
+    IMAGE_FOLDER=$FOLDER/install TEMPLATE='' each _images_make "${HOSTS[@]}"
+    measure install s job "${HOSTS[*]}" install "$FOLDER/install" "$GUEST_COUNT"
+    IMAGE_FOLDER=$FOLDER/boot TEMPLATE=/mnt/$TARGET/template each _images_make "${HOSTS[@]}"
+    measure boot s job "${HOSTS[*]}" boot "$FOLDER/boot" "$GUEST_COUNT"
+    _disk_in_use
+    call h1 peers images_remove "$TARGET" "$FOLDER"
+}
+
+vm_print() {
+    table_head "VM work" lunfs "GFS2, with copies" "OCFS2, with reflinks"
+    table_rows "install $GUEST_COUNT guests install at once, s" "boot $GUEST_COUNT clones boot at once, s" \
+        "clone Clone of a disk of $IN_USE_MIB MiB in use, ms" "snapshot Snapshot of that disk, ms" "longest-write Its guest's longest write meanwhile, ms"
+    cat << END
+
+No guest runs here: each is a qemu-io with cache=none that plays a fixed pattern at depth 1, and they are spread over the three hosts.
+An installation writes 8 MiB to a thin image in requests of 256 KiB, with a write of 4 KiB and a flush after each MiB.
+A boot makes 64 scattered reads of 64 KiB and 8 writes of 4 KiB in a new clone of a template of $TEMPLATE_MIB MiB; making the clones is not timed.
+The disk in use gets a write of 4 KiB every 20 ms. Clone and snapshot include the start of the command.
+GFS2 has no reflinks, so it copies with cp. That takes longer for a larger disk, and the copy is not of one instant.
+END
+}

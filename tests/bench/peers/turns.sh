@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash disable=SC2153,SC2034 # names in capitals are shared with the other files
+# The order in which `make bench-peers` measures. A failure costs the samples of one turn, and the run continues.
+
+SAMPLES=$LOGS/samples
+REPORT=$LOGS/tables.md
+FAILURES=$LOGS/failures
+
+# call HOST COMMAND...: as `on`, but it gives up after JOB_LIMIT seconds, and marks $TARGET as hung.
+call() {
+    local status=0 command=("${@:2}")
+    _call "10.78.0.${1#h}" "${command[*]@Q}" _net timeout "$JOB_LIMIT" || status=$?
+    if [ "$status" -eq 255 ]; then
+        echo "$1 did not answer within $JOB_LIMIT s: ${command[*]}"
+        touch "$RUN_DIR/hung-${TARGET:-}"
+    fi
+    return "$status"
+}
+
+failure_note() { say "FAILED: $*" 2>&1 | tee -a "$FAILURES" >&2; }
+
+# attempt WHAT FUNCTION: in a subshell that ends at the first error. Its output is shown only then.
+# It must not be called in a condition, where bash ignores set -e.
+attempt() {
+    local status
+    set +e
+    (
+        set -e
+        "$2"
+    ) > "$RUN_DIR/attempt" 2>&1
+    status=$?
+    set -e
+    [ "$status" -eq 0 ] || failure_note "$1 (status $status): $(tail -n 5 "$RUN_DIR/attempt")"
+}
+
+# _section_print TITLE BEGIN_SECONDS
+_section_print() {
+    {
+        printf '\n### %s\n\n%d runs, which took %d s.\n' "$1" "$(run_count)" $((SECONDS - $2))
+        "${TABLE}_print"
+    } | tee -a "$REPORT"
+}
+
+_pace_title() {
+    [ "$PACE" = san ] || { echo "LUN unthrottled" && return; }
+    echo "at a SAN's pace ($SAN_LATENCY_MS ms more for each read and write, $SAN_MIB MiB/s for each host, flushes not delayed)"
+}
+
+_turn() {
+    FOLDER=/mnt/$TARGET/$TABLE-$PACE-$RUN
+    [ "$TARGET" = raw ] || call h1 mkdir "$FOLDER"
+    "${TABLE}_turn"
+}
+
+# _speed_run TARGET...: each run begins with another target. One that has hung is left out, as every job would wait for it.
+_speed_run() {
+    local targets=("$@") i
+    run_begin "$TABLE"
+    for i in "${!targets[@]}"; do
+        TARGET=${targets[(i + RUN - 1) % $#]}
+        say "[$SECONDS s] $TABLE, $PACE, run $RUN of $RUNS: $TARGET"
+        [ -e "$RUN_DIR/hung-$TARGET" ] || attempt "$TABLE, $PACE, run $RUN, $TARGET" _turn
+    done
+}
+
+# speed_table: measures and prints $TABLE at each pace.
+speed_table() {
+    local targets=("${FILE_SYSTEMS[@]}") begin=$SECONDS
+    local -A title=([data]=Data [metadata]=Metadata [handoff]=Hand-offs [vm]="VM work")
+    [ "$TABLE" != data ] || targets+=(raw)
+    pace_set unthrottled
+    if declare -F "${TABLE}_prepare" > /dev/null; then
+        for TARGET in "${targets[@]}"; do attempt "preparing $TABLE on $TARGET" "${TABLE}_prepare"; done
+    fi
+    for PACE in $PACES; do
+        pace_set "$PACE"
+        for RUN in $(seq "$RUNS"); do _speed_run "${targets[@]}"; done
+        _section_print "${title[$TABLE]}, $(_pace_title)" "$begin"
+        begin=$SECONDS
+    done
+}
+
+takeover_table() {
+    local begin=$SECONDS
+    TABLE=takeover PACE=unthrottled TARGET=''
+    pace_set "$PACE"
+    attempt "preparing takeover" takeover_prepare
+    for RUN in $(seq "$RUNS"); do
+        say "[$SECONDS s] takeover, run $RUN of $RUNS"
+        run_begin "$TABLE"
+        attempt "takeover, run $RUN" takeover_run
+    done
+    _section_print Takeover "$begin"
+}

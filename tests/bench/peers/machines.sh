@@ -84,11 +84,10 @@ host_join() {
     on "$1" peers cluster_start
 }
 
-# volumes_mount HOST VOLUME...
-volumes_mount() {
-    local volume
-    for volume in "${@:2}"; do on "$1" peers volume_mount "$volume" "${MOUNT_OPTIONS:-}"; done
-}
+_volume_mount() { on "$MOUNTING_HOST" peers volume_mount "$1" "${MOUNT_OPTIONS:-}"; }
+
+# volumes_mount HOST VOLUME...: at the same time, because a mount mostly waits.
+volumes_mount() { MOUNTING_HOST=$1 each _volume_mount "${@:2}"; }
 
 _volume_format() {
     local -A host=([lunfs]=h1 [gfs2]=h2 [ocfs2]=h3)

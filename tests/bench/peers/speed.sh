@@ -5,10 +5,9 @@
 #   TABLE_turn      one sample of each row for $TARGET, in the new directory $FOLDER
 #   TABLE_print     the tables for $PACE
 
-FILE_COUNT=60
+FILE_COUNT=40
 GUEST_COUNT=8
 TEMPLATE_MIB=16
-IN_USE_MIB=32
 
 # --- jobs ----------------------------------------------------------------------------------------------
 
@@ -31,12 +30,14 @@ measure() {
 }
 
 _counters_of() { call "$1" peers counters "$TARGET"; }
-_sync_of() { call "$1" workload sync "$FOLDER" 1 > /dev/null; }
 
 # counted ROW FORMULA COMMAND...: measure. The first run also records what an operation costs all hosts together.
 counted() {
     local before after
-    [ "$RUN" -eq 1 ] || { measure "$@" && return; }
+    if [ "$RUN" -gt 1 ]; then
+        measure "$@"
+        return
+    fi
     before=$(each _counters_of "${HOSTS[@]}")
     measure "$@"
     after=$(each _counters_of "${HOSTS[@]}")
@@ -75,7 +76,7 @@ data_prepare() { job h1 fill "$(_data_file)" "$FILE_MIB"; }
 data_turn() {
     local row
     for row in "${DATA_ROWS[@]%% *}"; do
-        measure "$row" rate job h1 "$row" "$(_data_file)" $((JOB_MS * 3 / 4))
+        measure "$row" rate job h1 "$row" "$(_data_file)" $((JOB_MS * 2 / 3))
         record "$row.cpu" cpu-us "$RESULTS"
     done
     if [ "$TARGET" = raw ]; then
@@ -102,16 +103,15 @@ METADATA_ROWS=("create-one Create with 4 KiB, one node" "create-own Create, thre
     "create-shared Create, three nodes in one directory" "stat stat of another node's files"
     "list-own \`ls -l\` on the node that made the files" "list-other \`ls -l\` of another node's files" "unlink Unlink of another node's files")
 
-_own_directory_make() { call "$1" mkdir "$FOLDER/$1"; }
+_own_directory_make() { call "$1" peers directory_make "$FOLDER/$1"; }
 
 # Each row that says "another node's" is the first access of any other node to its files. Unlink follows stat on the same node.
 metadata_turn() {
     call h1 mkdir "$FOLDER"/{first,second,shared}
     each _own_directory_make "${HOSTS[@]}"
-    each _sync_of "${HOSTS[@]}"
     job h1 create-count "$FOLDER/second" "$FILE_COUNT"
     counted create-one rate job h1 create-count "$FOLDER/first" "$FILE_COUNT"
-    counted list-own rate call h1 peers list "$FOLDER/second" "$FILE_COUNT" 5
+    counted list-own rate call h1 peers list "$FOLDER/second" "$FILE_COUNT" 3
     counted list-other rate call h2 peers list "$FOLDER/second" "$FILE_COUNT" 1
     counted stat rate job h2 stat "$FOLDER/first" "$FILE_COUNT"
     counted unlink rate job h2 unlink "$FOLDER/first" "$FILE_COUNT"
@@ -156,7 +156,7 @@ _images_make() {
 
 _disk_in_use() {
     local results
-    call h1 peers image_make "$FOLDER/vm/disk" "$IN_USE_MIB"
+    call h1 peers clone "$TARGET" "/mnt/$TARGET/template" "$FOLDER/vm/disk"
     RESULTS=$(call h1 peers in_use "$TARGET" "$FOLDER/vm/disk" "$FOLDER/clone") || fail "a disk in use: $RESULTS"
     mapfile -t results <<< "$RESULTS"
     record snapshot ms "${results[0]}"
@@ -177,13 +177,13 @@ vm_turn() {
 vm_print() {
     table_head "VM work" lunfs "GFS2, with copies" "OCFS2, with reflinks"
     table_rows "install $GUEST_COUNT guests install at once, s" "boot $GUEST_COUNT clones boot at once, s" \
-        "clone Clone of a disk of $IN_USE_MIB MiB in use, ms" "snapshot Snapshot of that disk, ms" "longest-write Its guest's longest write meanwhile, ms"
+        "clone Clone of a disk of $TEMPLATE_MIB MiB in use, ms" "snapshot Snapshot of that disk, ms" "longest-write Its guest's longest write meanwhile, ms"
     cat << END
 
 No guest runs here: each is a qemu-io with cache=none that plays a fixed pattern at depth 1, and they are spread over the three hosts.
 An installation writes 8 MiB to a thin image in requests of 256 KiB, with a write of 4 KiB and a flush after each MiB.
 A boot makes 64 scattered reads of 64 KiB and 8 writes of 4 KiB in a new clone of a template of $TEMPLATE_MIB MiB; making the clones is not timed.
-The disk in use gets a write of 4 KiB every 20 ms. Clone and snapshot include the start of the command.
+The disk in use is another such clone, and gets a write of 4 KiB every 20 ms. Clone and snapshot include the start of the command.
 GFS2 has no reflinks, so it copies with cp. That takes longer for a larger disk, and the copy is not of one instant.
 END
 }

@@ -5,6 +5,8 @@
 SAMPLES=$LOGS/samples
 REPORT=$LOGS/tables.md
 FAILURES=$LOGS/failures
+# About how long a run of the takeover table takes, with the boot of its victim.
+TAKEOVER_RUN_S=110
 
 # call HOST COMMAND...: as `on`, but it gives up after JOB_LIMIT seconds, and marks $TARGET as hung.
 call() {
@@ -36,7 +38,7 @@ attempt() {
 # _section_print TITLE BEGIN_SECONDS
 _section_print() {
     {
-        printf '\n### %s\n\n%d runs, which took %d s.\n' "$1" "$(run_count)" $((SECONDS - $2))
+        printf '\n### %s\n\nRuns: %d of %d, in %d s.\n' "$1" "$(run_count)" "$RUNS" $((SECONDS - $2))
         "${TABLE}_print"
     } | tee -a "$REPORT"
 }
@@ -63,21 +65,42 @@ _speed_run() {
     done
 }
 
+# _repeat SECONDS COMMAND...: once for each RUN. After the first, a run is left out if less than SECONDS and the time of
+# the run before it remain of the limit.
+_repeat() {
+    local run_began=$SECONDS
+    for RUN in $(seq "$RUNS"); do
+        if [ "$RUN" -gt 1 ] && [ $((SECONDS + SECONDS - run_began + $1)) -gt $((MINUTES * 60)) ]; then
+            say "$TABLE, $PACE: no time for run $RUN within BENCH_MINUTES=$MINUTES"
+            return
+        fi
+        run_began=$SECONDS
+        "${@:2}"
+    done
+}
+
 # speed_table: measures and prints $TABLE at each pace.
 speed_table() {
-    local targets=("${FILE_SYSTEMS[@]}") begin=$SECONDS
+    local targets=("${FILE_SYSTEMS[@]}") begin=$SECONDS reserved_s=0
     local -A title=([data]=Data [metadata]=Metadata [handoff]=Hand-offs [vm]="VM work")
     [ "$TABLE" != data ] || targets+=(raw)
+    [[ $TABLES != *takeover* ]] || reserved_s=$((RUNS * TAKEOVER_RUN_S))
     pace_set unthrottled
     if declare -F "${TABLE}_prepare" > /dev/null; then
         for TARGET in "${targets[@]}"; do attempt "preparing $TABLE on $TARGET" "${TABLE}_prepare"; done
     fi
     for PACE in $PACES; do
         pace_set "$PACE"
-        for RUN in $(seq "$RUNS"); do _speed_run "${targets[@]}"; done
+        _repeat "$reserved_s" _speed_run "${targets[@]}"
         _section_print "${title[$TABLE]}, $(_pace_title)" "$begin"
         begin=$SECONDS
     done
+}
+
+_takeover_attempt() {
+    say "[$SECONDS s] takeover, run $RUN of $RUNS"
+    run_begin "$TABLE"
+    attempt "takeover, run $RUN" takeover_run
 }
 
 takeover_table() {
@@ -85,10 +108,6 @@ takeover_table() {
     TABLE=takeover PACE=unthrottled TARGET=''
     pace_set "$PACE"
     attempt "preparing takeover" takeover_prepare
-    for RUN in $(seq "$RUNS"); do
-        say "[$SECONDS s] takeover, run $RUN of $RUNS"
-        run_begin "$TABLE"
-        attempt "takeover, run $RUN" takeover_run
-    done
+    _repeat 10 _takeover_attempt
     _section_print Takeover "$begin"
 }

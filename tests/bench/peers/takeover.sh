@@ -8,23 +8,35 @@ TAKEOVER_ROWS=("reservations lunfs, persistent reservations (iSCSI)" "lunfs lunf
     "gfs2 GFS2, the same fence command" "ocfs2 OCFS2, the same fence command")
 TAKEOVER_TARGETS=("${TAKEOVER_ROWS[@]%% *}")
 
-_array_connect() { on "$1" peers array_connect; }
+_array_volume_mount() {
+    call "$1" peers array_connect
+    volumes_mount "$1" reservations
+}
 
-# The array boots only now, because it would cost CPU time during the other tables.
-takeover_prepare() {
+_array_volume_start() {
     local host
-    array_boot
-    on h1 peers volume_format lease
     array_await
-    each _array_connect "${HOSTS[@]}"
-    for host in "${HOSTS[@]}"; do volumes_mount "$host" reservations lease; done
+    for host in "${HOSTS[@]}"; do _array_volume_mount "$host"; done
+}
+
+_lease_volume_start() {
+    local host
+    on h1 peers volume_format lease
+    for host in "${HOSTS[@]}"; do volumes_mount "$host" lease; done
+}
+
+# The array boots only now, because it would cost CPU time during the other tables. A volume that fails costs only its row.
+takeover_prepare() {
+    attempt "booting the array" array_boot
+    attempt "the volume with a lease" _lease_volume_start
+    attempt "the volume on the array" _array_volume_start
 }
 
 _victim_return() {
     host_boot h3
     host_join h3
-    _array_connect h3
-    volumes_mount h3 "${TAKEOVER_TARGETS[@]}"
+    attempt "mounting on h3 again" volumes_mount h3 "${FILE_SYSTEMS[@]}" lease
+    attempt "the array's volume on h3 again" _array_volume_mount h3
 }
 
 # _background NAME HOST JOB PATH ARGUMENT...: its output goes to $NOTES/NAME, and if it succeeds the time to $NOTES/NAME.end.
@@ -40,27 +52,34 @@ _ready_await() {
 
 _all_are_done() {
     local target
-    for target in "${TAKEOVER_TARGETS[@]}"; do [ -e "$NOTES/$target.$1.done" ] || return; done
+    for target in "${TAKEOVER_TARGETS[@]}"; do
+        [ ! -e "$NOTES/$target.started" ] || [ -e "$NOTES/$target.$1.done" ] || return
+    done
 }
 
 _jobs_start() {
     local folder=/mnt/$1/takeover-$RUN name
-    call h3 mkdir -p "$folder/victim"
+    # Without -p: this fails unless both have the volume mounted.
+    call h3 mkdir "$folder" "$folder/victim"
     call h2 mkdir "$folder/survivor"
     _background "$1.take" h1 take "$folder/victim" 100 0 2 10.78.0.1
     _background "$1.hold" h3 hold "$folder/victim" 1 1 2 10.78.0.1
     _background "$1.writes" h2 survive-writes "$folder/survivor" 100
     _background "$1.names" h2 survive-names "$folder/survivor" 500
     for name in take hold writes names; do _ready_await "$1.$name"; done
+    touch "$NOTES/$1.started"
 }
 
 # _jobs_record KILLED_MS: what the jobs on $TARGET have measured. A job that failed leaves no sample.
 _jobs_record() {
     local name notes
+    [ -e "$NOTES/$TARGET.started" ] || return 0
     for name in take writes names; do
         notes=$NOTES/$TARGET.$name
         if [ ! -e "$notes.end" ]; then
             failure_note "takeover on $TARGET, job $name: $(cat "$notes")"
+        elif [ "$(cat "$notes.end")" -le "$1" ]; then
+            failure_note "takeover on $TARGET: the job $name ended before h3 lost power"
         elif [ "$name" = take ]; then
             record take s "1 $(($(cat "$notes.end") - $1))e-3 0"
         else
@@ -75,9 +94,8 @@ takeover_run() {
     mkdir "$NOTES"
     vm_is_on h3 || _victim_return
     call h2 rm -f /run/peers-stop
-    for target in "${TAKEOVER_TARGETS[@]}"; do _jobs_start "$target"; done
-    sleep 2 # the survivors' first rounds
-    ! compgen -G "$NOTES/*.done" || fail "a job ended before h3 lost power"
+    for target in "${TAKEOVER_TARGETS[@]}"; do attempt "takeover on $target, run $RUN" _jobs_start "$target"; done
+    sleep 1 # the survivor's first rounds
     killed_ms=$(clock_ms)
     host_power_off h3
     wait_until "$JOB_LIMIT" "every takeover" _all_are_done take || true

@@ -21,18 +21,19 @@ call() {
 
 failure_note() { say "FAILED: $*" 2>&1 | tee -a "$FAILURES" >&2; }
 
-# attempt WHAT FUNCTION: in a subshell that ends at the first error. Its output is shown only then.
+# attempt WHAT COMMAND...: in a subshell that ends at the first error. Its output is shown only then.
 # It must not be called in a condition, where bash ignores set -e.
 attempt() {
-    local status
+    local status output
+    output=$(mktemp "$RUN_DIR/attempt.XXXXXX")
     set +e
     (
         set -e
-        "$2"
-    ) > "$RUN_DIR/attempt" 2>&1
+        "${@:2}"
+    ) > "$output" 2>&1
     status=$?
     set -e
-    [ "$status" -eq 0 ] || failure_note "$1 (status $status): $(tail -n 5 "$RUN_DIR/attempt")"
+    [ "$status" -eq 0 ] || failure_note "$1 (status $status): $(tail -n 5 "$output")"
 }
 
 # _section_print TITLE BEGIN_SECONDS
@@ -107,7 +108,7 @@ takeover_table() {
     local begin=$SECONDS
     TABLE=takeover PACE=unthrottled TARGET=''
     pace_set "$PACE"
-    attempt "preparing takeover" takeover_prepare
+    takeover_prepare
     _repeat 10 _takeover_attempt
     _section_print Takeover "$begin"
 }

@@ -118,15 +118,38 @@ static void append_step(const struct turn *turn)
         err(1, "append");
 }
 
+static void seek_append_step(const struct turn *turn)
+{
+    must(lseek(turn->file, 0, SEEK_END), "lseek");
+    append_step(turn);
+}
+
+static void appends_verify(const struct job *job, const struct turn *turn)
+{
+    size_t size = (size_t)turn->number * BLOCK;
+
+    if (job->rank == 1)
+        return;
+    if (lseek(turn->file, 0, SEEK_END) != (off_t)size)
+        errx(1, "wrong data: the file does not have the size of %lld appends",
+             (long long)turn->number);
+    read_stamped(turn->file, buffer_new(size), size, 0, 0);
+}
+
 void job_append(struct job *job)
 {
     struct turn turn = turn_open(job, "append", O_RDWR | O_APPEND);
 
     take_turns(job, &turn, append_step);
-    if (job->rank == 1)
-        return;
-    size_t size = (size_t)turn.number * BLOCK;
-    if (lseek(turn.file, 0, SEEK_END) != (off_t)size)
-        errx(1, "the file does not have the size of %lld appends", (long long)turn.number);
-    read_stamped(turn.file, buffer_new(size), size, 0, 0);
+    appends_verify(job, &turn);
+}
+
+// OCFS2 of Linux 6.1 appends at the size that this host saw last, over the other host's block.
+// Asking for the size first works on every file system.
+void job_seek_append(struct job *job)
+{
+    struct turn turn = turn_open(job, "seek-append", O_RDWR);
+
+    take_turns(job, &turn, seek_append_step);
+    appends_verify(job, &turn);
 }

@@ -44,13 +44,15 @@ _values() { awk -v key="$PACE $1 $2" '$1 " " $2 " " $3 == key { print $5 }' "$SA
 # _ratios ROW TARGET: the same, each divided by raw's sample of the same run.
 _ratios() {
     awk -v pace="$PACE" -v row="$1" -v target="$2" '$1 == pace && $2 == row { value[$3, $4] = $5; runs[$4] }
-        END { for (run in runs) if ((target, run) in value && value["raw", run] > 0) print value[target, run] / value["raw", run] }' "$SAMPLES"
+        END { for (run in runs) if ((target, run) in value && value["raw", run] > 0) print value[target, run] == "wrong" ? "wrong" : value[target, run] / value["raw", run] }' "$SAMPLES"
 }
 
 # _summary COUNT: "median (least-greatest)" of the numbers on stdin, or "failed" unless there are so many.
+# One sample "wrong" makes it "wrong data".
 _summary() {
-    sort -g | awk -v count="$1" '{ v[NR] = $1 }
+    sort -g | awk -v count="$1" '{ v[NR] = $1 } $1 == "wrong" { is_wrong = 1 }
         END {
+            if (is_wrong) { printf "wrong data"; exit }
             if (NR == 0 || NR != count) { printf "failed"; exit }
             median = (v[int((NR + 1) / 2)] + v[int(NR / 2) + 1]) / 2
             number = median >= 100 ? "%.0f" : median >= 10 ? "%.1f" : "%.2f"

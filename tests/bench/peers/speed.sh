@@ -23,10 +23,17 @@ job() {
     return "$status"
 }
 
-# measure ROW FORMULA COMMAND...: leaves the command's results in RESULTS.
+# measure ROW FORMULA COMMAND...: leaves the command's results in RESULTS. Wrong data from lunfs fails the run. From
+# another file system it is a finding that the cell shows, and leaves RESULTS empty.
 measure() {
-    RESULTS=$("${@:3}") || fail "$1: $RESULTS"
-    record "$1" "$2" "$RESULTS"
+    if RESULTS=$("${@:3}"); then
+        record "$1" "$2" "$RESULTS"
+    elif [[ $TARGET == *fs2 && $RESULTS == *"wrong data"* ]]; then
+        sample_add "$1" wrong
+        RESULTS=''
+    else
+        fail "$1: $RESULTS"
+    fi
 }
 
 _counters_of() { call "$1" peers counters "$TARGET"; }
@@ -42,11 +49,11 @@ counted() {
     measure "$@"
     after=$(each _counters_of "${HOSTS[@]}")
     local name column=0 operations
-    operations=$(awk '{ sum += $1 } END { print sum }' <<< "$RESULTS")
+    operations=$(awk '{ sum += $1 } END { print sum + 0 }' <<< "$RESULTS")
     for name in writes flushes requests messages; do
         column=$((column + 1))
         sample_add "$1.$name" "$(paste -d ' ' <(echo "$before") <(echo "$after") |
-            awk -v c="$column" -v operations="$operations" '{ sum += $(c + 4) - $c } END { print sum / operations }')"
+            awk -v c="$column" -v operations="$operations" '{ sum += $(c + 4) - $c } END { print operations ? sum / operations : "wrong" }')"
     done
 }
 
@@ -130,7 +137,8 @@ metadata_print() {
 # --- hand-offs -----------------------------------------------------------------------------------------
 
 HANDOFF_ROWS=("write-read A writes 4 KiB and B reads them" "write-write Both write one block in turn, each write"
-    "create-stat A creates a file and B stats it" "append Both append 4 KiB in turn, each append")
+    "create-stat A creates a file and B stats it" "append Both append 4 KiB in turn with O_APPEND, each append"
+    "seek-append The same with lseek to the end, without O_APPEND")
 
 handoff_turn() {
     local row

@@ -59,6 +59,7 @@ void job_write_read(struct job *job);
 void job_write_write(struct job *job);
 void job_create_stat(struct job *job);
 void job_append(struct job *job);
+void job_seek_append(struct job *job);
 
 // job_guests.c: one qemu-io for each guest, on the image PATH/NUMBER.
 void job_install(struct job *job); // guests

@@ -51,7 +51,7 @@ static void conclude(struct cluster *cluster, const struct slot_survey *survey, 
     cluster_simple_event(cluster, MEMBERSHIP_EVENT_MAILBOX_CLEAN);
 }
 
-// All but those in which the heartbeat thread sees a member (rule 76).
+// All but those in which the heartbeat thread sees a member (rule 72).
 static uint64_t unexplained_slots(const struct cluster *cluster)
 {
     uint64_t slots = UINT64_MAX;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Stops or restores all exports of a mount, many at a time. Guests wait meanwhile, and each export
-// needs lock messages, reads and flushes, which concurrent ones overlap or share (rule 76).
+// needs lock messages, reads and flushes, which concurrent ones overlap or share (rule 72).
 #pragma once
 
 struct disk_claim;

@@ -184,7 +184,7 @@ static bool is_waiting(const struct reaper *reaper, const struct doomed *doomed)
 }
 
 // While the inode was queued, a node that had it open may have freed it and given its number to a
-// new file. A request for that file's LOCK_OPEN would block its opens until it is closed (rule 75).
+// new file. A request for that file's LOCK_OPEN would block its opens until it is closed (rule 67).
 static bool may_queue_for(struct volume *volume, const struct doomed *doomed)
 {
     struct inode inode;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a node learns about a lock that changes hands again and again, and the two uses of it: a
-// minimum hold time (rule 74), and asking for the exclusive right at once. For fs/locks alone.
+// minimum hold time (rule 66), and asking for the exclusive right at once. For fs/locks alone.
 //
 //   no hold   A: create ─ release      B: create ─ release      A: create ─ release
 //   hold      A: create create create ... ─ release      B: create create create ... ─ release

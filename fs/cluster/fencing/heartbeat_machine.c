@@ -240,7 +240,7 @@ static const struct heartbeat_io *next_order(struct heartbeat_machine *machine, 
 }
 
 // How long a steady slot may go unread. The more there are, the longer, so that a node's reads do
-// not grow with the cluster (rule 76). A late read only delays a verdict: silence counts from the
+// not grow with the cluster (rule 72). A late read only delays a verdict: silence counts from the
 // first read that showed the last heartbeat.
 static uint64_t steady_pause_ns(const struct heartbeat_machine *machine)
 {

@@ -10,7 +10,7 @@
 
 enum { OPERATIONS = 320, HAND_OFFS = 128, SETTLE_S = 30, IDLE_S = 20, PATIENCE_S = 120 };
 
-// The bounds of rule 76.
+// The bounds of rule 72.
 enum {
     IDLE_REQUESTS_PER_NODE_S_MAX = 26,
     HAND_OFF_MESSAGES_MAX = 12,

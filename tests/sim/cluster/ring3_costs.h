@@ -4,7 +4,7 @@
 // The run has no random faults and the default lease. After the clients' work it measures a lock
 // that goes from node to node, an idle cluster, the recovery of a node that loses power, and that
 // node's next mount. It prints a row of the table in tests/bench/scale, and fails if a count is
-// above what rule 76 allows.
+// above what rule 72 allows.
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// sabotage-handoff: breaks the limits on delayed work (rules 74 and 75), one after the other
+// sabotage-handoff: breaks the limits on delayed work (rules 66 and 67), one after the other
 // (sabotage_hunt.h).
 #include <stdio.h>
 

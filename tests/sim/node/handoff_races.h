@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What may go wrong where a node delays work to do it in batches: another node starves (rule 74),
-// or waits behind a request that is out of date (rule 75).
+// What may go wrong where a node delays work to do it in batches: another node starves (rule 66),
+// or waits behind a request that is out of date (rule 67).
 #pragma once
 
 #include <stdint.h>

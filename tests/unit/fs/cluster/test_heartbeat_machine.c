@@ -267,7 +267,7 @@ static void test_old_read_does_not_end_a_fence(void **state)
     expect(HEARTBEAT_IO_WRITE_NOTE);
 }
 
-// --- a large cluster (rule 76) -------------------------------------------------------------------
+// --- a large cluster (rule 72) -------------------------------------------------------------------
 
 static const struct geometry large = {.slot_count = HEARTBEAT_SLOTS_MAX, .slot_table_block = 32};
 static unsigned reads[HEARTBEAT_SLOTS_MAX];

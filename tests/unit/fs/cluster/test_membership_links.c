@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The leader's verdict when many lock links of a full cluster are down at once (rules 20 and 76).
+// The leader's verdict when many lock links of a full cluster are down at once (rules 20 and 72).
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

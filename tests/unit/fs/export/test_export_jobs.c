@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Many exports are stopped and restored in few round trips to the LUN (rule 76).
+// Many exports are stopped and restored in few round trips to the LUN (rule 72).
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -17,6 +17,7 @@ struct export_front {
     int (*load)(struct export_request *request);
     // 0, -ENOSPC or -EIO. The request has been put back. Also called when the queue is broken.
     void (*answer)(struct export_request *request, int error);
+    uint64_t transfer_bytes_max; // a longer request is cut into pieces
 };
 
 struct export_queue {

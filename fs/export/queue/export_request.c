@@ -348,6 +348,7 @@ static unsigned translate(const struct export_request *request, struct run runs[
 {
     uint64_t offset = request->block.offset, end = offset + request->block.length;
     const struct export_disk *disk = request->queue->disk;
+    const struct export_front *front = request->queue->front;
     uint64_t sector_mask = disk->volume->sector_bytes - 1;
     bool is_write = request->block.kind != VIRTIO_BLOCK_READ;
     unsigned run_count = 0;
@@ -358,6 +359,8 @@ static unsigned translate(const struct export_request *request, struct run runs[
             !find_in_file(disk, is_write, &file_offset, &length) ||
             !pass_translate(disk->pass, is_write, file_offset, &run->volume_offset, &run->length))
             return 0;
+        if (front != NULL && length > front->transfer_bytes_max)
+            length = front->transfer_bytes_max;
         if (run->length > length)
             run->length = length;
         run->descriptor =

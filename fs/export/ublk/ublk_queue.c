@@ -16,6 +16,8 @@
 #include "fs/volume/gate.h"
 
 enum { TURN_REQUESTS = 32, TURN_BYTES = 2 << 20 };
+// The block layer refuses RWF_NOWAIT for a transfer that it would have to split for the LUN.
+enum { TRANSFER_BYTES_MAX = 256 << 10 };
 enum { DESCRIPTIONS_BYTES = UBLK_QUEUE_DEPTH * sizeof(struct ublk_request) };
 
 // One tag of the device.
@@ -455,7 +457,7 @@ int ublk_queue_start(const struct ublk_queue_config *config, struct ublk_queue *
         return result;
     }
     struct ublk_queue *queue = memory_new(sizeof(*queue));
-    queue->front = (struct export_front){submit, retry, load, answer};
+    queue->front = (struct export_front){submit, retry, load, answer, TRANSFER_BYTES_MAX};
     queue->member.free = free_queue;
     queue->requests = config->requests;
     queue->ring = search.ring;

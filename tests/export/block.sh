@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# What the tests of block exports share: source this file after prologue.sh, in a machine.
+
+WANTED_CASES=("$@")
+
+# The harness's limits are meant for a real processor.
+eval "wait_natively$(declare -f wait_until | sed '1s/^wait_until//')"
+wait_until() {
+    wait_natively $(($1 < 60 ? $1 * 10 : $1 * 2)) "${@:2}"
+}
+
+# block_case FUNCTION TITLE: unless the command line names only others. The logs die with the machine.
+block_case() {
+    local log
+    [[ ${#WANTED_CASES[@]} -eq 0 || " ${WANTED_CASES[*]} " == *" $1 "* ]] || return 0
+    test_case "Linux $(uname -r): $2" "$1"
+    [ "$TEST_STATUS" -ne 0 ] || return 0
+    for log in "$RUN_DIR"/n?/log/lunfs; do tail -n 15 "$log" | sed 's/^/# /'; done
+    dmesg | tail -n 5 | sed 's/^/# /'
+}
+
+# says TEXT COMMAND...: the command fails, and prints this text.
+says() {
+    local output
+    ! output=$("${@:2}" 2>&1) || fail "'${*:2}' succeeded: $output"
+    [[ $output == *"$1"* ]] || fail "'${*:2}' printed '$output', not '$1'"
+}
+
+# io NODE PATH COMMAND...: qemu-io on a raw disk. It fails if a command does.
+io() {
+    local command commands=()
+    for command in "${@:3}"; do commands+=(-c "$command"); done
+    node_exec "$1" qemu-io -f raw -t none "${commands[@]}" "$2" > "$RUN_DIR/io.$BASHPID" 2>&1 ||
+        { cat "$RUN_DIR/io.$BASHPID" && return 1; }
+}
+
+# shows NODE LINK JQ_CONDITION
+shows() {
+    node_exec "$1" lunfs export list "$MOUNT" --json 2> /dev/null |
+        jq -e --arg link "$2" ".exports[] | select(.block == \$link) | $3" > /dev/null
+}
+
+is_new_worker() {
+    local worker
+    worker=$(lunfs_worker "$1")
+    [ -n "$worker" ] && [ "$worker" != "$2" ]
+}
+
+# kill_worker NODE LINK: returns when the next worker has the export.
+kill_worker() {
+    local old
+    old=$(lunfs_worker "$1")
+    node_exec "$1" kill -KILL "$old"
+    wait_until 200 "a new worker on $1" is_new_worker "$1" "$old"
+    wait_until 200 "the export to be restored" shows "$1" "$2" .block_device
+}
+
+kernel_is_sound() {
+    ! dmesg | grep -E 'WARNING:|BUG:|Oops' || fail "the kernel has complained"
+}
+
+# --- a QEMU with one disk and no running guest: its monitor does the I/O -------------------------
+
+declare -A QEMU_PID QMP_IN QMP_OUT
+
+# qmp NAME COMMAND [ARGUMENTS]: prints the answer, and what qemu-io has printed. Fails on an error.
+qmp() {
+    local line arguments=${3:-'{}'}
+    echo "{\"execute\": \"$2\", \"arguments\": $arguments}" >&"${QMP_IN[$1]}"
+    while read -r -t 200 -u "${QMP_OUT[$1]}" line; do
+        case $line in
+        '{"return"'*) echo "$line" && return ;;
+        '{"error"'*) break ;;
+        '{'*) ;;
+        *) echo "$line" ;;
+        esac
+    done
+    echo "$2 on $1: $line $(cat "$RUN_DIR/$1.qemu")"
+    return 1
+}
+
+# qemu_start NAME NODE DRIVE_OPTIONS [OPTION...]
+qemu_start() {
+    local input output
+    rm -f "$RUN_DIR/$1".{in,out}
+    mkfifo "$RUN_DIR/$1".{in,out}
+    node_exec "$2" stdbuf -oL qemu-system-x86_64 -accel qtest -machine microvm -m 8 -nodefaults \
+        -display none -qmp stdio -drive "if=none,id=disk,cache=none,werror=report,$3" \
+        -device virtio-blk-device,drive=disk "${@:4}" \
+        < "$RUN_DIR/$1.in" > "$RUN_DIR/$1.out" 2> "$RUN_DIR/$1.qemu" &
+    QEMU_PID[$1]=$!
+    exec {input}> "$RUN_DIR/$1.in" {output}< "$RUN_DIR/$1.out"
+    QMP_IN[$1]=$input QMP_OUT[$1]=$output
+    qmp "$1" qmp_capabilities > /dev/null
+}
+
+qemu_quit() {
+    (qmp "$1" quit > /dev/null) || true
+    wait "${QEMU_PID[$1]}" || true
+}
+
+# qemu_io NAME COMMAND: fails if the command does.
+qemu_io() {
+    local output
+    output=$(qmp "$1" human-monitor-command "{\"command-line\": \"qemu-io disk \\\"$2\\\"\"}")
+    [[ $output == *" ops; "* && $output != *failed* ]] || { echo "$2 on $1: $output" && return 1; }
+}
+
+# qmp_shows NAME COMMAND JQ_CONDITION
+qmp_shows() {
+    qmp "$1" "$2" | jq -e ".return | $3" > /dev/null
+}

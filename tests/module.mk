@@ -10,6 +10,10 @@ TEST_PROGRAMS += tests/null_fuse tests/lun_proxy tests/nodes tests/survivor test
 
 tests/null_fuse_SOURCES := tests/bench/null_fuse.c
 
+TEST_PROGRAMS += tests/null_ublk
+tests/null_ublk_SOURCES   := tests/bench/null_ublk.c
+tests/null_ublk_LIBRARIES := fs/export/ublk base
+
 tests/nodes_SOURCES     := tests/bench/nodes.c
 tests/survivor_SOURCES  := tests/bench/survivor.c
 tests/entries_SOURCES   := tests/bench/entries.c
@@ -95,6 +99,7 @@ bench: test-packages
 	@$(MAKE) --no-print-directory -j2 all tests
 	@BUILD=$(BUILD) tests/bench/bench
 	@BUILD=$(BUILD) tests/bench/exports
+	@BUILD=$(BUILD) tests/bench/block
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/slices
 	@BUILD=$(BUILD) tests/bench/machines

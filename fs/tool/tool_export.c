@@ -285,8 +285,8 @@ static int delete_listed(struct request *request, struct json_object *exports)
         return TOOL_EXIT_FAILURE;
     if (row != NULL && tool_number(row, "user_pid") != 0)
         tool_fail(0,
-                  "warning: the export is deleted, but process %llu still had %s open: its reads "
-                  "and writes now fail",
+                  "warning: the export is deleted, but process %llu still had %s open: it has "
+                  "lost its disk",
                   tool_number(row, "user_pid"), tool_text(row, "block_device"));
     json_object_put(result);
     return TOOL_EXIT_OK;

@@ -16,7 +16,7 @@ block_case() {
     [[ ${#WANTED_CASES[@]} -eq 0 || " ${WANTED_CASES[*]} " == *" $1 "* ]] || return 0
     test_case "Linux $(uname -r): $2" "$1"
     [ "$TEST_STATUS" -ne 0 ] || return 0
-    for log in "$RUN_DIR"/n?/log/lunfs; do tail -n 15 "$log" | sed 's/^/# /'; done
+    for log in "$RUN_DIR"/n?/log/lunfs; do tail -n 6 "$log" | sed 's/^/# /'; done
     dmesg | tail -n 5 | sed 's/^/# /'
 }
 
@@ -60,7 +60,7 @@ kernel_is_sound() {
     ! dmesg | grep -E 'WARNING:|BUG:|Oops' || fail "the kernel has complained"
 }
 
-# --- a QEMU with one disk and no running guest: its monitor does the I/O -------------------------
+# --- a QEMU with one disk and a guest that only halts: its monitor does the I/O -----------------
 
 declare -A QEMU_PID QMP_IN QMP_OUT
 
@@ -76,7 +76,7 @@ qmp() {
         *) echo "$line" ;;
         esac
     done
-    echo "$2 on $1: $line $(cat "$RUN_DIR/$1.qemu")"
+    echo "$2 on $1: $line $(cat "$RUN_DIR/$1.qemu")" >&2
     return 1
 }
 
@@ -85,7 +85,8 @@ qemu_start() {
     local input output
     rm -f "$RUN_DIR/$1".{in,out}
     mkfifo "$RUN_DIR/$1".{in,out}
-    node_exec "$2" stdbuf -oL qemu-system-x86_64 -accel qtest -machine microvm -m 8 -nodefaults \
+    [ -f "$RUN_DIR/halt.rom" ] || head -c 65536 /dev/zero | tr '\0' '\364' > "$RUN_DIR/halt.rom"
+    node_exec "$2" stdbuf -oL qemu-system-x86_64 -accel tcg,tb-size=4 -machine microvm -m 8 -nodefaults -bios "$RUN_DIR/halt.rom" \
         -display none -qmp stdio -drive "if=none,id=disk,cache=none,werror=report,$3" \
         -device virtio-blk-device,drive=disk "${@:4}" \
         < "$RUN_DIR/$1.in" > "$RUN_DIR/$1.out" 2> "$RUN_DIR/$1.qemu" &

@@ -12,6 +12,10 @@ tests/null_fuse_SOURCES := tests/bench/null_fuse.c
 TEST_PROGRAMS += tests/null_paths
 tests/null_paths_SOURCES := $(wildcard tests/bench/null_paths/*.c)
 
+TEST_PROGRAMS += tests/null_ublk
+tests/null_ublk_SOURCES   := tests/bench/null_ublk.c
+tests/null_ublk_LIBRARIES := fs/export/ublk base
+
 tests/nodes_SOURCES     := tests/bench/nodes.c
 tests/survivor_SOURCES  := tests/bench/survivor.c
 tests/entries_SOURCES   := tests/bench/entries.c
@@ -106,6 +110,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/mount
 	@BUILD=$(BUILD) tests/bench/metadata
 	@BUILD=$(BUILD) tests/bench/exports
+	@BUILD=$(BUILD) tests/bench/block
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/slices
 	@BUILD=$(BUILD) tests/bench/scale

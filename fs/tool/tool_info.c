@@ -6,8 +6,8 @@
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
+#include "fs/tool/block/tool_export_block.h"
 #include "fs/tool/client/tool.h"
-#include "fs/tool/tool_export_block.h"
 
 static void print_line(const char *name, const char *value)
 {

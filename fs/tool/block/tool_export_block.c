@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_export_block.h"
+#include "fs/tool/block/tool_export_block.h"
 
 #include <json-c/json.h>
 #include <pthread.h>

@@ -20,12 +20,16 @@
 #include "base/log.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/export/ublk/ublk_helper.h"
+#include "fs/fuse/ring/ring_setup.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/guard/guard_luns.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/mount_options.h"
 
 enum { LOOK_AGAIN_MS = 60000 };
+
+// The status of a GUARD_MOUNT request.
+enum { STEP_ATTACH, STEP_ADD_QUEUES };
 
 struct helper {
     const struct guard_helper_config *config;
@@ -34,6 +38,7 @@ struct helper {
     int worker;      // the worker's socket; -1: gone
     int luns;        // ... on which it asks for LUNs
     int blocks;      // ... and for block devices
+    int channel;     // /dev/fuse of a `uring` mount, until its queues are added; else -1
     pid_t unmounter; // 0: none runs
     bool has_mounted;
     bool is_over; // the guard is gone
@@ -110,6 +115,8 @@ static pid_t fork_apart(const struct helper *helper)
     pid_t child = fork();
     if (child == 0)
         close(helper->config->run_lock);
+    if (child == 0 && helper->channel >= 0)
+        close(helper->channel);
     return child;
 }
 
@@ -211,8 +218,17 @@ static void hear_signals(struct helper *helper)
 
 // --- what it is asked for --------------------------------------------------------------------
 
+// While it is open here, the worker's death does not end the connection.
+static void close_channel(struct helper *helper)
+{
+    if (helper->channel >= 0)
+        close(helper->channel);
+    helper->channel = -1;
+}
+
 static void forget_worker(struct helper *helper)
 {
+    close_channel(helper);
     close(helper->worker);
     helper->worker = -1;
 }
@@ -241,11 +257,20 @@ static void mount_once(struct helper *helper)
     helper->has_mounted = true;
     if (told == 0)
         told = send_descriptor(helper->worker, descriptor);
-    close(descriptor);
+    helper->channel = descriptor;
+    if (told != 0 || !config->options->uses_uring)
+        close_channel(helper);
     if (told == 0)
         return;
     unmount(helper); // nobody will ever serve it
     forget_worker(helper);
+}
+
+static void add_queues(struct helper *helper)
+{
+    int result = helper->channel >= 0 ? ring_add_queues(helper->channel) : -EBUSY;
+    close_channel(helper);
+    answer_mount(helper, result, 0);
 }
 
 static void hear_guard(struct helper *helper)
@@ -274,6 +299,8 @@ static void hear_worker(struct helper *helper)
     got = guard_message_receive(helper->worker, &message);
     if (got < 0)
         forget_worker(helper);
+    else if (got > 0 && message.type == GUARD_MOUNT && message.status == STEP_ADD_QUEUES)
+        add_queues(helper);
     else if (got > 0 && message.type == GUARD_MOUNT)
         mount_once(helper);
     else if (got > 0 && message.type == GUARD_UNMOUNT && helper->has_mounted)
@@ -348,7 +375,8 @@ void guard_helper_run(const struct guard_helper_config *config)
     struct helper helper = {.config = config,
                             .worker = config->worker_socket,
                             .luns = config->lun_socket,
-                            .blocks = config->block_socket};
+                            .blocks = config->block_socket,
+                            .channel = -1};
     helper.has_mounted = config->is_mounted;
     guard_commands_init(&helper.commands, config->log);
     helper.signals = open_signals();
@@ -383,6 +411,15 @@ int guard_helper_mount(int socket, int *descriptor, uint32_t *connection)
         return result;
     *connection = message.id;
     return receive_descriptor(socket, descriptor);
+}
+
+int guard_helper_add_queues(int socket)
+{
+    struct guard_message message = {.type = GUARD_MOUNT, .status = STEP_ADD_QUEUES};
+    int result = guard_message_send(socket, &message);
+    if (result == 0)
+        result = wait_for_answer(socket, &message);
+    return result == 0 ? -(int)message.status : result;
 }
 
 void guard_helper_unmount(int socket)

@@ -13,6 +13,7 @@ MOUNT=$RUN_DIR/mount
 PATH=$BUILD:$PATH
 export PATH
 mkdir -p "$MOUNT"
+. "$REPOSITORY/tests/lib/uring.sh"
 
 # lunfs_is_built: whether there is anything to test.
 lunfs_is_built() {
@@ -45,7 +46,7 @@ lunfs_format() {
 lunfs_mount() {
     local node=$1
     shift
-    node_exec "$node" mount.lunfs "$(lun_path "$node")" "$MOUNT" \
+    mounting_with "$MOUNT_OPTIONS,${1:-}" node_exec "$node" mount.lunfs "$(lun_path "$node")" "$MOUNT" \
         -o "log=stderr${MOUNT_OPTIONS:+,$MOUNT_OPTIONS}${1:+,$1}" \
         >> "$RUN_DIR/$node/log/lunfs" 2>&1 < /dev/null
 }

@@ -9,6 +9,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -98,6 +99,7 @@ int ring_run_command(struct io_uring *uring, int channel, enum ring_operation op
 {
     struct io_uring_cqe *completion;
     struct io_uring_sqe *submission = io_uring_get_sqe(uring);
+    CHECK(submission != NULL);
     memset(submission, 0, 2 * sizeof(*submission));
     ring_command_prepare(submission, channel, operation, command);
     int result;

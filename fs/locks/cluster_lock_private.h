@@ -70,7 +70,7 @@ struct cluster_lock {
     bool was_read_behind;  // some did: what they read may be kept by the kernel after all
     unsigned recall_holds; // shared holds of those who call in, or wait to
     void *object;
-    struct lock_watcher *watcher; // fs/locks/lock_watch.h
+    struct lock_watcher *watcher;       // fs/locks/lock_watch.h
     struct lock_contention *contention; // NULL: no other node has wanted it lately
     // For lock_waits.c.
     LIST_ENTRY(cluster_lock) contended_link;

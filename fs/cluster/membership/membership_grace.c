@@ -18,7 +18,7 @@
 #define START_INTERVAL_NS ((uint64_t)100 * 1000 * 1000)
 // Any START serves all who wait. So members take turns by their slots, and the first one's START
 // usually arrives before the next is due. Otherwise N members would cause N * N deliveries.
-#define START_STAGGER_NS ((uint64_t)3 * 1000 * 1000)
+#define START_STAGGER_NS  ((uint64_t)3 * 1000 * 1000)
 
 static bool has_drained(const struct membership *self, const struct membership_member *member)
 {

@@ -7,12 +7,14 @@
 #include <linux/loop.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_file_job.h"
 #include "vhd/host/file_locks.h"
 
 enum {
@@ -25,6 +27,26 @@ enum {
     RELEASE_LOOKS = 30,
     RELEASE_LOOK_US = 100000,
 };
+
+// Returns the descriptor, or -1 after printing the reason.
+static int open_image(const char *name, int flags, struct stat *found)
+{
+    int descriptor = path_named_open(name, flags | O_NONBLOCK, 0);
+    if (descriptor < 0) {
+        tool_fail(0, "%s: %s", name,
+                  errno == EBUSY ? "an export owns the disk (`lunfs stat` shows the node)"
+                                 : path_beneath_error_text(-errno));
+        return -1;
+    }
+    TEXT(opened, 32);
+    text_add(&opened, "/proc/self/fd/%d", descriptor);
+    if (fstat(descriptor, found) == 0 && S_ISREG(found->st_mode) &&
+        !mount_type_is_foreign(opened.bytes))
+        return descriptor;
+    tool_fail(0, "%s is not a regular file on a lunfs volume", name);
+    close(descriptor);
+    return -1;
+}
 
 static bool share_byte(int descriptor, off_t byte)
 {
@@ -75,10 +97,10 @@ static int attach_to_free_device(const struct loop_config *config, struct text *
     return device >= 0 && ioctl(device, LOOP_CONFIGURE, config) == 0 ? 0 : -errno;
 }
 
-static int attach(const struct cli_call *call, const struct tool_file *file, bool is_read_only)
+static int attach(const struct cli_call *call, int descriptor, bool is_read_only)
 {
     const struct loop_config config = {
-        .fd = (unsigned)file->descriptor,
+        .fd = (unsigned)descriptor,
         .block_size = SECTOR_BYTES,
         .info.lo_flags = LO_FLAGS_DIRECT_IO | (is_read_only ? LO_FLAGS_READ_ONLY : 0),
     };
@@ -89,21 +111,22 @@ static int attach(const struct cli_call *call, const struct tool_file *file, boo
         if (result == 0)
             return tool_report(call, tool_result_text("device", path.bytes), "%s", path.bytes);
     }
-    return tool_fail(TOOL_EXIT_FAILURE, "%s: cannot set up a loop device: %s", file->name,
+    return tool_fail(TOOL_EXIT_FAILURE, "%s: cannot set up a loop device: %s", call->operands[0],
                      strerror(-result));
 }
 
 // An export locks all of the bytes exclusively.
 static int run_is_attached(const struct cli_call *call)
 {
-    struct tool_file file;
-    if (!tool_file_open(call->operands[0], O_RDONLY, &file))
+    struct stat found;
+    const char *name = call->operands[0];
+    CLEANUP_CLOSE int descriptor = open_image(name, O_RDONLY, &found);
+    if (descriptor < 0)
         return TOOL_EXIT_FAILURE;
-    CLEANUP_CLOSE int descriptor = file.descriptor;
     struct flock lock = {
         .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = MARKS_LOOP, .l_len = 1};
     if (fcntl(descriptor, F_OFD_GETLK, &lock) != 0)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", file.name, strerror(errno));
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", name, strerror(errno));
     bool is_attached = lock.l_type == F_RDLCK;
     tool_report(call, tool_result_flag("attached", is_attached), "%s", is_attached ? "yes" : "no");
     return is_attached ? TOOL_EXIT_OK : TOOL_EXIT_NOTHING;
@@ -113,22 +136,23 @@ static int run_loop(const struct cli_call *call)
 {
     if (cli_has(call, "is-attached"))
         return run_is_attached(call);
-    struct tool_file file;
+    struct stat found;
+    const char *name = call->operands[0];
     bool is_read_only = cli_has(call, "read-only");
-    if (!tool_file_open(call->operands[0], (is_read_only ? O_RDONLY : O_RDWR) | O_DIRECT, &file))
+    CLEANUP_CLOSE int descriptor =
+        open_image(name, (is_read_only ? O_RDONLY : O_RDWR) | O_DIRECT, &found);
+    if (descriptor < 0)
         return TOOL_EXIT_FAILURE;
-    CLEANUP_CLOSE int descriptor = file.descriptor;
-    if (file.found.st_size == 0 || file.found.st_size % SECTOR_BYTES != 0)
+    if (found.st_size == 0 || found.st_size % SECTOR_BYTES != 0)
         return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s: a disk must have a whole number of 512-byte sectors, but the file "
-                         "has %lld bytes",
-                         file.name, (long long)file.found.st_size);
+                         "%s: the size must be a positive multiple of 512 bytes, but is %lld", name,
+                         (long long)found.st_size);
     if (!lock_image(descriptor, is_read_only, cli_has(call, "incoming")))
         return tool_fail(TOOL_EXIT_FAILURE,
                          "%s: the file is in use on this node or another: stop that VM or "
                          "program first",
-                         file.name);
-    return attach(call, &file, is_read_only);
+                         name);
+    return attach(call, descriptor, is_read_only);
 }
 
 static const struct cli_option loop_options[] = {

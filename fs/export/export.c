@@ -347,7 +347,7 @@ static int check_options(const struct exports *exports, const struct export_opti
         return -EINVAL;
     }
     if (find(exports, options->inode) != NULL) {
-        *why = "the disk is already exported on this node: `lunfs export list` shows its socket";
+        *why = "the disk is already exported on this node: see `lunfs export list`";
         return -EEXIST;
     }
     return export_is_block(options) ? export_block_check_options(options, why) : 0;

@@ -208,8 +208,11 @@ static int unmount(const char *directory, int flags)
     uint8_t volume_id[16];
     bool has_daemon = run_lock_find(directory, volume_id);
     if (umount2(directory, flags | UMOUNT_NOFOLLOW) != 0)
-        return fail(MOUNT_EXIT_FAILURE, "cannot unmount %s: %s%s", directory, strerror(errno),
-                    errno == EBUSY ? " (stop the programs that 'fuser -vm' lists for it)" : "");
+        return fail(
+            MOUNT_EXIT_FAILURE, "cannot unmount %s: %s%s", directory, strerror(errno),
+            errno == EBUSY
+                ? " (stop the programs that 'fuser -vm' lists for it, and detach its loop devices)"
+                : "");
     if (!has_daemon || (flags & MNT_DETACH) != 0)
         return MOUNT_EXIT_OK;
     if (run_lock_wait(volume_id, LEAVE_PATIENCE_MS) != 0)

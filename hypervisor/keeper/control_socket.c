@@ -91,6 +91,8 @@ static void carry_out(struct client *client, const struct qmp_request *request)
     client->is_ready = true;
     int status = is_first ? 0 : config->handle(config->context, request, &result, &why);
     client->awaited = status > 0 ? status : 0;
+    if (status != 0)
+        json_object_put(result); // a command may fail after it has built one
     if (status < 0)
         refuse(client, request, status, why);
     else if (status == 0)

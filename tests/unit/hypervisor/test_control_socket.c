@@ -26,6 +26,7 @@ struct world {
     struct event_base *base;
     struct control_socket *control;
     unsigned slow_count;
+    struct json_object *abandoned; // the result of a command that has failed
 };
 
 static int handle(void *context, const struct qmp_request *request, struct json_object **result,
@@ -40,6 +41,8 @@ static int handle(void *context, const struct qmp_request *request, struct json_
         *result = json_object_get(request->arguments);
         return 0;
     }
+    if (strcmp(request->command, "abandon") == 0)
+        *result = json_object_get(world->abandoned);
     *why = "no such thing";
     return -ENOSYS;
 }
@@ -113,6 +116,17 @@ static void test_capabilities_come_first(void **state)
     assert_string_equal(
         hear(client), "{\"error\":{\"class\":\"CommandNotFound\",\"desc\":\"send qmp_capabilities "
                       "before any other command\"},\"id\":3}\r\n");
+    close(client);
+}
+
+static void test_result_of_a_failed_command_is_released(void **state)
+{
+    struct world *world = *state;
+    int client = ready(world);
+    world->abandoned = json_object_new_object();
+    say(world, client, "{\"execute\": \"abandon\"}");
+    assert_non_null(strstr(hear(client), "no such thing"));
+    assert_int_equal(json_object_put(world->abandoned), 1);
     close(client);
 }
 
@@ -231,6 +245,7 @@ int main(void)
 #define TEST(function) cmocka_unit_test_setup_teardown(function, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_capabilities_come_first),
+        TEST(test_result_of_a_failed_command_is_released),
         TEST(test_requests_come_in_parts_and_together),
         TEST(test_a_slow_request_keeps_its_client_waiting),
         TEST(test_events_are_for_those_who_are_ready),

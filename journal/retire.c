@@ -58,8 +58,8 @@ static void collect_dirty(struct journal *journal, const struct lock_name *names
     }
 }
 
-// Whoever wants a directory after one create in it is likely to want the new inode next, and then
-// need not wait for another write. A checkpoint could write these blocks at any time too.
+// A node that wants a directory after one create in it is likely to want the new inode next, and
+// then need not wait for another write. A checkpoint could write these blocks at any time too.
 static void collect_related(struct journal *journal, struct journal_write_back *write_back)
 {
     const struct journal_transaction *newest = TAILQ_LAST(&journal->log, journal_transaction_list);

@@ -451,7 +451,7 @@ static void set_guest(struct event_environment *self, bool has_guest)
     self->cpu_sampled_at_ns = 0; // the sample is another thread's
 }
 
-// Nobody wakes the core while the guest is at work. Afterwards the guest looks for posts as the
+// No thread wakes the core while the guest is at work. Afterwards the guest looks for posts as the
 // core does before it sleeps. If it leaves coroutines, the core counts as woken, which keeps the
 // next guest out.
 static void run_guest_turns(struct event_environment *self)
@@ -486,7 +486,7 @@ void environment_event_post_as_guest(struct environment *environment, struct env
     if (atomic_exchange(&self->is_asleep, false))
         run_guest_turns(self);
     else
-        turn_lock_leave(&self->turn_lock); // somebody has woken the core
+        turn_lock_leave(&self->turn_lock); // another thread has woken the core
 }
 
 void environment_event_stop(struct environment *environment)

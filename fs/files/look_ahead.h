@@ -34,7 +34,7 @@ struct look_ahead_series {
     uint64_t last_miss_ns;
     uint64_t missed_inodes; // a bit for the hash of each
     unsigned miss_count;
-    bool is_expected; // to go on through the directory
+    bool is_expected; // to continue through the directory
 };
 
 // A directory that was listed or used lately.

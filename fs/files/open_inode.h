@@ -177,7 +177,7 @@ bool open_inode_is_long(const struct open_inode *open);
 // the error; what could not be brought there is still in memory. `open` may be NULL. Waits;
 // where there are receipts, for the commit that ends them.
 int open_inode_flush(struct open_inode *open, struct inode *inode);
-// The same for a caller that does not change the map afterwards: I/O threads go on with their first
+// The same for a caller that does not change the map afterwards: I/O threads continue their first
 // writes (fs/files/write_offers.h), which are left for the next flush.
 int open_inode_flush_so_far(struct open_inode *open, struct inode *inode);
 // The same, taking the lock. Waits.

@@ -12,7 +12,7 @@
 // longer the name, reads a dead inode and never one that seems alive.
 //
 // That costs a commit and a flush for each batch. So in a long series, as of `rm -r`, inodes wait
-// up to 100 ms for a full batch, unless somebody needs their space.
+// up to 100 ms for a full batch, unless their space is needed.
 #pragma once
 
 #include <stdbool.h>

@@ -8,7 +8,8 @@
 //
 // A receipt holds because
 //   - the file owned the blocks durably before the answer, at their place or as spare ones;
-//   - nobody changes them while it stands: lanes may not write them, the core flushes first;
+//   - they do not change meanwhile: I/O threads may not write them, and the metadata thread flushes
+//   first;
 //   - the checksum tells if the LUN has lost the data, so what stood there before never shows (I3).
 #pragma once
 

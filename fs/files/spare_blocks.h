@@ -15,8 +15,8 @@ struct open_inode;
 int spare_blocks_find(struct inode *inode, struct extent *spare);
 // The same; if there is none, up to `wanted` blocks are allocated. -ENOSPC.
 int spare_blocks_provide(struct inode *inode, uint64_t wanted, struct extent *spare);
-// The same for a disk that goes on using them: a batch grows from 1 MiB to 64 MiB, or to a 64th of
-// the volume, because the writes wait for one commit with each.
+// The same for a disk that continues to use them: a batch grows from 1 MiB to 64 MiB, or to a 64th
+// of the volume, because the writes wait for one commit with each.
 int spare_blocks_provide_batch(struct inode *inode, struct open_inode *open, struct extent *spare);
 // Allocates the next batch if less than half of one is left, without making other writes wait for
 // its commit. Returns the ticket that the caller should commit after it has released the lock, or

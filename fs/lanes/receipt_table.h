@@ -45,7 +45,7 @@ _Static_assert(sizeof(struct receipts) == 16 + 24 * RECEIPTS_MAX, "the next lunf
 // False: there is no room until the records' writes are committed.
 bool receipts_add(struct receipts *receipts, const struct receipt *receipt);
 bool receipts_are_full(const struct receipts *receipts);
-// Whether to commit now, while the rest of the table can take the writes that go on meanwhile.
+// Whether to commit now, while the rest of the table can take the writes that arrive meanwhile.
 bool receipts_are_due(const struct receipts *receipts);
 // Removes the first `count` records, whose writes are committed. The others have RECEIPT_SETTLED.
 void receipts_drop(struct receipts *receipts, uint32_t count);

@@ -142,7 +142,7 @@ static int take(struct ublk_handover *handover, const struct ublk_writer *writer
     return -1;
 }
 
-// Requests are marked before the look, so the lock of whoever sent them is seen.
+// Requests are marked before the look, so the lock of their sender is seen.
 static int serve_in_standby(struct ublk_handover *handover)
 {
     struct ublk_users users;

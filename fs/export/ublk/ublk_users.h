@@ -33,8 +33,8 @@ bool ublk_users_need_disk(const struct ublk_users *users, bool has_writes,
                           struct ublk_writer *writer);
 
 enum ublk_verdict {
-    UBLK_KEEP,    // somebody may write
-    UBLK_OFFER,   // the writer has stopped for a migration; it may resume if nobody takes the disk
+    UBLK_KEEP,    // a process may write
+    UBLK_OFFER,   // the writer has stopped for a migration; it may resume if the disk is not taken
     UBLK_RELEASE, // the writer is gone
 };
 

@@ -212,7 +212,7 @@ static void on_request(struct environment_post *post)
         coroutine_set_movable(coroutine);
 }
 
-// Goes on until it has been a guest at least once, however busy the host is.
+// Continues until it has been a guest at least once, however busy the host is.
 static void *visit(void *argument)
 {
     struct guest *guest = argument;

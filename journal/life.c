@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/runtime/guest_turn.h"
+#include "base/runtime/visitor_turn.h"
 #include "journal/state.h"
 
 #define SECOND_NS UINT64_C(1000000000)

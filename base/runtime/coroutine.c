@@ -10,7 +10,7 @@
 #include <sys/mman.h>
 
 #include "base/check.h"
-#include "base/runtime/guest_turn.h"
+#include "base/runtime/visitor_turn.h"
 #include "base/sanitizer.h"
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -60,7 +60,7 @@ struct scheduler {
     struct coroutine_list pool;
     size_t pool_count, pool_max;
     size_t alive;
-    bool has_guest;
+    bool has_visitor;
     struct coroutine *current;
     struct coroutine *finished; // to be recycled once its stack is left
     struct context main;
@@ -314,7 +314,7 @@ void scheduler_run(struct scheduler *scheduler)
     CHECK(scheduler->current == NULL);
     struct coroutine *coroutine;
     while ((coroutine = TAILQ_FIRST(&scheduler->ready)) != NULL) {
-        if (scheduler->has_guest && !coroutine->is_movable)
+        if (scheduler->has_visitor && !coroutine->is_movable)
             return;
         TAILQ_REMOVE(&scheduler->ready, coroutine, link);
         run(scheduler, coroutine);
@@ -331,9 +331,9 @@ void scheduler_run_slice(struct scheduler *scheduler, bool (*is_over)(void *cont
     TAILQ_CONCAT(&scheduler->ready, &scheduler->postponed, link);
 }
 
-void scheduler_set_guest(struct scheduler *scheduler, bool is_guest)
+void scheduler_set_visitor(struct scheduler *scheduler, bool is_visitor)
 {
-    scheduler->has_guest = is_guest;
+    scheduler->has_visitor = is_visitor;
 }
 
 void coroutine_set_movable(struct coroutine *coroutine)

@@ -3,7 +3,7 @@
 // it waits for a lock, a block, a commit or a timer. One runs at a time, on one thread, so there
 // are no data races in the core; between two yields nothing else of the core runs.
 //
-// A scheduler belongs to one thread at a time (guest_turn.h). Nothing here is thread-safe; other
+// A scheduler belongs to one thread at a time (visitor_turn.h). Nothing here is thread-safe; other
 // threads hand work to the core through the environment.
 #pragma once
 

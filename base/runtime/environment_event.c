@@ -18,17 +18,17 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "base/runtime/coroutine.h"
-#include "base/runtime/guest_turn.h"
 #include "base/runtime/post_list.h"
 #include "base/runtime/timer_heap.h"
 #include "base/runtime/turn_lock.h"
+#include "base/runtime/visitor_turn.h"
 
 enum {
     AWAKE_NS = 50000,   // about what two wake-ups take
     LOOK_NS = 10000,    // for as long may descriptors and timers wait beside posts
     SLICE_NS = 1000000, // after this, coroutines that pause wait for the next turn (rule P4)
     CPU_SAMPLE_AGE_NS_MAX = 1000000,
-    GUEST_TURNS_MAX = 4, // its own post, lock messages, and what others post meanwhile
+    VISITOR_TURNS_MAX = 4, // its own post, lock messages, and what others post meanwhile
 };
 
 struct event_environment {
@@ -43,10 +43,10 @@ struct event_environment {
     struct post_list posts;
     _Atomic bool is_asleep; // or about to: whoever posts wakes it
     _Atomic bool is_stopping;
-    struct turn_lock turn_lock; // offered to guests while the core sleeps in libevent
-    _Atomic bool has_refused_guest;
-    bool has_guest;
-    bool defers_events; // a guest has changed a watch, or has left coroutines that must run first
+    struct turn_lock turn_lock; // offered to visitors while the core sleeps in libevent
+    _Atomic bool has_refused_visitor;
+    bool has_visitor;
+    bool defers_events; // a visitor has changed a watch, or has left coroutines that must run first
     bool may_stay_awake, stays_awake;          // for a moment behind its work
     uint64_t looked_ns;                        // at descriptors and timers
     uint64_t turn_began_ns;                    // first callback of this turn; 0: none yet
@@ -263,9 +263,9 @@ struct environment_watch *environment_event_watch_fd(struct environment *environ
     return watch;
 }
 
-// libevent may be changed from a callback, but not beside its wait. So a guest wakes the core,
-// which then stands at the start of a callback until the guest leaves.
-static void stop_libevent_for_guest(struct event_environment *self)
+// libevent may be changed from a callback, but not beside its wait. So a visitor wakes the core,
+// which then stands at the start of a callback until the visitor leaves.
+static void stop_libevent_for_visitor(struct event_environment *self)
 {
     wake(self);
     turn_lock_wait_for_owner(&self->turn_lock);
@@ -274,8 +274,8 @@ static void stop_libevent_for_guest(struct event_environment *self)
 
 void environment_event_watch_change(struct environment_watch *watch, unsigned interest)
 {
-    if (watch->environment->has_guest)
-        stop_libevent_for_guest(watch->environment);
+    if (watch->environment->has_visitor)
+        stop_libevent_for_visitor(watch->environment);
     if (watch->event != NULL)
         event_free(watch->event);
     watch->event = NULL;
@@ -414,7 +414,7 @@ static void sleep_until_woken(struct event_environment *self)
 
 // To be woken takes longer than most of what the core is asked for. So it stays awake for a moment
 // if its last rest was shorter than that, and a question of this node's ended it: other nodes take
-// longer. A guest is faster still, and needs the core asleep.
+// longer. A visitor is faster still, and needs the core asleep.
 static void wait_for_work(struct event_environment *self)
 {
     uint64_t began_ns = environment_event_now_ns();
@@ -423,8 +423,8 @@ static void wait_for_work(struct event_environment *self)
     if (!has_work(self))
         sleep_until_woken(self);
     uint64_t now_ns = environment_event_now_ns();
-    bool has_refused_guest = atomic_exchange(&self->has_refused_guest, false);
-    self->stays_awake = self->may_stay_awake && !has_refused_guest &&
+    bool has_refused_visitor = atomic_exchange(&self->has_refused_visitor, false);
+    self->stays_awake = self->may_stay_awake && !has_refused_visitor &&
                         now_ns - began_ns < AWAKE_NS && !post_list_is_empty(&self->posts);
     if (now_ns - self->looked_ns >= LOOK_NS)
         look(self, EVLOOP_ONCE | EVLOOP_NONBLOCK);
@@ -444,28 +444,28 @@ void environment_event_run(struct environment *environment)
     atomic_store_explicit(&self->is_stopping, false, memory_order_relaxed);
 }
 
-static void set_guest(struct event_environment *self, bool has_guest)
+static void set_visitor(struct event_environment *self, bool has_visitor)
 {
-    self->has_guest = has_guest;
-    scheduler_set_guest(self->environment.scheduler, has_guest);
+    self->has_visitor = has_visitor;
+    scheduler_set_visitor(self->environment.scheduler, has_visitor);
     self->cpu_sampled_at_ns = 0; // the sample is another thread's
 }
 
-// No thread wakes the core while the guest is at work. Afterwards the guest looks for posts as the
-// core does before it sleeps. If it leaves coroutines, the core counts as woken, which keeps the
-// next guest out.
-static void run_guest_turns(struct event_environment *self)
+// No thread wakes the core while the visitor is at work. Afterwards the visitor looks for posts as
+// the core does before it sleeps. If it leaves coroutines, the core counts as woken, which keeps
+// the next visitor out.
+static void run_visitor_turns(struct event_environment *self)
 {
     bool leaves_coroutines = false;
     unsigned turn_count = 0;
-    set_guest(self, true);
+    set_visitor(self, true);
     do {
         posts_run(self);
         turn_end(self);
         leaves_coroutines = scheduler_has_ready(self->environment.scheduler);
     } while (!leaves_coroutines && !post_list_is_empty(&self->posts) &&
-             ++turn_count < GUEST_TURNS_MAX);
-    set_guest(self, false);
+             ++turn_count < VISITOR_TURNS_MAX);
+    set_visitor(self, false);
     self->defers_events |= leaves_coroutines;
     atomic_store(&self->is_asleep, !leaves_coroutines);
     bool leaves_posts = !post_list_is_empty(&self->posts);
@@ -474,17 +474,18 @@ static void run_guest_turns(struct event_environment *self)
         wake(self);
 }
 
-void environment_event_post_as_guest(struct environment *environment, struct environment_post *post)
+void environment_event_post_as_visitor(struct environment *environment,
+                                       struct environment_post *post)
 {
     struct event_environment *self = event_environment(environment);
     if (!turn_lock_try(&self->turn_lock)) {
-        atomic_store_explicit(&self->has_refused_guest, true, memory_order_relaxed);
+        atomic_store_explicit(&self->has_refused_visitor, true, memory_order_relaxed);
         environment_event_post(environment, post);
         return;
     }
     post_list_add(&self->posts, post);
     if (atomic_exchange(&self->is_asleep, false))
-        run_guest_turns(self);
+        run_visitor_turns(self);
     else
         turn_lock_leave(&self->turn_lock); // another thread has woken the core
 }

@@ -7,7 +7,7 @@
 //   timers (one timerfd) ─────────────────────────────────┘   scheduler_run, then sleep again
 //
 // All functions are for the core's thread (the one that calls environment_event_run, or the one
-// that set everything up before, or a guest: guest_turn.h), except where "any thread" is said.
+// that set everything up before, or a visitor: visitor_turn.h), except where "any thread" is said.
 #pragma once
 
 #include <stdatomic.h>

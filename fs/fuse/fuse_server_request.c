@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/runtime/guest_turn.h"
+#include "base/runtime/visitor_turn.h"
 #include "fs/fuse/fuse_caller.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/volume/volume.h"
@@ -129,7 +129,7 @@ void fuse_request_forward(struct fuse_request *request)
     } while (!atomic_compare_exchange_weak_explicit(&server->forwarded, &first, request,
                                                     memory_order_acq_rel, memory_order_relaxed));
     if (first == NULL)
-        environment_event_post_as_guest(server->volume->environment, &server->drain_post);
+        environment_event_post_as_visitor(server->volume->environment, &server->drain_post);
 }
 
 // --- core side -------------------------------------------------------------------------------

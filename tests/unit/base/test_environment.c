@@ -16,8 +16,8 @@
 #include "base/check.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment_event.h"
-#include "base/runtime/guest_turn.h"
 #include "base/runtime/post_list.h"
+#include "base/runtime/visitor_turn.h"
 
 enum { ASKERS = 3, ROUNDS = 600, REST_US_MAX = 120 };
 
@@ -144,9 +144,9 @@ static void test_asked_by_threads(void **state)
     free(world);
 }
 
-// --- guests ------------------------------------------------------------------------------------
+// --- visitors ------------------------------------------------------------------------------------
 
-enum { GUEST_ROUNDS = 200 };
+enum { VISITOR_ROUNDS = 200 };
 
 struct visited {
     struct scheduler *scheduler;
@@ -155,14 +155,14 @@ struct visited {
     struct environment_watch *watch; // of a pipe that each request makes readable
     int pipe[2];
     unsigned requests, bytes_read, ready_count; // not atomic: one thread runs at a time
-    _Atomic unsigned guests_left;
+    _Atomic unsigned visitors_left;
 };
 
-struct guest {
+struct visitor {
     struct environment_post post; // first
     struct visited *visited;
     bool is_movable;
-    bool was_served_by_guest;
+    bool was_served_by_visitor;
     _Atomic bool is_answered;
     pthread_t thread;
 };
@@ -177,7 +177,7 @@ static void on_byte(void *argument, unsigned what)
     visited->bytes_read++;
 }
 
-// Not movable, so a guest leaves it to the core, which must run it before any event.
+// Not movable, so a visitor leaves it to the core, which must run it before any event.
 static void follow(void *argument)
 {
     struct visited *visited = argument;
@@ -187,10 +187,10 @@ static void follow(void *argument)
 // The core wakes for the byte, and the watch that it wakes for may be gone by then.
 static void serve(void *argument)
 {
-    struct guest *guest = argument;
-    struct visited *visited = guest->visited;
-    guest->was_served_by_guest = !pthread_equal(pthread_self(), visited->core);
-    CHECK(guest->is_movable || !guest->was_served_by_guest);
+    struct visitor *visitor = argument;
+    struct visited *visited = visitor->visited;
+    visitor->was_served_by_visitor = !pthread_equal(pthread_self(), visited->core);
+    CHECK(visitor->is_movable || !visitor->was_served_by_visitor);
     visited->requests++;
     CHECK(write(visited->pipe[1], "x", 1) == 1);
     if (visited->requests % 3 == 0) {
@@ -201,53 +201,54 @@ static void serve(void *argument)
     visited->ready_count++;
     coroutine_start(visited->scheduler, "follow", follow, visited);
     environment_sleep(visited->environment, 1000);
-    atomic_store(&guest->is_answered, true);
+    atomic_store(&visitor->is_answered, true);
 }
 
 static void on_request(struct environment_post *post)
 {
-    struct guest *guest = (struct guest *)post;
-    struct coroutine *coroutine = coroutine_start(guest->visited->scheduler, "serve", serve, guest);
-    if (guest->is_movable)
+    struct visitor *visitor = (struct visitor *)post;
+    struct coroutine *coroutine =
+        coroutine_start(visitor->visited->scheduler, "serve", serve, visitor);
+    if (visitor->is_movable)
         coroutine_set_movable(coroutine);
 }
 
-// Continues until it has been a guest at least once, however busy the host is.
+// Continues until it has been a visitor at least once, however busy the host is.
 static void *visit(void *argument)
 {
-    struct guest *guest = argument;
-    bool was_guest = false;
-    for (unsigned i = 0; i < GUEST_ROUNDS || !was_guest; i++) {
-        guest->is_movable = i % 4 != 0;
-        atomic_store(&guest->is_answered, false);
-        environment_event_post_as_guest(guest->visited->environment, &guest->post);
-        while (!atomic_load(&guest->is_answered))
+    struct visitor *visitor = argument;
+    bool was_visitor = false;
+    for (unsigned i = 0; i < VISITOR_ROUNDS || !was_visitor; i++) {
+        visitor->is_movable = i % 4 != 0;
+        atomic_store(&visitor->is_answered, false);
+        environment_event_post_as_visitor(visitor->visited->environment, &visitor->post);
+        while (!atomic_load(&visitor->is_answered))
             usleep(20);
-        was_guest |= guest->was_served_by_guest;
+        was_visitor |= visitor->was_served_by_visitor;
     }
-    if (atomic_fetch_sub(&guest->visited->guests_left, 1) == 1)
-        environment_event_stop(guest->visited->environment);
+    if (atomic_fetch_sub(&visitor->visited->visitors_left, 1) == 1)
+        environment_event_stop(visitor->visited->environment);
     return NULL;
 }
 
-static void test_guests_take_turns(void **state)
+static void test_visitors_take_turns(void **state)
 {
     (void)state;
     struct visited visited = {.scheduler = scheduler_new(), .core = pthread_self()};
-    struct guest guests[ASKERS];
+    struct visitor visitors[ASKERS];
     CHECK(pipe(visited.pipe) == 0);
-    visited.guests_left = ASKERS;
+    visited.visitors_left = ASKERS;
     visited.environment = environment_event_new(visited.scheduler);
     visited.watch = environment_event_watch_fd(visited.environment, visited.pipe[0],
                                                ENVIRONMENT_READABLE, on_byte, &visited);
     for (unsigned i = 0; i < ASKERS; i++) {
-        guests[i] = (struct guest){{.function = on_request}, .visited = &visited};
-        CHECK(pthread_create(&guests[i].thread, NULL, visit, &guests[i]) == 0);
+        visitors[i] = (struct visitor){{.function = on_request}, .visited = &visited};
+        CHECK(pthread_create(&visitors[i].thread, NULL, visit, &visitors[i]) == 0);
     }
     environment_event_run(visited.environment);
     for (unsigned i = 0; i < ASKERS; i++)
-        pthread_join(guests[i].thread, NULL);
-    assert_true(visited.requests >= ASKERS * GUEST_ROUNDS);
+        pthread_join(visitors[i].thread, NULL);
+    assert_true(visited.requests >= ASKERS * VISITOR_ROUNDS);
     assert_true(visited.bytes_read > 0);
     environment_event_unwatch(visited.watch);
     environment_event_free(visited.environment);
@@ -310,7 +311,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_asked_by_threads),
-        cmocka_unit_test(test_guests_take_turns),
+        cmocka_unit_test(test_visitors_take_turns),
         cmocka_unit_test(test_posted_again),
         cmocka_unit_test(test_posted_while_queued),
     };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A thread that has work for a sleeping core takes the core's turn itself, as a guest. That saves
+// A thread that has work for a sleeping core takes the core's turn itself, as a visitor. That saves
 // two context switches and three system calls, which is more than a cached lookup costs (rule 70).
 //
 // Only one thread runs the core's code at any time, so that code needs no locks. But posts, and the
@@ -16,7 +16,7 @@ struct scheduler;
 // Any thread but the core's, holding no mutex that the core takes. As environment_event_post, but
 // if the core sleeps, the caller runs the posts and the movable coroutines that become ready. Wakes
 // the core for what is left after a few turns.
-void environment_event_post_as_guest(struct environment *environment,
+void environment_event_post_as_visitor(struct environment *environment,
                                      struct environment_post *post);
 
 // The coroutine may continue on another thread after each wait. So none of its functions may use
@@ -25,4 +25,4 @@ void coroutine_set_movable(struct coroutine *coroutine);
 
 // For the event loop. While set, the scheduler stops at the first ready coroutine that is not
 // movable, so that the order stays the same.
-void scheduler_set_guest(struct scheduler *scheduler, bool is_guest);
+void scheduler_set_visitor(struct scheduler *scheduler, bool is_visitor);

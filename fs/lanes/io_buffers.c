@@ -80,8 +80,7 @@ static void *map_buffer(size_t bytes)
     return NULL;
 }
 
-// Of huge pages if the host has them: a transfer is then one segment for the LUN's adapter.
-static uint8_t *map_arena(size_t bytes)
+void *io_buffers_map_huge(size_t bytes)
 {
     uint8_t *wide = map_buffer(bytes + HUGE_PAGE_BYTES);
     if (wide == NULL)
@@ -102,7 +101,7 @@ static void *take_from_arena(struct arena *arena, size_t class)
         return idle;
     }
     if (arena->bytes == NULL)
-        arena->bytes = map_arena(classes[class].arena_bytes);
+        arena->bytes = io_buffers_map_huge(classes[class].arena_bytes);
     if (arena->bytes == NULL || arena->cut_bytes + mapped_bytes(class) > classes[class].arena_bytes)
         return NULL;
     uint8_t *buffer = arena->bytes + arena->cut_bytes;

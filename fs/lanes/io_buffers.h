@@ -17,3 +17,8 @@ void io_buffers_free(struct io_buffers *buffers);
 void *io_buffers_take(struct io_buffers *buffers, size_t bytes);
 // `bytes` as it was taken with; NULL is ignored.
 void io_buffers_give(struct io_buffers *buffers, void *buffer, size_t bytes);
+
+// Maps a multiple of 2 MiB that no child inherits (rule 17), of huge pages if the host has them: a
+// transfer is then one segment for the LUN's adapter. Release it with munmap. NULL when memory is
+// out.
+void *io_buffers_map_huge(size_t bytes);

@@ -8,6 +8,7 @@
 
 #include "base/block/block_device_open.h"
 #include "base/block/lun_map.h"
+#include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/io_retry.h"
@@ -21,31 +22,12 @@ _Static_assert(BOUNCE_BYTES >= LANE_TRANSFER_BYTES_MAX + 2 * LANE_ALIGNMENT, "a 
 // each of them writes.
 static const uint64_t access_grain_ns = 1000000000;
 
-// Of small pages if the host has no huge one. NULL: of none.
-static uint8_t *map_bounce(void)
-{
-    uint8_t *twice = mmap(NULL, 2 * (size_t)BOUNCE_BYTES, PROT_READ | PROT_WRITE,
-                          MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (twice == MAP_FAILED)
-        return NULL;
-    size_t before = -(uintptr_t)twice % BOUNCE_BYTES;
-    if (before > 0)
-        munmap(twice, before);
-    munmap(twice + before + BOUNCE_BYTES, BOUNCE_BYTES - before);
-    madvise(twice + before, BOUNCE_BYTES, MADV_HUGEPAGE);
-    return memset(twice + before, 0, BOUNCE_BYTES);
-}
-
 int lane_init(struct lane *lane, const struct lane_volume *volume)
 {
-    uint8_t *bounce = map_bounce();
+    uint8_t *bounce = io_buffers_map_huge(BOUNCE_BYTES);
     if (bounce == NULL)
         return -ENOMEM;
-    // A fork would make the kernel copy a page that a DMA is writing to (rule 17).
-    if (madvise(bounce, BOUNCE_BYTES, MADV_DONTFORK) != 0) {
-        munmap(bounce, BOUNCE_BYTES);
-        return -ENOMEM;
-    }
+    memset(bounce, 0, BOUNCE_BYTES);
     lane->volume = volume; // the rest is zero, and the counters may be read already
     lane->bounce = bounce;
     return 0;

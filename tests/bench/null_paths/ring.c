@@ -13,41 +13,12 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
+#include "fs/fuse/ring/ring_abi.h"
+
 enum { ENTRY_COUNT = 128 };
 
-// Protocol 7.46 (<linux/fuse.h> of Linux 7.3).
-enum { COMMAND_REGISTER = 1, COMMAND_COMMIT_AND_FETCH, COMMAND_ADD_QUEUE, COMMAND_ADD_POOL };
-enum { QUEUE_ZERO_COPY = 1, ENTRY_ZERO_COPY = 1 };
-
-struct command {
-    uint64_t flags, commit_id;
-    uint16_t queue, padding[3];
-    union {
-        struct {
-            uint64_t address;
-            uint32_t bytes, reserved;
-        } pool;
-        uint16_t buffer_index;
-    };
-};
-
-struct headers {
-    union {
-        struct fuse_in_header in;
-        struct fuse_out_header out;
-        char first[128];
-    };
-    union {
-        struct fuse_read_in transfer; // a WRITE has its offset and size at the same place
-        char second[128];
-    };
-    uint64_t flags, commit_id;
-    uint32_t payload_bytes, pool_offset;
-    uint64_t reserved;
-};
-
 struct entry {
-    struct headers headers;
+    struct ring_headers headers;
     struct iovec parts[2];
     bool is_transferring;
 };
@@ -60,21 +31,20 @@ struct queue {
     struct entry entries[ENTRY_COUNT];
 };
 
-static struct io_uring_sqe *prepare(struct queue *queue, uint32_t operation, struct command command)
+static struct io_uring_sqe *prepare(struct queue *queue, enum ring_operation operation,
+                                    struct ring_command command)
 {
     struct io_uring_sqe *sqe = io_uring_get_sqe(&queue->ring);
     if (sqe == NULL)
         abort(); // each entry has one at most
     command.queue = queue->number;
     memset(sqe, 0, 2 * sizeof(*sqe));
-    sqe->opcode = IORING_OP_URING_CMD;
-    sqe->fd = queue->server->channel;
-    sqe->cmd_op = operation;
-    memcpy((char *)sqe + offsetof(struct io_uring_sqe, cmd), &command, sizeof(command));
+    ring_command_prepare(sqe, queue->server->channel, operation, &command);
     return sqe;
 }
 
-static void run_command(struct queue *queue, uint32_t operation, struct command command)
+static void run_command(struct queue *queue, enum ring_operation operation,
+                        struct ring_command command)
 {
     struct io_uring_cqe *cqe;
     prepare(queue, operation, command);
@@ -93,15 +63,15 @@ static void set_up(struct queue *queue)
     null_require(io_uring_queue_init(ENTRY_COUNT, &queue->ring, flags), "io_uring_setup");
     null_require(io_uring_register_buffers_sparse(&queue->ring, ENTRY_COUNT), "buffer table");
     queue->pool = null_map(pool_bytes);
-    run_command(queue, COMMAND_ADD_QUEUE,
-                (struct command){.flags = is_zero_copy ? QUEUE_ZERO_COPY : 0});
-    run_command(queue, COMMAND_ADD_POOL,
-                (struct command){.pool = {(uintptr_t)queue->pool, pool_bytes, 0}});
+    run_command(queue, RING_ADD_QUEUE,
+                (struct ring_command){.flags = is_zero_copy ? RING_QUEUE_ZERO_COPY : 0});
+    run_command(queue, RING_ADD_POOL,
+                (struct ring_command){.pool = {(uintptr_t)queue->pool, pool_bytes, 0}});
     for (unsigned i = 0; i < ENTRY_COUNT; i++) {
         struct entry *entry = &queue->entries[i];
         struct io_uring_sqe *sqe =
-            prepare(queue, COMMAND_REGISTER,
-                    (struct command){.buffer_index = (uint16_t)(is_zero_copy ? i : 0)});
+            prepare(queue, RING_REGISTER,
+                    (struct ring_command){.buffer_index = (uint16_t)(is_zero_copy ? i : 0)});
         entry->parts[0] = (struct iovec){&entry->headers, sizeof(entry->headers)};
         sqe->addr = (uintptr_t)entry->parts;
         sqe->len = 2;
@@ -112,26 +82,26 @@ static void set_up(struct queue *queue)
 // `result` is the length of the reply, or -errno.
 static void commit(struct queue *queue, struct entry *entry, int result)
 {
-    struct headers *headers = &entry->headers;
+    struct ring_headers *headers = &entry->headers;
     headers->payload_bytes = result > 0 ? (uint32_t)result : 0;
     headers->out = (struct fuse_out_header){.len = sizeof(headers->out) + headers->payload_bytes,
                                             .error = result < 0 ? result : 0,
                                             .unique = headers->commit_id};
     entry->is_transferring = false;
-    io_uring_sqe_set_data(
-        prepare(queue, COMMAND_COMMIT_AND_FETCH, (struct command){.commit_id = headers->commit_id}),
-        entry);
+    io_uring_sqe_set_data(prepare(queue, RING_COMMIT_AND_FETCH,
+                                  (struct ring_command){.commit_id = headers->commit_id}),
+                          entry);
 }
 
 static void start_transfer(struct queue *queue, struct entry *entry)
 {
-    const struct headers *headers = &entry->headers;
+    const struct ring_headers *headers = &entry->headers;
     bool is_write = headers->in.opcode == FUSE_WRITE;
     struct io_uring_sqe *sqe = io_uring_get_sqe(&queue->ring);
+    // A WRITE has its offset and size at the same place as a READ.
     io_uring_prep_rw(is_write ? IORING_OP_WRITE : IORING_OP_READ, sqe, queue->server->backing,
-                     queue->pool + headers->pool_offset, headers->transfer.size,
-                     headers->transfer.offset);
-    if ((headers->flags & ENTRY_ZERO_COPY) != 0) {
+                     queue->pool + headers->pool_offset, headers->read.size, headers->read.offset);
+    if ((headers->flags & RING_ENTRY_ZERO_COPY) != 0) {
         sqe->opcode = is_write ? IORING_OP_WRITE_FIXED : IORING_OP_READ_FIXED;
         sqe->addr = 0;
         sqe->buf_index = (uint16_t)(entry - queue->entries);

@@ -17,7 +17,7 @@ struct scheduler;
 // if the core sleeps, the caller runs the posts and the movable coroutines that become ready. Wakes
 // the core for what is left after a few turns.
 void environment_event_post_as_visitor(struct environment *environment,
-                                     struct environment_post *post);
+                                       struct environment_post *post);
 
 // The coroutine may continue on another thread after each wait. So none of its functions may use
 // errno or other thread-local data both before and after a wait: compilers keep its address.

@@ -12,6 +12,9 @@ tests/null_fuse_SOURCES := tests/bench/null_fuse.c
 TEST_PROGRAMS += tests/null_paths
 tests/null_paths_SOURCES := $(wildcard tests/bench/null_paths/*.c)
 
+TEST_PROGRAMS += tests/null_tree
+tests/null_tree_SOURCES := tests/bench/null_tree.c
+
 TEST_PROGRAMS += tests/null_ublk
 tests/null_ublk_SOURCES   := tests/bench/null_ublk.c
 tests/null_ublk_LIBRARIES := fs/export/ublk base
@@ -123,7 +126,7 @@ bench: test-packages
 # lunfs, GFS2 and OCFS2 on emulated hosts. Its settings reach tests/bench/peers/run through the environment.
 .PHONY: bench-peers
 bench-peers: test-packages
-	@$(MAKE) --no-print-directory -j2 all >&2
+	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/null_tree >&2
 	@BUILD=$(BUILD) tests/lib/contain bench-peers tests/bench/peers/run
 
 # TIME=10m, SEED=n, NODES=3..5. Interrupted it reports and leaves nothing behind; killed, the next run cleans.

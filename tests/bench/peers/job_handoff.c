@@ -153,3 +153,19 @@ void job_seek_append(struct job *job)
     take_turns(job, &turn, seek_append_step);
     appends_verify(job, &turn);
 }
+
+static void no_step(const struct turn *turn)
+{
+    (void)turn;
+}
+
+void job_message(struct job *job)
+{
+    struct turn turn = {0};
+
+    job_meet(job);
+    int64_t begin_ns = clock_ns();
+    take_turns(job, &turn, no_step);
+    job->elapsed_ns = job->rank == 0 ? clock_ns() - begin_ns : 0;
+    count_pairs(job);
+}

@@ -43,6 +43,7 @@ _luns_define() {
 _host_files_define() {
     cp -r "$PEERS/host" "$HOST_FILES"
     gcc -static -O2 -s -D_GNU_SOURCE -I "$REPOSITORY" -o "$HOST_FILES/usr/local/sbin/workload" "$PEERS"/*.c -laio
+    cp "$BUILD/tests/null_tree" "$HOST_FILES/usr/local/sbin"
 }
 
 # Answers fence-confirm on the hosts.
@@ -107,5 +108,5 @@ machines_start() {
     each host_join "${HOSTS[@]}"
     say "formatting and mounting"
     each _volume_format "${FILE_SYSTEMS[@]}"
-    for host in "${HOSTS[@]}"; do volumes_mount "$host" "${FILE_SYSTEMS[@]}"; done
+    for host in "${HOSTS[@]}"; do volumes_mount "$host" "${FILE_SYSTEMS[@]}" null; done
 }

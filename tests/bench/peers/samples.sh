@@ -86,8 +86,8 @@ table_row() {
     echo "$line"
 }
 
-# table_rows "ROW TEXT"...: a column for each file system.
+# table_rows "ROW TEXT"...: a column for each file system, and one for $MORE_TARGETS if that is set.
 table_rows() {
     local row
-    for row; do table_row "${row#* }" cell "${row%% *}" "${FILE_SYSTEMS[@]}"; done
+    for row; do table_row "${row#* }" cell "${row%% *}" "${FILE_SYSTEMS[@]}" ${MORE_TARGETS:+"$MORE_TARGETS"}; done
 }

@@ -41,7 +41,7 @@ _counters_of() { call "$1" peers counters "$TARGET"; }
 # counted ROW FORMULA COMMAND...: measure. The first run also records what an operation costs all hosts together.
 counted() {
     local before after
-    if [ "$RUN" -gt 1 ]; then
+    if [ "$RUN" -gt 1 ] || [ "$TARGET" = null ]; then
         measure "$@"
         return
     fi
@@ -50,10 +50,10 @@ counted() {
     after=$(each _counters_of "${HOSTS[@]}")
     local name column=0 operations
     operations=$(awk '{ sum += $1 } END { print sum + 0 }' <<< "$RESULTS")
-    for name in writes flushes requests messages; do
+    for name in writes flushes requests messages core threads wake-ups user kernel; do
         column=$((column + 1))
         sample_add "$1.$name" "$(paste -d ' ' <(echo "$before") <(echo "$after") |
-            awk -v c="$column" -v operations="$operations" '{ sum += $(c + 4) - $c } END { print operations ? sum / operations : "wrong" }')"
+            awk -v c="$column" -v operations="$operations" '{ sum += $(c + NF / 2) - $c } END { print operations ? sum / operations : "wrong" }')"
     done
 }
 
@@ -69,6 +69,19 @@ costs_print() {
         table_row "${row#* } | $(single_cell "$name.requests" lunfs) | $(single_cell "$name.messages" lunfs)" _disk_cell "$name" "${FILE_SYSTEMS[@]}"
     done
 }
+
+_profile_cell() { single_cell "$1.$2" lunfs; }
+
+# profile_print "ROW TEXT"...
+profile_print() {
+    local row
+    table_head "lunfsd for each operation, all hosts together, in the first run" "CPU ms: metadata thread" "other threads" \
+        "CPU ms: in lunfsd" "in the kernel" "wake-ups"
+    for row; do table_row "${row#* }" _profile_cell "${row%% *}" core threads user kernel wake-ups; done
+}
+
+# other_host: the second node of a job. The null file system shares nothing, so there it is the first host again.
+other_host() { if [ "$TARGET" = null ]; then echo h1; else echo h2; fi; }
 
 # --- data ----------------------------------------------------------------------------------------------
 
@@ -111,25 +124,28 @@ METADATA_ROWS=("create-one Create with 4 KiB, one node" "create-own Create, thre
     "list-own \`ls -l\` on the node that made the files" "list-other \`ls -l\` of another node's files" "unlink Unlink of another node's files")
 
 _own_directory_make() { call "$1" peers directory_make "$FOLDER/$1"; }
+_shared_directory_make() { call "$1" peers directory_make "$FOLDER/shared"; }
 
 # Each row that says "another node's" is the first access of any other node to its files. Unlink follows stat on the same node.
 metadata_turn() {
     call h1 mkdir "$FOLDER"/{first,second,shared}
     each _own_directory_make "${HOSTS[@]}"
+    [ "$TARGET" != null ] || each _shared_directory_make "${HOSTS[@]}"
     job h1 create-count "$FOLDER/second" "$FILE_COUNT"
     counted create-one rate job h1 create-count "$FOLDER/first" "$FILE_COUNT"
     counted list-own rate call h1 peers list "$FOLDER/second" "$FILE_COUNT" 3
-    counted list-other rate call h2 peers list "$FOLDER/second" "$FILE_COUNT" 1
-    counted stat rate job h2 stat "$FOLDER/first" "$FILE_COUNT"
-    counted unlink rate job h2 unlink "$FOLDER/first" "$FILE_COUNT"
+    counted list-other rate call "$(other_host)" peers list "$FOLDER/second" "$FILE_COUNT" 1
+    counted stat rate job "$(other_host)" stat "$FOLDER/first" "$FILE_COUNT"
+    counted unlink rate job "$(other_host)" unlink "$FOLDER/first" "$FILE_COUNT"
     counted create-own rate job "${HOSTS[*]}" create-timed "$FOLDER/%" "$JOB_MS"
     counted create-shared rate job "${HOSTS[*]}" create-timed "$FOLDER/shared" "$JOB_MS"
 }
 
 metadata_print() {
-    table_head "Files a second" lunfs GFS2 OCFS2
-    table_rows "${METADATA_ROWS[@]}"
+    table_head "Files a second" lunfs GFS2 OCFS2 "null FUSE"
+    MORE_TARGETS=null table_rows "${METADATA_ROWS[@]}"
     costs_print "${METADATA_ROWS[@]}"
+    profile_print "${METADATA_ROWS[@]}"
     echo
     echo "Three nodes create for $JOB_MS ms; the other rows have $FILE_COUNT files. Creates and unlinks include a final sync."
 }
@@ -142,13 +158,17 @@ HANDOFF_ROWS=("write-read A writes 4 KiB and B reads them" "write-write Both wri
 
 handoff_turn() {
     local row
-    for row in "${HANDOFF_ROWS[@]%% *}"; do counted "$row" each-ms job "h1 h2" "$row" "$FOLDER" "$JOB_MS"; done
+    for row in "${HANDOFF_ROWS[@]%% *}"; do counted "$row" each-ms job "h1 $(other_host)" "$row" "$FOLDER" "$JOB_MS"; done
+    [ "$TARGET" != null ] || measure message each-ms job "h1 h2" message . "$JOB_MS"
 }
 
 handoff_print() {
-    table_head "Hand-off, mean ms" lunfs GFS2 OCFS2
-    table_rows "${HANDOFF_ROWS[@]}"
+    table_head "Hand-off, mean ms" lunfs GFS2 OCFS2 "null FUSE"
+    MORE_TARGETS=null table_rows "${HANDOFF_ROWS[@]}"
+    echo
+    echo "A message between two hosts and its answer, with no file system: $(cell message null) ms."
     costs_print "${HANDOFF_ROWS[@]}"
+    profile_print "${HANDOFF_ROWS[@]}"
 }
 
 # --- VM work -------------------------------------------------------------------------------------------

@@ -85,6 +85,7 @@ speed_table() {
     local targets=("${FILE_SYSTEMS[@]}") begin=$SECONDS reserved_s=0
     local -A title=([data]=Data [metadata]=Metadata [handoff]=Hand-offs [vm]="VM work")
     [ "$TABLE" != data ] || targets+=(raw)
+    [[ $TABLE != @(metadata|handoff) ]] || targets+=(null)
     [[ $TABLES != *takeover* ]] || reserved_s=$((RUNS * TAKEOVER_RUN_S))
     pace_set unthrottled
     if declare -F "${TABLE}_prepare" > /dev/null; then

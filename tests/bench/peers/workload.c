@@ -198,6 +198,7 @@ static const struct kind {
     {"create-stat", job_create_stat, .host_count = 2, .is_in_directory = true},
     {"append", job_append, .host_count = 2, .is_in_directory = true},
     {"seek-append", job_seek_append, .host_count = 2, .is_in_directory = true},
+    {"message", job_message, .host_count = 2},
     {"install", job_install, .is_in_directory = true},
     {"boot", job_boot, .is_in_directory = true},
     {"hold", job_hold, .is_in_directory = true},

@@ -60,6 +60,7 @@ void job_write_write(struct job *job);
 void job_create_stat(struct job *job);
 void job_append(struct job *job);
 void job_seek_append(struct job *job);
+void job_message(struct job *job); // no file: only the message that passes the turn, and its answer
 
 // job_guests.c: one qemu-io for each guest, on the image PATH/NUMBER.
 void job_install(struct job *job); // guests

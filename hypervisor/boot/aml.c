@@ -167,6 +167,28 @@ void aml_name_package(struct aml *aml, const char *name, const uint8_t *numbers,
     aml_end(aml, begun);
 }
 
+size_t aml_begin_routes(struct aml *aml, uint8_t count)
+{
+    add_name(aml, "_PRT");
+    add_byte(aml, OP_PACKAGE);
+    size_t begun = begin(aml);
+    add_byte(aml, count);
+    return begun;
+}
+
+void aml_add_route(struct aml *aml, unsigned slot, unsigned pin, uint32_t interrupt)
+{
+    enum { ELEMENTS = 4, ALL_FUNCTIONS = 0xffff, NO_LINK_DEVICE = 0 };
+    add_byte(aml, OP_PACKAGE);
+    size_t begun = begin(aml);
+    add_byte(aml, ELEMENTS);
+    add_dword(aml, slot << 16 | ALL_FUNCTIONS);
+    add_dword(aml, pin);
+    add_byte(aml, NO_LINK_DEVICE);
+    add_dword(aml, interrupt);
+    aml_end(aml, begun);
+}
+
 // --- methods -------------------------------------------------------------------------------------
 
 static void add_path(struct aml *aml, const char *path)
@@ -340,4 +362,16 @@ void aml_add_window(struct aml *aml, uint32_t first, uint32_t bytes)
     add(aml, head, sizeof(head));
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         add_raw_dword(aml, numbers[i]);
+}
+
+void aml_add_port_window(struct aml *aml, uint16_t first, uint16_t last)
+{
+    enum { PORTS = 1, ENTIRE_RANGE = 3 };
+    const uint8_t head[] = {RESOURCE_BUSES, 13, 0, PORTS, ENDS_ARE_FIXED, ENTIRE_RANGE};
+    const uint16_t numbers[] = {0, first, last, 0, (uint16_t)(last - first + 1)};
+    add(aml, head, sizeof(head));
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        add_byte(aml, (uint8_t)numbers[i]);
+        add_byte(aml, (uint8_t)(numbers[i] >> 8));
+    }
 }

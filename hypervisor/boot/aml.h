@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { AML_BYTES_MAX = 4096 };
+enum { AML_BYTES_MAX = 16384 };
 
 struct aml {
     uint8_t bytes[AML_BYTES_MAX]; // CHECKed
@@ -32,6 +32,11 @@ void aml_name_text(struct aml *aml, const char *name, const char *text);
 size_t aml_name_address(struct aml *aml, const char *name);
 void aml_name_package(struct aml *aml, const char *name, const uint8_t *numbers, uint8_t count);
 
+// The _PRT of a PCI bus: aml_add_route follows `count` times, then aml_end.
+size_t aml_begin_routes(struct aml *aml, uint8_t count);
+// `pin` counts from 0. The interrupt is level-triggered.
+void aml_add_route(struct aml *aml, unsigned slot, unsigned pin, uint32_t interrupt);
+
 // Ports from `port` on, a multiple of four, whose value has the name `name`.
 void aml_name_ports(struct aml *aml, const char *name, uint16_t port, uint8_t count);
 // Methods, whose steps follow. A path goes from the root: "_SB_.PCI0".
@@ -52,3 +57,4 @@ void aml_add_memory(struct aml *aml, uint32_t first, uint32_t bytes); // the dev
 // What a bus hands on to those behind it: itself alone, and a window of memory.
 void aml_add_first_bus(struct aml *aml);
 void aml_add_window(struct aml *aml, uint32_t first, uint32_t bytes);
+void aml_add_port_window(struct aml *aml, uint16_t first, uint16_t last);

@@ -6,7 +6,9 @@
 #include <pthread.h>
 #include <stdint.h>
 
-enum { PORT_DEVICES_MAX = 16 };
+#include "hypervisor/devices/range_bus.h"
+
+enum { PORT_DEVICES_MAX = 24 };
 
 // `port` counts from the device's first one. Ports are bytes wide; a wider access goes to as many.
 struct port_device {
@@ -20,6 +22,8 @@ struct port_bus {
     pthread_mutex_t mutex;
     struct port_device devices[PORT_DEVICES_MAX];
     unsigned count;
+    struct range_bus wide_ports; // asked first
+    struct range_bus memory;     // devices outside of the PCI bus
 };
 
 void port_bus_init(struct port_bus *bus);

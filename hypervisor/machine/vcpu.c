@@ -91,11 +91,28 @@ void vcpu_deinit(struct vcpu *vcpu)
 
 // --- running -------------------------------------------------------------------------------------
 
+// False if no device takes the access in one piece.
+static bool answer_wide_port(const struct vcpu *vcpu, uint8_t *bytes)
+{
+    const struct range_bus *bus = &vcpu->ports->wide_ports;
+    uint16_t port = vcpu->run->io.port;
+    unsigned size = vcpu->run->io.size;
+    port_bus_lock(vcpu->ports);
+    bool is_answered =
+        vcpu->run->io.direction == KVM_EXIT_IO_OUT
+            ? range_bus_write(bus, port, bytes, size) || pci_io_write(vcpu->pci, port, bytes, size)
+            : range_bus_read(bus, port, bytes, size) || pci_io_read(vcpu->pci, port, bytes, size);
+    port_bus_unlock(vcpu->ports);
+    return is_answered;
+}
+
 static void answer_port(const struct vcpu *vcpu)
 {
     struct kvm_run *run = vcpu->run;
     uint8_t *bytes = (uint8_t *)run + run->io.data_offset;
     for (uint32_t i = 0; i < run->io.count; i++, bytes += run->io.size) {
+        if (answer_wide_port(vcpu, bytes))
+            continue;
         if (run->io.direction == KVM_EXIT_IO_OUT)
             port_bus_write(vcpu->ports, run->io.port, bytes, run->io.size);
         else
@@ -109,13 +126,17 @@ static void answer_port(const struct vcpu *vcpu)
 static void answer_memory(const struct vcpu *vcpu)
 {
     struct kvm_run *run = vcpu->run;
+    const struct range_bus *bus = &vcpu->ports->memory;
+    uint64_t address = run->mmio.phys_addr;
     port_bus_lock(vcpu->ports);
-    if (run->mmio.is_write)
-        pci_write(vcpu->pci, run->mmio.phys_addr, run->mmio.data, run->mmio.len);
-    else if (!pci_read(vcpu->pci, run->mmio.phys_addr, run->mmio.data, run->mmio.len))
-        memset(run->mmio.data,
-               run->mmio.phys_addr < PCI_WINDOW_ADDRESS + PCI_WINDOW_BYTES ? 0 : 0xff,
+    if (run->mmio.is_write) {
+        if (!range_bus_write(bus, address, run->mmio.data, run->mmio.len))
+            pci_write(vcpu->pci, address, run->mmio.data, run->mmio.len);
+    } else if (!range_bus_read(bus, address, run->mmio.data, run->mmio.len) &&
+               !pci_read(vcpu->pci, address, run->mmio.data, run->mmio.len)) {
+        memset(run->mmio.data, address < PCI_WINDOW_ADDRESS + PCI_WINDOW_BYTES ? 0 : 0xff,
                sizeof(run->mmio.data));
+    }
     port_bus_unlock(vcpu->ports);
 }
 

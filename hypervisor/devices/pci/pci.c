@@ -13,8 +13,47 @@ enum {
     HAS_FUNCTIONS = 0x80,
     CAPABILITIES_BEGIN = 0x40,
     ECAM_FUNCTION_BYTES = 4096,
+    BOARD_PORTS_END = 0x1000,
     ENABLED = 0x80, // the highest bit of the address port
 };
+
+// --- INTx ----------------------------------------------------------------------------------------
+
+static bool drives_pin(const struct pci_device *device)
+{
+    return (device->config[PCI_STATUS] & PCI_STATUS_INTERRUPT) != 0 &&
+           (device->config[PCI_COMMAND + 1] & PCI_COMMAND_INTX_DISABLE >> 8) == 0;
+}
+
+// A line is high while any of its devices drives it.
+static void update_lines(struct pci *pci)
+{
+    unsigned before = pci->lines, lines = 0;
+    for (unsigned i = 0; i < pci->count; i++) {
+        const struct pci_device *device = pci->devices[i];
+        if (drives_pin(device))
+            lines |= 1u << pci_line(device->place / FUNCTIONS, device->config[PCI_INTERRUPT_PIN]);
+    }
+    pci->lines = (uint8_t)lines;
+    for (unsigned line = 0; line < PCI_LINES && pci->interrupt != NULL; line++) {
+        if (((before ^ lines) >> line & 1) != 0)
+            pci->interrupt(pci->context, line, (lines >> line & 1) != 0);
+    }
+}
+
+void pci_add_pin(struct pci_device *device, uint8_t pin)
+{
+    device->config[PCI_INTERRUPT_PIN] = pin;
+    device->writable[PCI_INTERRUPT_LINE] = 0xff;
+    device->writable[PCI_COMMAND + 1] |= PCI_COMMAND_INTX_DISABLE >> 8;
+}
+
+void pci_set_pin(struct pci *pci, struct pci_device *device, bool is_high)
+{
+    device->config[PCI_STATUS] &= (uint8_t)~PCI_STATUS_INTERRUPT;
+    device->config[PCI_STATUS] |= is_high ? PCI_STATUS_INTERRUPT : 0;
+    update_lines(pci);
+}
 
 // --- devices -------------------------------------------------------------------------------------
 
@@ -30,12 +69,25 @@ static uint32_t get32(const uint8_t *bytes)
            (uint32_t)bytes[3] << 24;
 }
 
+static uint32_t take_memory(struct pci *pci, uint32_t bytes)
+{
+    uint64_t mask = bytes - 1, address = (pci->next_address + mask) & ~mask;
+    pci->next_address = address + bytes;
+    CHECK(address + bytes <= PCI_WINDOW_ADDRESS + PCI_WINDOW_BYTES);
+    return (uint32_t)address;
+}
+
+static uint32_t take_ports(struct pci *pci, uint32_t count)
+{
+    uint32_t first = (pci->next_port + count - 1) & ~(count - 1);
+    CHECK(first + count <= UINT16_MAX);
+    pci->next_port = (uint16_t)(first + count);
+    return first;
+}
+
 static void place_memory(struct pci *pci, struct pci_device *device)
 {
-    uint64_t mask = device->memory_bytes - 1, address = (pci->next_address + mask) & ~mask;
-    pci->next_address = address + device->memory_bytes;
-    CHECK(address + device->memory_bytes <= PCI_WINDOW_ADDRESS + PCI_WINDOW_BYTES);
-    put(device->config + PCI_BASE_ADDRESS_0, address, 4);
+    put(device->config + PCI_BASE_ADDRESS_0, take_memory(pci, device->memory_bytes), 4);
     device->config[PCI_COMMAND] = PCI_COMMAND_MEMORY;
 }
 
@@ -94,19 +146,61 @@ void pci_remove(struct pci *pci, const struct pci_device *device)
             continue;
         pci->count--;
         memmove(pci->devices + i, pci->devices + i + 1, (pci->count - i) * sizeof(pci->devices[0]));
+        update_lines(pci);
         return;
     }
 }
 
-void pci_add_function(struct pci *pci, struct pci_device *device,
-                      const struct pci_identity *identity, uint8_t function)
+static void add_function(struct pci *pci, struct pci_device *device,
+                         const struct pci_identity *identity, uint8_t first, uint8_t function)
 {
-    uint8_t first = pci->next_place - FUNCTIONS;
     for (unsigned i = 0; i < pci->count; i++) {
         if (pci->devices[i]->place == first)
             pci->devices[i]->config[PCI_HEADER_TYPE] = HAS_FUNCTIONS;
     }
     add_at(pci, device, identity, first + function);
+}
+
+void pci_add_function(struct pci *pci, struct pci_device *device,
+                      const struct pci_identity *identity, uint8_t function)
+{
+    add_function(pci, device, identity, pci->next_place - FUNCTIONS, function);
+}
+
+void pci_add_optional(struct pci *pci, struct pci_device *device,
+                      const struct pci_identity *identity, uint8_t function)
+{
+    CHECK(pci_in_slot(pci, PCI_SLOT_OPTIONAL) != NULL);
+    add_function(pci, device, identity, PCI_SLOT_OPTIONAL * FUNCTIONS, function);
+}
+
+static size_t bar_offset(unsigned index)
+{
+    return PCI_BASE_ADDRESS_0 + (size_t)index * 4;
+}
+
+void pci_add_bar(struct pci *pci, struct pci_device *device, unsigned index,
+                 const struct pci_bar *bar)
+{
+    uint8_t command = bar->is_io ? PCI_COMMAND_IO : PCI_COMMAND_MEMORY;
+    uint32_t value = bar->is_io ? PCI_BASE_ADDRESS_SPACE_IO : 0;
+    value |= bar->is_prefetchable ? PCI_BASE_ADDRESS_MEM_PREFETCH : 0;
+    device->bars[index] = *bar;
+    device->writable[PCI_COMMAND] |= command;
+    if (!pci->is_running) {
+        value |= bar->is_io ? take_ports(pci, bar->bytes) : take_memory(pci, bar->bytes);
+        device->config[PCI_COMMAND] |= command;
+    }
+    put(device->writable + bar_offset(index), ~(bar->bytes - 1), 4);
+    put(device->config + bar_offset(index), value, 4);
+}
+
+uint64_t pci_bar_address(const struct pci_device *device, unsigned index)
+{
+    const struct pci_bar *bar = &device->bars[index];
+    uint8_t command = bar->is_io ? PCI_COMMAND_IO : PCI_COMMAND_MEMORY;
+    bool answers = bar->bytes > 0 && (device->config[PCI_COMMAND] & command) != 0;
+    return answers ? get32(device->config + bar_offset(index)) & ~(bar->bytes - 1) : 0;
 }
 
 uint8_t pci_add_capability(struct pci_device *device, uint8_t id, uint8_t size)
@@ -150,7 +244,7 @@ void pci_init(struct pci *pci)
 {
     // As QEMU's generic bridge: kernels look for one before they trust the ports.
     static const struct pci_identity bridge = {0x1b36, 0x0008, 0x1af4, 0x1100, 0x060000, 0};
-    *pci = (struct pci){.next_address = PCI_WINDOW_ADDRESS};
+    *pci = (struct pci){.next_address = PCI_WINDOW_ADDRESS, .next_port = PCI_IO_FIRST};
     pci_add(pci, &pci->bridge, &bridge);
 }
 
@@ -185,6 +279,7 @@ static void config_write(struct pci *pci, unsigned function, uint32_t offset, co
         uint8_t kept = device->config[offset + i] & (uint8_t)~mask;
         device->config[offset + i] = kept | (bytes[i] & mask);
     }
+    update_lines(pci);
     if (device->configured != NULL)
         device->configured(device->context);
 }
@@ -239,6 +334,53 @@ static struct pci_device *answering(const struct pci *pci, uint64_t address, uns
     return NULL;
 }
 
+struct bar_access {
+    const struct pci_bar *bar; // NULL: no range of pci_add_bar has it
+    void *context;
+    uint32_t offset;
+};
+
+static struct bar_access find_bar(const struct pci *pci, bool is_io, uint64_t address,
+                                  unsigned size)
+{
+    for (unsigned i = 0; i < pci->count; i++) {
+        const struct pci_device *device = pci->devices[i];
+        for (unsigned index = 0; index < PCI_BARS; index++) {
+            const struct pci_bar *bar = &device->bars[index];
+            uint64_t first =
+                bar->read != NULL && bar->is_io == is_io ? pci_bar_address(device, index) : 0;
+            if (first != 0 && is_in(address, size, first, bar->bytes))
+                return (struct bar_access){bar, device->context, (uint32_t)(address - first)};
+        }
+    }
+    return (struct bar_access){.bar = NULL};
+}
+
+static bool bar_read(struct bar_access access, uint8_t *bytes, unsigned size)
+{
+    if (access.bar != NULL)
+        access.bar->read(access.context, access.offset, bytes, size);
+    return access.bar != NULL;
+}
+
+static bool bar_write(struct bar_access access, const uint8_t *bytes, unsigned size)
+{
+    if (access.bar != NULL)
+        access.bar->write(access.context, access.offset, bytes, size);
+    return access.bar != NULL;
+}
+
+// The board's own ports are below 0x1000, and a BAR must not hide them.
+bool pci_io_read(struct pci *pci, uint16_t port, uint8_t *bytes, unsigned size)
+{
+    return port >= BOARD_PORTS_END && bar_read(find_bar(pci, true, port, size), bytes, size);
+}
+
+bool pci_io_write(struct pci *pci, uint16_t port, const uint8_t *bytes, unsigned size)
+{
+    return port >= BOARD_PORTS_END && bar_write(find_bar(pci, true, port, size), bytes, size);
+}
+
 // Firmware may have put a device where the configuration would be: then that answers.
 static bool is_config(uint64_t address, unsigned size, const struct pci_device *device)
 {
@@ -248,6 +390,8 @@ static bool is_config(uint64_t address, unsigned size, const struct pci_device *
 bool pci_read(struct pci *pci, uint64_t address, uint8_t *bytes, unsigned size)
 {
     struct pci_device *device = answering(pci, address, size);
+    if (device == NULL && bar_read(find_bar(pci, false, address, size), bytes, size))
+        return true;
     if (is_config(address, size, device)) {
         uint32_t offset = (uint32_t)(address - PCI_ECAM_ADDRESS);
         for (unsigned i = 0; i < size; i++, offset++)
@@ -263,6 +407,8 @@ bool pci_read(struct pci *pci, uint64_t address, uint8_t *bytes, unsigned size)
 bool pci_write(struct pci *pci, uint64_t address, const uint8_t *bytes, unsigned size)
 {
     struct pci_device *device = answering(pci, address, size);
+    if (device == NULL && bar_write(find_bar(pci, false, address, size), bytes, size))
+        return true;
     if (is_config(address, size, device)) {
         uint32_t offset = (uint32_t)(address - PCI_ECAM_ADDRESS);
         config_write(pci, offset / ECAM_FUNCTION_BYTES, offset % ECAM_FUNCTION_BYTES, bytes, size);

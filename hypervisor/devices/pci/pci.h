@@ -17,11 +17,20 @@
 
 enum {
     PCI_DEVICES_MAX = 32, // the bridge included
-    PCI_FUNCTIONS_MAX = 40,
+    PCI_FUNCTIONS_MAX = 48,
     PCI_SLOT_FIRST = 8, // from here on devices come and go; before it stands what always stays
     PCI_CONFIG_BYTES = 256,
     PCI_PORT_ADDRESS = 0xcf8,
     PCI_PORTS = 8,
+    PCI_BARS = 6,
+    PCI_LINES = 4, // for INTx; pin P (1 to 4) of slot S is on line pci_line(S, P)
+    PCI_IO_FIRST = 0xc000,
+
+    // Slots 0 to 7 can all be taken, so optional devices are further functions of slot 1.
+    PCI_SLOT_OPTIONAL = 1,
+    PCI_FUNCTION_AHCI = 2,
+    PCI_FUNCTION_DISPLAY = 4,
+    PCI_FUNCTION_POINTER = 5,
 };
 
 // As far as firmware gives places to devices that it finds behind a bridge unknown to it.
@@ -33,6 +42,15 @@ enum {
 struct device_state;
 struct power;
 
+// A range of memory or ports that a base address register places. Its functions get the device's
+// context; NULL functions are for memory that KVM maps.
+struct pci_bar {
+    uint32_t bytes; // a power of two, at least 16; 0: none
+    bool is_io, is_prefetchable;
+    void (*read)(void *context, uint32_t offset, uint8_t *bytes, unsigned size);
+    void (*write)(void *context, uint32_t offset, const uint8_t *bytes, unsigned size);
+};
+
 struct pci_device {
     uint8_t config[PCI_CONFIG_BYTES];
     uint8_t writable[PCI_CONFIG_BYTES]; // which bits the guest changes
@@ -43,6 +61,7 @@ struct pci_device {
     void (*configured)(void *context); // the guest has changed something of `config`
     uint8_t capabilities_end;
     uint8_t place; // on the bus: eight times the device's number, and the function's
+    struct pci_bar bars[PCI_BARS]; // those of pci_add_bar
 };
 
 struct pci {
@@ -55,6 +74,11 @@ struct pci {
     uint32_t address;          // that the guest has put into the first port
     uint16_t last_port;        // that was written to
     const struct power *power; // who resets the machine; NULL: the guest has other ways
+    uint16_t next_port;
+    uint8_t lines; // that are high, a bit each
+    // NULL: the lines are not connected.
+    void (*interrupt)(void *context, unsigned line, bool is_high);
+    void *context;
 };
 
 struct pci_identity {
@@ -76,6 +100,25 @@ void pci_remove(struct pci *pci, const struct pci_device *device);
 // One more function, 1 to 7, of the device that was added last.
 void pci_add_function(struct pci *pci, struct pci_device *device,
                       const struct pci_identity *identity, uint8_t function);
+// One of the PCI_FUNCTION_ devices. Slot 1 has its function 0 already.
+void pci_add_optional(struct pci *pci, struct pci_device *device,
+                      const struct pci_identity *identity, uint8_t function);
+// For a device on the bus. Index 0 is taken if the device has `memory_bytes`.
+void pci_add_bar(struct pci *pci, struct pci_device *device, unsigned index,
+                 const struct pci_bar *bar);
+// Where the guest sees that range now; 0: nowhere.
+uint64_t pci_bar_address(const struct pci_device *device, unsigned index);
+
+// Gives a device on the bus the INTx pin 1 to 4.
+void pci_add_pin(struct pci_device *device, uint8_t pin);
+// The level is not part of pci_device_state: a device sets it again when it is loaded.
+void pci_set_pin(struct pci *pci, struct pci_device *device, bool is_high);
+// As on the PIIX, for which SeaBIOS and OVMF fill in the devices' interrupt numbers.
+static inline unsigned pci_line(unsigned slot, unsigned pin)
+{
+    return (slot + pin + PCI_LINES - 2) % PCI_LINES;
+}
+
 // What it is, in its configuration.
 void pci_identify(struct pci_device *device, const struct pci_identity *identity);
 // A capability of `size` bytes, of which the first two are ours to fill: returns where it stands in
@@ -95,3 +138,6 @@ void pci_port_write(void *pci, uint16_t port, uint8_t value);
 // False if nobody answers there.
 bool pci_read(struct pci *pci, uint64_t address, uint8_t *bytes, unsigned size);
 bool pci_write(struct pci *pci, uint64_t address, const uint8_t *bytes, unsigned size);
+// The same for the ports of I/O BARs.
+bool pci_io_read(struct pci *pci, uint16_t port, uint8_t *bytes, unsigned size);
+bool pci_io_write(struct pci *pci, uint16_t port, const uint8_t *bytes, unsigned size);

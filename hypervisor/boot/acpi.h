@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "hypervisor/devices/acpi_ports.h"
+#include "hypervisor/devices/hardware.h"
 
 enum {
     ACPI_ADDRESS = 0xe0000, // of the tables, where kernels look for the first one, too
@@ -21,6 +22,7 @@ enum {
     ACPI_BUTTON_INTERRUPT = 17,     // the power button was pressed
     ACPI_SLOTS_INTERRUPT = 18,      // devices come or go
     ACPI_GENERATION_INTERRUPT = 19, // it goes on from where it has been before
+    ACPI_PCI_INTERRUPT = 20,        // and the next three: the INTx lines
 
     ACPI_IOAPIC_ADDRESS = 0xfec00000,
     ACPI_LAPIC_ADDRESS = 0xfee00000,
@@ -55,6 +57,7 @@ struct acpi_machine {
     unsigned vcpu_count; // 1 to 255
     bool is_pc; // it has a PC's interrupt controllers and pc_power; else it is hardware-reduced
     uint64_t low_memory_bytes; // of a PC: firmware gives devices places behind it
+    struct hardware hardware;
 };
 
 void acpi_build(struct acpi_tables *tables, const struct acpi_machine *machine);

@@ -83,6 +83,25 @@ static void describe_slots_event(struct aml *aml)
     aml_end(aml, event);
 }
 
+static void describe_routes(struct aml *aml)
+{
+    size_t routes = aml_begin_routes(aml, PCI_DEVICES_MAX * PCI_LINES);
+    for (unsigned slot = 0; slot < PCI_DEVICES_MAX; slot++) {
+        for (unsigned pin = 1; pin <= PCI_LINES; pin++)
+            aml_add_route(aml, slot, pin - 1, ACPI_PCI_INTERRUPT + pci_line(slot, pin));
+    }
+    aml_end(aml, routes);
+}
+
+// For I/O BARs, and for the fixed ports and memory of a VGA.
+static void add_legacy_windows(struct aml *aml)
+{
+    enum { VGA_ADDRESS = 0xa0000, VGA_BYTES = 0x20000 };
+    aml_add_port_window(aml, 0, PCI_PORT_ADDRESS - 1);
+    aml_add_port_window(aml, PCI_PORT_ADDRESS + PCI_PORTS, UINT16_MAX);
+    aml_add_window(aml, VGA_ADDRESS, VGA_BYTES);
+}
+
 static void describe_pci(struct aml *aml, const struct acpi_machine *machine)
 {
     const uint32_t end = PCI_WINDOW_ADDRESS + PCI_WINDOW_BYTES, window = window_of(machine);
@@ -94,7 +113,11 @@ static void describe_pci(struct aml *aml, const struct acpi_machine *machine)
     aml_add_first_bus(aml);
     aml_add_ports(aml, PCI_PORT_ADDRESS, PCI_PORTS);
     aml_add_window(aml, window, end - window);
+    if (hardware_has_level(&machine->hardware, 2))
+        add_legacy_windows(aml);
     aml_end_resources(aml, resources);
+    if (hardware_has_level(&machine->hardware, 2))
+        describe_routes(aml);
     describe_slots(aml);
     aml_end(aml, device);
     if (!machine->is_pc)

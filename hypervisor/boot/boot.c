@@ -75,24 +75,26 @@ static void build_reset_vector(const struct guest_ram *ram)
     memcpy(guest_ram_at(ram, RESET_VECTOR, sizeof(code)), code, sizeof(code));
 }
 
-static void build_tables(const struct guest_ram *ram, unsigned vcpu_count)
+static void build_tables(const struct guest_ram *ram, const struct hardware *hardware,
+                         unsigned vcpu_count)
 {
     struct acpi_tables tables;
-    struct acpi_machine machine = {.vcpu_count = vcpu_count};
+    struct acpi_machine machine = {.vcpu_count = vcpu_count, .hardware = *hardware};
     CHECK(TEMP_FAILURE_RETRY(getrandom(machine.generation, sizeof(machine.generation), 0)) > 0);
     acpi_build(&tables, &machine);
     acpi_place(&tables, ACPI_ADDRESS);
     memcpy(guest_ram_at(ram, ACPI_ADDRESS, tables.length), tables.bytes, tables.length);
 }
 
-bool boot_load(const struct boot_options *boot, unsigned vcpu_count, const struct guest_ram *ram,
-               struct boot_entry *entry, struct text *why)
+bool boot_load(const struct boot_options *boot, const struct hardware *hardware,
+               unsigned vcpu_count, const struct guest_ram *ram, struct boot_entry *entry,
+               struct text *why)
 {
     struct boot_file kernel;
     char magic[SELFMAG];
     if (!boot_file_open(&kernel, boot->kernel, why))
         return false;
-    build_tables(ram, vcpu_count);
+    build_tables(ram, hardware, vcpu_count);
     build_page_tables(ram);
     build_descriptors(ram);
     build_reset_vector(ram);

@@ -16,6 +16,7 @@
 
 struct boot_file;
 struct guest_ram;
+struct hardware;
 struct text;
 
 enum {
@@ -45,8 +46,9 @@ struct boot_entry {
 
 // The kernel, and the tables in which it finds so many processors. False with one sentence in
 // `why`.
-bool boot_load(const struct boot_options *boot, unsigned vcpu_count, const struct guest_ram *ram,
-               struct boot_entry *entry, struct text *why);
+bool boot_load(const struct boot_options *boot, const struct hardware *hardware,
+               unsigned vcpu_count, const struct guest_ram *ram, struct boot_entry *entry,
+               struct text *why);
 // What the first processor begins with; `system` holds its reset values.
 void boot_set_registers(const struct boot_entry *entry, struct kvm_regs *registers,
                         struct kvm_sregs *system);

@@ -180,12 +180,14 @@ static void tell_clock(struct rtc *rtc, const struct guest_ram *ram, unsigned vc
     keep(rtc, PROCESSORS_AT, vcpu_count - 1);
 }
 
-void firmware_tell(struct firmware *firmware, const struct guest_ram *ram, unsigned vcpu_count,
-                   struct rtc *rtc)
+void firmware_tell(struct firmware *firmware, const struct guest_ram *ram,
+                   const struct hardware *hardware, unsigned vcpu_count, struct rtc *rtc)
 {
     struct fw_cfg *config = &firmware->fw_cfg;
-    struct acpi_machine machine = {
-        .vcpu_count = vcpu_count, .is_pc = true, .low_memory_bytes = ram->regions[0].length};
+    struct acpi_machine machine = {.vcpu_count = vcpu_count,
+                                   .is_pc = true,
+                                   .low_memory_bytes = ram->regions[0].length,
+                                   .hardware = *hardware};
     CHECK(TEMP_FAILURE_RETRY(getrandom(machine.generation, sizeof(machine.generation), 0)) > 0);
     acpi_build(&firmware->tables, &machine);
     tell_tables(firmware);

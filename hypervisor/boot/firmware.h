@@ -72,8 +72,8 @@ struct firmware {
 void firmware_init(struct firmware *firmware, struct port_bus *ports, const struct power *power,
                    struct pci *pci);
 // What it will be told.
-void firmware_tell(struct firmware *firmware, const struct guest_ram *ram, unsigned vcpu_count,
-                   struct rtc *rtc);
+void firmware_tell(struct firmware *firmware, const struct guest_ram *ram,
+                   const struct hardware *hardware, unsigned vcpu_count, struct rtc *rtc);
 // False with one sentence in `why`, and nothing is left.
 bool firmware_load(struct firmware *firmware, const char *path, const struct guest_ram *ram,
                    struct text *why);

@@ -21,6 +21,7 @@
 #include "hypervisor/machine/life.h"
 #include "hypervisor/machine/orders.h"
 #include "hypervisor/moving/arrival.h"
+#include "hypervisor/parts/parts.h"
 
 static struct event *watch(struct keeper *keeper, int file, event_callback_fn call)
 {
@@ -269,6 +270,7 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     vm_run_path(vm, "console", console);
     vm_run_path(vm, "control", control);
     vm_run_path(vm, "agent", agent);
+    vm->machine.parts = parts_all;
     vm->machine.ports[0] = (struct virtio_console_options){KEEPER_AGENT_PORT, agent};
     const struct control_socket_config config = {keeper.base, control, keeper_command, &keeper};
     watch(&keeper, take_signals(), on_signal);

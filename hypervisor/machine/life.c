@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -52,8 +53,9 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     if (files->console >= 0 &&
         (dup2(files->console, STDIN_FILENO) < 0 || dup2(files->console, STDOUT_FILENO) < 0))
         _exit(EXIT_FAILURE);
-    const int kept[] = {files->channel, files->locks[0], files->locks[1]};
-    close_others(kept, 3);
+    int kept[3 + MACHINE_FILES] = {files->channel, files->locks[0], files->locks[1]};
+    memcpy(kept + 3, machine->files, sizeof(machine->files));
+    close_others(kept, 3 + MACHINE_FILES);
     descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, files->channel, &why);
     if (end == MACHINE_FAILED)

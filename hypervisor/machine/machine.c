@@ -76,6 +76,12 @@ static void on_slots_interrupt(void *context)
     kvm_machine_pulse(((const struct machine *)context)->file, ACPI_SLOTS_INTERRUPT);
 }
 
+static void on_pci_interrupt(void *context, unsigned line, bool is_high)
+{
+    const struct machine *machine = context;
+    kvm_machine_interrupt(machine->file, ACPI_PCI_INTERRUPT + line, is_high);
+}
+
 static void on_panic(void *context, enum pvpanic_news news)
 {
     vm_log("guest kernel panic%s",
@@ -124,6 +130,8 @@ static void wire(struct machine *machine)
     serial_init(&machine->serial, &machine->serial_wires);
     rtc_init(&machine->rtc, now_s);
     pci_init(&machine->pci);
+    machine->pci.interrupt = on_pci_interrupt;
+    machine->pci.context = machine;
     pci_slots_init(&machine->slots, &machine->pci,
                    &(struct pci_slots_wires){on_slots_interrupt, wake, machine});
     for (size_t i = 0; i < sizeof(devices) / sizeof(devices[0]); i++)
@@ -187,8 +195,10 @@ static bool load(struct machine *machine, struct boot_entry *entry)
     entry->mode = BOOT_AS_RESET;
     if (!machine_has_firmware(machine))
         return options->arrives != NULL ||
-               boot_load(&options->boot, options->vcpu_count, &machine->ram, entry, machine->why);
-    firmware_tell(&machine->firmware, &machine->ram, options->vcpu_count, &machine->rtc);
+               boot_load(&options->boot, &options->hardware, options->vcpu_count, &machine->ram,
+                         entry, machine->why);
+    firmware_tell(&machine->firmware, &machine->ram, &options->hardware, options->vcpu_count,
+                  &machine->rtc);
     const char *file = options->boot.firmware != NULL ? options->boot.firmware : BOOT_FIRMWARE;
     bool is_loaded = firmware_load(&machine->firmware, file, &machine->ram, machine->why);
     if (options->arrives != NULL)
@@ -216,7 +226,8 @@ static bool build(struct machine *machine)
     guest_ram_add_spare(&machine->ram); // behind what the kernel was told of
     if (machine->options->arrives != NULL && machine->options->is_lazy)
         guest_ram_await_pages(&machine->ram);
-    return make_machine(machine) && add_devices(machine) && make_vcpus(machine, &entry);
+    return make_machine(machine) && add_devices(machine) &&
+           machine_parts_create(&machine->parts, machine) && make_vcpus(machine, &entry);
 }
 
 static bool start(struct machine *machine)
@@ -236,6 +247,7 @@ static bool confine(struct machine *machine)
 static void take_down(struct machine *machine)
 {
     vcpus_deinit(&machine->vcpus);
+    machine_parts_destroy(&machine->parts);
     virtio_devices_deinit(&machine->devices);
     section_stream_close(&machine->move.mover);
     dirty_pages_unmap(&machine->move.dirty);
@@ -254,7 +266,16 @@ static void take_down(struct machine *machine)
 
 // --- the caller's thread -------------------------------------------------------------------------
 
-enum { WAKE, ORDERS, MOVER, TYPED, WATCHDOG, DEVICES, FILES = DEVICES + VIRTIO_DEVICES_FILES_MAX };
+enum {
+    WAKE,
+    ORDERS,
+    MOVER,
+    TYPED,
+    WATCHDOG,
+    PARTS,
+    DEVICES = PARTS + MACHINE_PARTS_MAX,
+    FILES = DEVICES + VIRTIO_DEVICES_FILES_MAX
+};
 
 // What is waited for; returns for how long.
 static int list_files(struct machine *machine, bool is_listening, struct pollfd files[FILES])
@@ -265,6 +286,7 @@ static int list_files(struct machine *machine, bool is_listening, struct pollfd 
     files[MOVER] = (struct pollfd){machine->move.mover.file, POLLIN, 0};
     files[WATCHDOG] = (struct pollfd){machine->watchdog_timer, POLLIN, 0};
     port_bus_lock(&machine->ports);
+    machine_parts_list(&machine->parts, &files[PARTS]);
     int patience_ms = virtio_devices_list(&machine->devices, &files[DEVICES]);
     port_bus_unlock(&machine->ports);
     int throttle_ms = machine_move_throttle(machine);
@@ -293,6 +315,7 @@ static void serve_devices(struct machine *machine, struct typed *typed,
     typed_give(typed, &machine->serial);
     serve_watchdog(machine, !machine->is_paused);
     virtio_devices_work(&machine->devices, &files[DEVICES]);
+    machine_parts_work(&machine->parts, &files[PARTS]);
     port_bus_unlock(&machine->ports);
     machine_empty_slots(machine);
 }

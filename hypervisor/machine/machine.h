@@ -13,10 +13,12 @@
 
 #include "hypervisor/boot/boot.h"
 #include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/devices/hardware.h"
 #include "hypervisor/devices/pci/pci.h"
 #include "hypervisor/devices/virtio/card.h"
 #include "hypervisor/devices/virtio/virtio_console.h"
 
+struct machine_part;
 struct text;
 
 enum {
@@ -44,12 +46,24 @@ struct machine_slots {
     uint8_t disks[MACHINE_DISKS_MAX], cards[MACHINE_CARDS_MAX];
 };
 
+// Descriptors that the supervisor opens for the machine's parts, and its process inherits.
+enum machine_file {
+    MACHINE_FILE_VARIABLES,
+    MACHINE_FILE_TPM,
+    MACHINE_FILE_SCREEN,
+    MACHINE_FILE_INPUT,
+    MACHINE_FILES
+};
+
 struct machine_options {
     uint64_t memory_bytes;     // machine_can_have_memory
     uint64_t memory_max_bytes; // that it may get while it runs; 0: no more than it has
     enum guest_pages pages;
     unsigned vcpu_count; // 1 to MACHINE_VCPUS_MAX
     struct boot_options boot;
+    struct hardware hardware;
+    const struct machine_part *const *parts; // that it may have; ends with NULL, or is NULL
+    int files[MACHINE_FILES];                // 0: none
     // Sockets of vhost-user-blk; those behind the first `disk_count` are for disks that come later.
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;

@@ -38,15 +38,27 @@ static void hang_up(struct machine_move *move)
     move->throttle_percent = 0;
 }
 
+static void rest(struct machine *machine)
+{
+    machine_parts_rest(&machine->parts);
+    virtio_devices_rest(&machine->devices);
+}
+
+static void wake(struct machine *machine)
+{
+    virtio_devices_wake(&machine->devices);
+    machine_parts_wake(&machine->parts);
+}
+
 // --- leaving -------------------------------------------------------------------------------------
 
 // Devices rest in between: each write of theirs is before the log began, or in it.
 static int set_log(struct machine *machine, struct guest_ram_log log)
 {
     port_bus_lock(&machine->ports);
-    virtio_devices_rest(&machine->devices);
+    rest(machine);
     machine->ram.log = log;
-    virtio_devices_wake(&machine->devices);
+    wake(machine);
     port_bus_unlock(&machine->ports);
     return kvm_machine_set_memory(machine->file, &machine->ram);
 }
@@ -81,7 +93,7 @@ static bool freeze(struct machine *machine)
     vcpus_pause(&machine->vcpus);
     if (!machine_runs(machine))
         return section_stream_fail(&move->mover, "the guest has just shut down or reset");
-    virtio_devices_rest(&machine->devices);
+    rest(machine);
     if (!virtio_devices_leave_disks(&machine->devices))
         return section_stream_fail(&move->mover,
                                    "a disk has not completed all of the guest's requests");
@@ -135,6 +147,9 @@ void machine_move_end(struct machine *machine)
     dirty_pages_unmap(&move->dirty);
     if (move->has_arrived)
         virtio_devices_announce(&machine->devices);
+    port_bus_lock(&machine->ports);
+    machine_parts_stay(&machine->parts, move->has_arrived);
+    port_bus_unlock(&machine->ports);
     move->is_frozen = move->has_arrived = false;
     machine_set_paused(machine, machine->is_paused);
 }
@@ -154,8 +169,8 @@ void machine_move_complete(struct machine *machine)
     guest_ram_complete(&machine->ram);
     choose_pages(machine);
     if (!machine->move.is_frozen) {
-        virtio_devices_rest(&machine->devices);
-        virtio_devices_wake(&machine->devices);
+        rest(machine);
+        wake(machine);
     }
     port_bus_unlock(&machine->ports);
 }
@@ -169,7 +184,7 @@ static bool take_base(struct machine *machine, int base)
 // The mover gets rid of all of the state before it listens for what is wrong with it.
 static bool load(struct machine *machine, struct section_stream *mover)
 {
-    virtio_devices_rest(&machine->devices);
+    rest(machine);
     if (machine_pass_state(machine, mover, true))
         return section_say(mover, "loaded");
     while (!section_is(mover, "end") && section_get(mover))

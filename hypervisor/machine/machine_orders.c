@@ -103,14 +103,15 @@ static void change_memory(struct machine *machine, const struct message *order)
 }
 
 // Those that are done at once, under the lock of the devices.
-static void tell_device(struct machine *machine, const struct message *order)
+static void tell_device(struct machine *machine, const struct message *order,
+                        const int files[MESSAGE_FILES_MAX])
 {
     port_bus_lock(&machine->ports);
     if (order->what == ORDER_EJECT)
         pci_slots_ask(&machine->slots, order->index);
     else if (order->what == ORDER_KEEP)
         pci_slots_keep(&machine->slots, order->index);
-    else
+    else if (!machine_parts_follow(&machine->parts, order, files))
         change_memory(machine, order);
     port_bus_unlock(&machine->ports);
 }
@@ -151,6 +152,6 @@ void machine_follow_order(struct machine *machine)
         pull(machine, order.index);
         break;
     default:
-        tell_device(machine, &order);
+        tell_device(machine, &order, files);
     }
 }

@@ -7,14 +7,14 @@
 #include "hypervisor/machine/kvm_state.h"
 #include "hypervisor/machine/machine_state.h"
 
-struct passing {
+struct machine_passing {
     struct section_stream *stream;
     bool loads, has_failed;
     char name[SECTION_NAME_BYTES]; // of the section under way; "": none
     struct device_state state;
 };
 
-static bool finish(struct passing *p)
+static bool finish(struct machine_passing *p)
 {
     const struct device_state *state = &p->state;
     if (p->has_failed || p->name[0] == '\0')
@@ -25,7 +25,7 @@ static bool finish(struct passing *p)
 }
 
 // Ends the section before it. After a failure nothing more is loaded or saved.
-static struct device_state *next(struct passing *p, const char *name)
+static struct device_state *next(struct machine_passing *p, const char *name)
 {
     p->has_failed = !finish(p) || (p->loads && !section_expect(p->stream, name));
     text_copy(p->name, sizeof(p->name), name);
@@ -38,14 +38,19 @@ static struct device_state *next(struct passing *p, const char *name)
     return &p->state;
 }
 
-static struct device_state *next_of(struct passing *p, const char *kind, unsigned number)
+struct device_state *machine_next_section(struct machine_passing *passing, const char *name)
+{
+    return next(passing, name);
+}
+
+static struct device_state *next_of(struct machine_passing *p, const char *kind, unsigned number)
 {
     TEXT(name, SECTION_NAME_BYTES);
     text_add(&name, "%s %u", kind, number);
     return next(p, name.bytes);
 }
 
-static void pass_kvm(struct passing *p, struct machine *machine)
+static void pass_kvm(struct machine_passing *p, struct machine *machine)
 {
     struct kvm_state kvm = {machine->file, &machine->vcpus, machine_has_firmware(machine),
                             p->stream->why, 0};
@@ -55,7 +60,7 @@ static void pass_kvm(struct passing *p, struct machine *machine)
     kvm_state_controllers(&kvm, next(p, "interrupts"));
 }
 
-static void pass_board(struct passing *p, struct machine *machine)
+static void pass_board(struct machine_passing *p, struct machine *machine)
 {
     struct firmware *firmware = &machine->firmware;
     device_state_flag(next(p, "paused"), &machine->is_paused);
@@ -76,7 +81,7 @@ static void pass_board(struct passing *p, struct machine *machine)
     pci_device_state(&firmware->bridges.power, &p->state);
 }
 
-static void pass_virtio(struct passing *p, struct virtio_devices *devices)
+static void pass_virtio(struct machine_passing *p, struct virtio_devices *devices)
 {
     struct served_devices *served = &devices->served;
     for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_SLOTS_END; slot++) {
@@ -99,17 +104,18 @@ static void pass_virtio(struct passing *p, struct virtio_devices *devices)
 
 bool machine_pass_state(struct machine *machine, struct section_stream *stream, bool loads)
 {
-    struct passing p = {.stream = stream, .loads = loads};
+    struct machine_passing p = {.stream = stream, .loads = loads};
     pass_kvm(&p, machine);
     pass_board(&p, machine);
     pass_virtio(&p, &machine->devices);
+    machine_parts_state(&machine->parts, &p);
     next(&p, "end");
     return finish(&p);
 }
 
 bool machine_pass_model(struct processor_model *model, struct section_stream *stream, bool loads)
 {
-    struct passing p = {.stream = stream, .loads = loads};
+    struct machine_passing p = {.stream = stream, .loads = loads};
     processor_model_state(model, next(&p, "model"));
     return finish(&p);
 }

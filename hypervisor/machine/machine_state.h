@@ -18,6 +18,7 @@
 #include "hypervisor/devices/power.h"
 #include "hypervisor/machine/machine.h"
 #include "hypervisor/machine/machine_move.h"
+#include "hypervisor/machine/machine_part.h"
 #include "hypervisor/machine/orders.h"
 #include "hypervisor/machine/vcpus.h"
 #include "hypervisor/machine/virtio_devices.h"
@@ -42,6 +43,7 @@ struct machine {
     struct pci pci;
     struct pci_slots slots;
     struct virtio_devices devices;
+    struct machine_parts parts;
     bool is_disk_gone; // as the keeper knows it
     bool expects_loss;
     struct vcpus vcpus;

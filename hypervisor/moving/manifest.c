@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "hypervisor/vm/vm_settings.h"
 
 // Each member is named once, for both directions.
 struct passing {
@@ -107,19 +108,27 @@ static bool has_devices(const struct manifest *manifest, const struct vm *vm)
                      MACHINE_SLOTS_END);
 }
 
+static bool is_unchanged(const struct manifest *manifest, const struct vm *vm,
+                         struct json_object *now, const char *name, struct text *why)
+{
+    struct json_object *was = json_object_object_get(manifest->description, name);
+    if (json_object_equal(was, json_object_object_get(now, name)) != 0)
+        return true;
+    text_add(why, "%s/vm.json: %s was %s when the VM was running, and has changed since",
+             vm->directory, name, was != NULL ? json_object_to_json_string(was) : "not set");
+    return false;
+}
+
 bool manifest_fits(const struct manifest *manifest, const struct vm *vm, struct text *why)
 {
     static const char *const names[] = {
         "memory_bytes", "memory_max_bytes", "vcpus", "vsock", "kernel", "disks", "cards"};
     struct json_object *now = vm_describe(vm);
     bool fits = true;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && fits; i++) {
-        struct json_object *was = json_object_object_get(manifest->description, names[i]);
-        fits = json_object_equal(was, json_object_object_get(now, names[i])) != 0;
-        if (!fits)
-            text_add(why, "%s/vm.json: %s was %s when the VM was running, and has changed since",
-                     vm->directory, names[i], json_object_to_json_string(was));
-    }
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && fits; i++)
+        fits = is_unchanged(manifest, vm, now, names[i], why);
+    for (const struct vm_setting *setting = vm_settings; setting->member != NULL && fits; setting++)
+        fits = setting->is_free_to_change || is_unchanged(manifest, vm, now, setting->member, why);
     json_object_put(now);
     if (fits && !(fits = has_devices(manifest, vm)))
         text_add(why,

@@ -30,14 +30,21 @@ static bool alter_memory(struct vm *vm, const struct tool_options *options, stru
     return vm_check_memory(vm_memory_sizes_of(machine, &vm->memory), before, why);
 }
 
+static bool alter_hardware(struct vm *vm, const struct tool_options *options, struct text *why)
+{
+    struct machine_options *machine = &vm->machine;
+    if (tool_is_given(options, "vcpus"))
+        machine->vcpu_count = options->machine.vcpu_count;
+    return tool_apply_settings(options->call, &machine->hardware, why) &&
+           vm_check_hardware(machine, why);
+}
+
 static bool alter_settings(struct vm *vm, const struct tool_options *options, struct text *why)
 {
     const struct machine_options *wanted = &options->machine;
     struct machine_options *machine = &vm->machine;
     if (tool_is_given(options, "pages"))
         machine->pages = wanted->pages;
-    if (tool_is_given(options, "vcpus"))
-        machine->vcpu_count = wanted->vcpu_count;
     if (tool_is_given(options, "vsock"))
         machine->vsock_cid = wanted->vsock_cid;
     if (tool_is_given(options, "append"))
@@ -72,7 +79,7 @@ static int set(struct vm *vm, const struct tool_options *options)
     TEXT(why, PATH_MAX + 200);
     if (!vm_take(vm, &why))
         return tool_fail("%s", why.bytes);
-    if (!alter_memory(vm, options, &why))
+    if (!alter_memory(vm, options, &why) || !alter_hardware(vm, options, &why))
         return tool_refuse("%s", why.bytes);
     bool is_done = alter_settings(vm, options, &why) && vm_save(vm, vm->directory, &why);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
@@ -120,7 +127,8 @@ const struct cli_command tool_set_command = {
     .summary = "Change the settings of a stopped VM",
     .notes = "Settings that are not given stay as they are; the defaults are those of a new VM.",
     .examples = "lunvm set web --memory 4G --vcpus 4\n",
-    .options = {tool_hardware_options, tool_policy_options, tool_outcome_options},
+    .options = {tool_hardware_options, tool_setting_options, tool_policy_options,
+                tool_outcome_options},
     .run = run_set,
 };
 

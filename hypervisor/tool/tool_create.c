@@ -156,8 +156,8 @@ const struct cli_command tool_create_command = {
              "have up to 16 disks and 8 NICs.",
     .examples = "lunvm create web --kernel /boot/vmlinuz-$(uname -r) --disk 40G --net tap0\n"
                 "lunvm create test --image debian-12-nocloud-amd64.qcow2 --memory 4G\n",
-    .options = {tool_hardware_options, tool_new_disk_options, create_options, tool_import_options,
-                tool_nic_options, tool_policy_options, tool_outcome_options},
+    .options = {tool_hardware_options, tool_setting_options, tool_new_disk_options, create_options,
+                tool_import_options, tool_nic_options, tool_policy_options, tool_outcome_options},
     .run = run_create,
 };
 
@@ -179,7 +179,7 @@ const struct cli_command tool_import_command = {
              "Without --disk, the VM is named after the first disk.",
     .examples = "lunvm import /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n"
                 "lunvm import db --disk system.vmdk --disk data.vmdk\n",
-    .options = {tool_hardware_options, import_options, tool_import_options, tool_nic_options,
-                tool_policy_options, tool_outcome_options},
+    .options = {tool_hardware_options, tool_setting_options, import_options, tool_import_options,
+                tool_nic_options, tool_policy_options, tool_outcome_options},
     .run = run_import,
 };

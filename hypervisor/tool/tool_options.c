@@ -260,6 +260,7 @@ int tool_parse(const struct cli_call *call, struct tool_options *options)
         .call = call,
         .machine = {.memory_bytes = UINT64_C(512) << 20,
                     .vcpu_count = 1,
+                    .hardware = {.level = HARDWARE_LEVEL_LATEST},
                     .boot = {.command_line = "console=ttyS0"}},
         .is_forced = cli_has(call, "force"),
         .json = has_id(call, CLI_ID_JSON),
@@ -274,6 +275,8 @@ int tool_parse(const struct cli_call *call, struct tool_options *options)
         if (!take_of_vm(options, given, &why) || !take_of_action(options, given, &why))
             return tool_refuse("%s", why.bytes);
     }
+    if (!tool_apply_settings(call, &options->machine.hardware, &why))
+        return tool_refuse("%s", why.bytes);
     int status = tool_take_arguments(call, options);
     return status != 0 ? status : CLI_CONTINUE;
 }
@@ -283,7 +286,8 @@ int tool_check_start(const struct tool_options *options)
     const struct boot_options *boot = &options->machine.boot;
     TEXT(why, VALUE_WHY_BYTES);
     if (!vm_check_memory(vm_memory_sizes_of(&options->machine, &options->memory),
-                         (struct vm_memory_sizes){0}, &why))
+                         (struct vm_memory_sizes){0}, &why) ||
+        !vm_check_hardware(&options->machine, &why))
         return tool_refuse("%s", why.bytes);
     if (options->image != NULL && options->disk_count == MACHINE_DISKS_MAX)
         return tool_refuse("a VM can have at most %d disks, including --image", MACHINE_DISKS_MAX);

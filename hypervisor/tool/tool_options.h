@@ -36,6 +36,11 @@ enum tool_option {
     TOOL_OPTION_OUTCOME, // --json of tool_outcome_options
 };
 
+// tool_hardware.c
+extern const struct cli_option tool_setting_options[]; // hypervisor/vm/vm_settings.h
+// Changes the settings that the call gives. False with one sentence in `why`.
+bool tool_apply_settings(const struct cli_call *call, struct hardware *hardware, struct text *why);
+
 // tool_option_sets.c
 extern const struct cli_option tool_hardware_options[];  // boot files, memory, vCPUs, vsock
 extern const struct cli_option tool_policy_options[];    // memory overcommit, loss of a disk

@@ -8,6 +8,7 @@
 
 #include "hypervisor/machine/life.h"
 #include "hypervisor/machine/terminal.h"
+#include "hypervisor/parts/parts.h"
 #include "hypervisor/tool/tool.h"
 
 static void on_end(int signal)
@@ -38,6 +39,7 @@ static int run_run(const struct cli_call *call)
         return status;
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));
     options.machine.disk_count = options.disk_count;
+    options.machine.parts = parts_all;
     options.machine.is_unconfined = cli_has(call, "unconfined");
     if (terminal_is_one())
         fputs("lunvm: press Ctrl-] to power off the VM\n", stderr);
@@ -82,6 +84,6 @@ const struct cli_command tool_run_command = {
     .notes = "The VM has no directory. It can have up to 16 disks, 8 NICs and 3 ports. On a "
              "terminal, Ctrl-] powers it off; all other keys go to the guest.",
     .examples = "lunvm run --kernel /vmlinuz --initrd /initrd.img\n",
-    .options = {tool_hardware_options, tool_nic_options, run_options},
+    .options = {tool_hardware_options, tool_setting_options, tool_nic_options, run_options},
     .run = run_run,
 };

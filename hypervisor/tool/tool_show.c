@@ -10,6 +10,7 @@
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_settings.h"
 
 static void print_disk(const char *path)
 {
@@ -58,6 +59,16 @@ static void print_memory(const struct vm *vm)
         printf("pages    %s\n", guest_pages_names[vm->machine.pages]);
 }
 
+static void print_settings(const struct hardware *hardware)
+{
+    for (const struct vm_setting *setting = vm_settings; setting->member != NULL; setting++) {
+        TEXT(value, VM_SETTING_TEXT_BYTES);
+        vm_setting_format(setting, hardware, &value);
+        if (value.length > 0 && setting->option != NULL)
+            escape_printf("%-8s %s\n", setting->option, value.bytes);
+    }
+}
+
 static void print(const struct vm *vm, const struct vm_runner *runner, const char *state)
 {
     const struct machine_options *machine = &vm->machine;
@@ -67,6 +78,7 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     printf("vcpus    %u\n", machine->vcpu_count);
     if (machine->vsock_cid != 0)
         printf("vsock    %u\n", machine->vsock_cid);
+    print_settings(&machine->hardware);
     print_start(&machine->boot);
     for (unsigned i = 0; i < vm->disk_count; i++)
         print_disk(vm->disks[i]);

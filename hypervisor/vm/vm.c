@@ -20,6 +20,7 @@
 #include "base/text.h"
 #include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_settings.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
 
@@ -77,7 +78,7 @@ static uint64_t memory_of(struct json_object *value)
 static bool read_version(struct vm *vm, struct json_object *value)
 {
     (void)vm;
-    return number_of(value) == VM_VERSION;
+    return number_of(value) >= 1 && number_of(value) <= VM_VERSION;
 }
 
 static bool read_memory(struct vm *vm, struct json_object *value)
@@ -226,7 +227,7 @@ static const struct member {
     const char *rule;
     bool is_needed;
 } members[] = {
-    {"version", read_version, "must be 1", true},
+    {"version", read_version, "must be 1 or 2", true},
     {"memory_bytes", read_memory, memory_rule, true},
     {"memory_max_bytes", read_memory_max, memory_rule, false},
     {"memory_reserved_bytes", read_reserved, memory_rule, false},
@@ -258,6 +259,19 @@ static const struct member *find_member(const char *name)
     return NULL;
 }
 
+static void take_setting(struct vm *vm, const char *name, struct json_object *value,
+                         struct text *why)
+{
+    const struct vm_setting *setting = vm_setting_of_member(name);
+    TEXT(expected, VALUE_WHY_BYTES);
+    if (setting == NULL)
+        text_add(why, "%s: unknown member", name);
+    else if (!vm_setting_read(setting, &vm->machine.hardware, value, &expected))
+        text_add(why, "invalid %s %.100s: %s", name,
+                 json_object_to_json_string_ext(value, JSON_C_TO_STRING_NOSLASHESCAPE),
+                 expected.bytes);
+}
+
 static bool take_members(struct vm *vm, struct text *why)
 {
     if (!json_object_is_type(vm->json, json_type_object)) {
@@ -268,7 +282,7 @@ static bool take_members(struct vm *vm, struct text *why)
     {
         const struct member *member = find_member(name);
         if (member == NULL)
-            text_add(why, "%s: unknown member", name);
+            take_setting(vm, name, value, why);
         else if (!member->read(vm, value))
             text_add(why, "%s %s, not %.150s", name, member->rule,
                      json_object_to_json_string_ext(value, JSON_C_TO_STRING_NOSLASHESCAPE));

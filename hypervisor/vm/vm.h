@@ -23,7 +23,7 @@ struct json_object;
 struct text;
 
 enum {
-    VM_VERSION = 1,
+    VM_VERSION = 2, // of vm.json; one that has only the members of version 1 is written as that
     VM_STRINGS_MAX = 40,
     VM_RUN_PATH_BYTES = 100
 }; // what a socket's address has room for

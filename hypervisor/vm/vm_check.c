@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_settings.h"
 
 bool vm_check_tap_name(const char *name, struct text *why)
 {
@@ -67,6 +68,11 @@ bool vm_check_memory(struct vm_memory_sizes now, struct vm_memory_sizes before, 
            check_fits("--reserve", now.reserved_bytes, "--limit", now.limit_bytes, why);
 }
 
+bool vm_check_hardware(const struct machine_options *machine, struct text *why)
+{
+    return vm_settings_check_level(&machine->hardware, why);
+}
+
 bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why)
 {
     static const char *const reserved[] = {VM_DESCRIPTION, VM_LOCK, VM_STATE, VM_SPOOL, VM_SERIALS};
@@ -104,7 +110,7 @@ static bool check_disk(const struct vm *vm, unsigned index, struct text *why)
 
 bool vm_check_devices(const struct vm *vm, struct text *why)
 {
-    bool is_valid = true;
+    bool is_valid = vm_check_hardware(&vm->machine, why);
     for (unsigned i = 0; i < vm->disk_count && is_valid; i++)
         is_valid = check_disk(vm, i, why);
     for (unsigned i = 0; i < vm->machine.card_count && is_valid; i++)

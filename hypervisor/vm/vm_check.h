@@ -8,7 +8,10 @@
 // It has something to boot, its boot files are regular files, its MAC addresses are valid, and
 // vm_check_devices holds.
 bool vm_check_description(const struct vm *vm, struct text *why);
-// Its disks are files or block devices, each named once, and its NICs have valid tap names.
+// The settings agree with each other and with the rest of the machine.
+bool vm_check_hardware(const struct machine_options *machine, struct text *why);
+// vm_check_hardware holds, its disks are files or block devices, each named once, and its NICs have
+// valid tap names.
 bool vm_check_devices(const struct vm *vm, struct text *why);
 // The path is not that of a file which lunvm keeps for itself, such as vm.json.
 bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why);

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_settings.h"
 
 // What stands in the machine's directory is named without it, so that this can be renamed.
 static struct json_object *name_of(const struct vm *vm, const char *path)
@@ -38,6 +39,43 @@ static void add_number(struct json_object *json, const char *name, uint64_t numb
 {
     if (number != 0)
         json_object_object_add(json, name, json_object_new_int64((int64_t)number));
+}
+
+static bool has_only(struct json_object *object, const char *const *names)
+{
+    int count = 0;
+    for (; *names != NULL; names++)
+        count += json_object_object_get_ex(object, *names, NULL);
+    return count == json_object_object_length(object);
+}
+
+// Nodes that read only version 1 can run such a VM.
+static bool is_version_1(struct json_object *json)
+{
+    static const char *const members[] = {"version",
+                                          "memory_bytes",
+                                          "memory_max_bytes",
+                                          "memory_reserved_bytes",
+                                          "memory_limit_bytes",
+                                          "memory_shares",
+                                          "pages",
+                                          "vcpus",
+                                          "vsock",
+                                          "kernel",
+                                          "firmware",
+                                          "initrd",
+                                          "command_line",
+                                          "disks",
+                                          "on_disk_loss",
+                                          "cards",
+                                          NULL};
+    static const char *const card_members[] = {"tap", "mac", NULL};
+    struct json_object *cards = json_object_object_get(json, "cards");
+    for (size_t i = 0; i < json_object_array_length(cards); i++) {
+        if (!has_only(json_object_array_get_idx(cards, i), card_members))
+            return false;
+    }
+    return has_only(json, members);
 }
 
 struct json_object *vm_describe(const struct vm *vm)
@@ -69,6 +107,9 @@ struct json_object *vm_describe(const struct vm *vm)
     json_object_object_add(json, "on_disk_loss",
                            json_object_new_string(vm_loss_names[vm->on_disk_loss]));
     json_object_object_add(json, "cards", describe_cards(machine));
+    vm_settings_describe(&machine->hardware, json);
+    if (is_version_1(json))
+        add_number(json, "version", 1);
     return json;
 }
 

@@ -75,7 +75,7 @@ static bool load(const struct kernel *kernel, struct place *place, struct boot_e
     const struct boot_options boot = {
         .kernel = place->kernel, .initrd = place->initrd, .command_line = "quiet"};
     assert_int_equal(guest_ram_init(&place->ram, MEMORY_BYTES, 0, GUEST_PAGES_SMALL), 0);
-    bool is_loaded = boot_load(&boot, 2, &place->ram, entry, why);
+    bool is_loaded = boot_load(&boot, &(struct hardware){0}, 2, &place->ram, entry, why);
     unlink(place->kernel);
     unlink(place->initrd);
     return is_loaded;

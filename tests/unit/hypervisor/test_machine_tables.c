@@ -103,7 +103,7 @@ static void board_init(struct board *board)
     assert_int_equal(guest_ram_init(&board->ram, MEMORY_BYTES, 0, GUEST_PAGES_SMALL), 0);
     pci_init(&board->pci);
     firmware_init(&board->firmware, &board->ports, &board->power, &board->pci);
-    firmware_tell(&board->firmware, &board->ram, 64, &board->rtc);
+    firmware_tell(&board->firmware, &board->ram, &(struct hardware){0}, 64, &board->rtc);
 }
 
 static void board_deinit(struct board *board)

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// The hardware of a VM besides its memory, vCPU count, disks and NICs. A zeroed member has its
+// default, so a zeroed struct is the hardware of a description that names none of this.
+// hypervisor/vm/vm_settings.c has the names of the members in vm.json and on the command line.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+// The level selects what every VM has: the board, and the features of its virtio devices. A level
+// never changes, because guests and saved states depend on it.
+enum { HARDWARE_LEVEL_LATEST = 2 };
+
+enum hardware_clock { HARDWARE_CLOCK_UTC, HARDWARE_CLOCK_LOCAL };
+enum hardware_uefi { HARDWARE_UEFI_OFF, HARDWARE_UEFI_ON, HARDWARE_UEFI_SECURE };
+enum hardware_display { HARDWARE_DISPLAY_NONE, HARDWARE_DISPLAY_VGA };
+
+struct hardware {
+    unsigned level; // 0 is 1
+
+    // Processors
+    unsigned sockets, cores, threads; // 0: derived from the vCPU count
+    unsigned has_nested, has_pmu, has_hyperv;
+
+    // Board
+    unsigned clock; // enum hardware_clock
+
+    // Firmware
+    unsigned uefi; // enum hardware_uefi
+    unsigned has_tpm;
+
+    // Screen, keyboard and pointer
+    unsigned display; // enum hardware_display
+};
+
+static inline bool hardware_has_level(const struct hardware *hardware, unsigned level)
+{
+    return level <= 1 || hardware->level >= level;
+}

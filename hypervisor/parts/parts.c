@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/parts/parts.h"
+
+#include <stddef.h>
+
+const struct machine_part *const parts_all[] = {
+    NULL,
+};

@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+// The optional devices that a VM can have (hypervisor/machine/machine_part.h).
+#pragma once
+
+#include "hypervisor/machine/machine_part.h"
+
+// For machine_options.parts. Ends with NULL. The order is that of their sections in a saved state.
+extern const struct machine_part *const parts_all[];

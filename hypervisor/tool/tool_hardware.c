@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// The options for the settings of hypervisor/vm/vm_settings.h.
+#include "base/cli/value.h"
+#include "base/text.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_settings.h"
+
+const struct cli_option tool_setting_options[] = {
+    {.name = "hardware",
+     .value = "1|2",
+     .help = "Hardware level; 1 also runs on nodes that are not upgraded yet (default: 2)"},
+
+    // Processors
+    {.name = "sockets", .value = "N", .help = "Processor sockets (default: 1)"},
+    {.name = "cores", .value = "N", .help = "Cores in each socket (default: from --vcpus)"},
+    {.name = "threads", .value = "1|2", .help = "Threads in each core (default: 1)"},
+    {.name = "nested", .value = "on|off", .help = "Let the guest run VMs (default: off)"},
+    {.name = "pmu", .value = "on|off", .help = "Performance counters (default: off)"},
+    {.name = "hyperv",
+     .value = "on|off",
+     .help = "Hyper-V enlightenments, for Windows (default: off)"},
+
+    // Board
+    {.name = "clock",
+     .value = "utc|local",
+     .help = "Time of the RTC; Windows expects local time (default: utc)"},
+
+    // Firmware
+    {.name = "uefi", .value = "on|off|secure", .help = "Boot with UEFI (default: off)"},
+    {.name = "tpm", .value = "on|off", .help = "A TPM 2.0 (default: off)"},
+
+    // Screen, keyboard and pointer
+    {.name = "display",
+     .value = "vga|none",
+     .help = "A screen with keyboard and pointer (default: none)"},
+
+    {0},
+};
+
+bool tool_apply_settings(const struct cli_call *call, struct hardware *hardware, struct text *why)
+{
+    for (int i = 0; i < call->given_count; i++) {
+        const struct cli_given *given = &call->given[i];
+        const struct vm_setting *setting = vm_setting_of_option(given->option->name);
+        TEXT(expected, VALUE_WHY_BYTES);
+        if (setting == NULL || vm_setting_parse(setting, hardware, given->value, &expected))
+            continue;
+        text_add(why, "invalid --%s '%.60s': %s", setting->option, given->value, expected.bytes);
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// The settings. Their options are in hypervisor/tool/tool_hardware.c.
+#include "hypervisor/vm/vm_settings.h"
+
+#define AT(name)     .offset = offsetof(struct hardware, name)
+#define CHOICES(...) .choices = ((const char *const[]){__VA_ARGS__, NULL})
+
+const struct vm_setting vm_settings[] = {
+    {"hardware", "hardware", VM_SETTING_NUMBER, AT(level), .max = HARDWARE_LEVEL_LATEST},
+
+    // Processors
+    {"sockets", "sockets", VM_SETTING_NUMBER, AT(sockets), .max = 64, .level = 2},
+    {"cores", "cores", VM_SETTING_NUMBER, AT(cores), .max = 64, .level = 2},
+    {"threads", "threads", VM_SETTING_NUMBER, AT(threads), .max = 2, .level = 2},
+    {"nested", "nested", VM_SETTING_SWITCH, AT(has_nested), .level = 2},
+    {"pmu", "pmu", VM_SETTING_SWITCH, AT(has_pmu), .level = 2},
+    {"hyperv", "hyperv", VM_SETTING_SWITCH, AT(has_hyperv), .level = 2},
+
+    // Board
+    {"clock", "clock", VM_SETTING_CHOICE, AT(clock), CHOICES("utc", "local"), .level = 2},
+
+    // Firmware
+    {"uefi", "uefi", VM_SETTING_CHOICE, AT(uefi), CHOICES("off", "on", "secure"), .level = 2},
+    {"tpm", "tpm", VM_SETTING_SWITCH, AT(has_tpm), .level = 2},
+
+    // Screen, keyboard and pointer
+    {"display", "display", VM_SETTING_CHOICE, AT(display), CHOICES("none", "vga"), .level = 2},
+
+    {0},
+};

@@ -88,6 +88,10 @@ struct cli_program {
     struct cli_command root; // its name is the program's; groups may nest two deep below it
     int usage_exit_code;
     const char *version_note; // printed after the version number, or NULL
+    // Long options that scripts may abbreviate as before: an abbreviation that fits only one of
+    // these in a command means that one, whatever options were added later. Ends with NULL, or is
+    // NULL.
+    const char *const *released_options;
 };
 
 // For initialisers at file scope.

@@ -38,6 +38,7 @@ void cli_scanner_init(struct cli_scanner *scanner, const struct cli_program *pro
             text_add(&letters, "%c%s", *letter, option->value != NULL ? ":" : "");
     }
     CHECK(!letters.truncated);
+    scanner->long_count = (unsigned)(next - scanner->long_options);
     optind = 0; // glibc starts again
     opterr = 0;
 }
@@ -81,6 +82,37 @@ static struct cli_token option_token(const struct cli_scanner *scanner, int code
     return token;
 }
 
+static bool is_released(const struct cli_program *program, const char *name)
+{
+    const char *const *released = program->released_options;
+    while (released != NULL && *released != NULL && strcmp(*released, name) != 0)
+        released++;
+    return released != NULL && *released != NULL;
+}
+
+// If `word` abbreviates exactly one released option, it becomes another name of that option.
+// getopt_long() takes the first exact match, so an option that has this very name still wins.
+static void admit_abbreviation(struct cli_scanner *scanner, const char *word)
+{
+    struct option *extra = &scanner->long_options[scanner->long_count];
+    const struct option *match = NULL;
+    *extra = (struct option){0};
+    size_t length = strncmp(word, "--", 2) == 0 ? strcspn(word + 2, "=") : 0;
+    for (const struct option *known = scanner->long_options; known < extra && length > 0; known++) {
+        if (strncmp(known->name, word + 2, length) != 0 ||
+            !is_released(scanner->program, known->name))
+            continue;
+        if (match != NULL)
+            return;
+        match = known;
+    }
+    if (match == NULL)
+        return;
+    snprintf(scanner->abbreviation, sizeof(scanner->abbreviation), "%.*s", (int)length, word + 2);
+    *extra = *match;
+    extra->name = scanner->abbreviation;
+}
+
 struct cli_token cli_scanner_next(struct cli_scanner *scanner)
 {
     if (scanner->next >= scanner->argc)
@@ -90,6 +122,7 @@ struct cli_token cli_scanner_next(struct cli_scanner *scanner)
         scanner->next++;
         return (struct cli_token){.kind = CLI_TOKEN_OPERAND, .word = word};
     }
+    admit_abbreviation(scanner, word);
     int code =
         getopt_long(scanner->argc, scanner->argv, scanner->letters, scanner->long_options, NULL);
     scanner->next = optind;

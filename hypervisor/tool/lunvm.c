@@ -54,6 +54,15 @@ static const struct cli_command *const subcommands[] = {
     NULL,
 };
 
+// The options of release 559a5fa. Do not add later ones.
+static const char *const released_options[] = {
+    "abandon", "append",     "bandwidth",  "compress", "disk",     "downtime",
+    "eager",   "firmware",   "force",      "format",   "help",     "if-busy",
+    "image",   "initrd",     "json",       "kernel",   "limit",    "linked",
+    "memory",  "memory-max", "net",        "no-rates", "no-reset", "on-disk-loss",
+    "pages",   "pool",       "port",       "quick",    "reserve",  "shares",
+    "since",   "streams",    "unconfined", "vcpus",    "vsock",    NULL};
+
 static const struct cli_program program = {
     .root = {.name = "lunvm",
              .summary = "Run virtual machines on KVM from a lunfs volume",
@@ -62,6 +71,7 @@ static const struct cli_program program = {
                       "Exit status: 0 success, 1 failure, 2 usage error.",
              .subcommands = subcommands},
     .usage_exit_code = TOOL_EXIT_USAGE,
+    .released_options = released_options,
 };
 
 // A caller that asks for the result as JSON gets an object for a usage error too.

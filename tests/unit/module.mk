@@ -618,6 +618,11 @@ tests/unit/test_vcpu_model_SOURCES   := tests/unit/hypervisor/test_vcpu_model.c
 tests/unit/test_vcpu_model_LIBRARIES := hypervisor base
 tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
+UNIT_TESTS += tests/unit/test_vm_settings
+tests/unit/test_vm_settings_SOURCES   := tests/unit/hypervisor/test_vm_settings.c
+tests/unit/test_vm_settings_LIBRARIES := hypervisor base
+tests/unit/test_vm_settings_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_vm_log
 tests/unit/test_vm_log_SOURCES   := tests/unit/hypervisor/test_vm_log.c
 tests/unit/test_vm_log_LIBRARIES := hypervisor base

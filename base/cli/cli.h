@@ -62,6 +62,8 @@ struct cli_option {
     int id;              // for the caller, to switch on
     bool repeats;        // help says so; the caller reads each use from cli_call.given
     bool is_hidden;      // accepted, but in no help, man page or completion
+    // NULL, or the value if the next word is none of the choices in `value` and no yes or no.
+    const char *implied;
 };
 
 struct cli_call;

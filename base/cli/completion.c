@@ -179,7 +179,9 @@ void cli_print_candidates(const struct cli_program *program, int argc, char **ar
         last = token;
     }
     bool is_option = word[0] == '-' && !scanner.is_past_options;
-    if (last.kind == CLI_TOKEN_MISSING_VALUE)
+    bool may_follow = last.kind == CLI_TOKEN_OPTION && last.option->implied != NULL &&
+                      last.value == last.option->implied && !is_option;
+    if (last.kind == CLI_TOKEN_MISSING_VALUE || may_follow)
         print_values(last.option->value);
     else if (is_option && word[1] == '-' && strchr(word, '=') != NULL)
         print_joined_value(&scanner.options, word);

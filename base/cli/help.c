@@ -104,7 +104,7 @@ static void add_label(struct text *label, const struct cli_option *option)
     if (option->alias != NULL)
         text_add(label, ", --%s", option->alias);
     if (option->value != NULL)
-        text_add(label, " %s", option->value);
+        text_add(label, option->implied != NULL ? " [%s]" : " %s", option->value);
 }
 
 static size_t label_width(const struct cli_option_list *list)

@@ -68,8 +68,9 @@ static void print_label(FILE *out, const struct cli_option *option)
         separator = ", ";
     }
     if (option->value != NULL) {
-        fputc(' ', out);
+        fputs(option->implied != NULL ? " [" : " ", out);
         print_in_font(out, 'I', "", option->value);
+        fputs(option->implied != NULL ? "]" : "", out);
     }
 }
 

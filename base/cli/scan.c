@@ -3,6 +3,7 @@
 // Which words are values of options depends on the subcommand, and options may precede it. So each
 // command is tried with its own options.
 #include <string.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "base/cli/private.h"
@@ -113,6 +114,37 @@ static void admit_abbreviation(struct cli_scanner *scanner, const char *word)
     extra->name = scanner->abbreviation;
 }
 
+// `choices` is "a|b|c".
+static bool is_choice(const char *choices, const char *word)
+{
+    word += strspn(word, " \t");
+    size_t length = strcspn(word, " \t\r\n");
+    for (const char *choice = choices; *choice != '\0'; choice += *choice == '|') {
+        size_t choice_length = strcspn(choice, "|");
+        if (choice_length == length && strncasecmp(choice, word, length) == 0)
+            return true;
+        choice += choice_length;
+    }
+    return false;
+}
+
+// Gives back the word that getopt has taken for the value, if it is not one.
+static struct cli_token imply_value(struct cli_scanner *scanner, struct cli_token token)
+{
+    if (token.option == NULL || token.option->implied == NULL)
+        return token;
+    if (token.kind == CLI_TOKEN_OPTION) {
+        if (token.value != scanner->argv[scanner->next - 1] ||
+            is_choice(token.option->value, token.value) ||
+            is_choice("yes|no|true|false|1|0", token.value))
+            return token;
+        optind = --scanner->next;
+    }
+    token.kind = CLI_TOKEN_OPTION;
+    token.value = (char *)token.option->implied;
+    return token;
+}
+
 struct cli_token cli_scanner_next(struct cli_scanner *scanner)
 {
     if (scanner->next >= scanner->argc)
@@ -132,7 +164,7 @@ struct cli_token cli_scanner_next(struct cli_scanner *scanner)
     }
     if (code == GETOPT_OPERAND)
         return (struct cli_token){.kind = CLI_TOKEN_OPERAND, .word = word};
-    return option_token(scanner, code, word);
+    return imply_value(scanner, option_token(scanner, code, word));
 }
 
 struct selection {

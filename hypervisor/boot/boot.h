@@ -35,7 +35,8 @@ struct boot_options {
     const char *kernel; // NULL: the firmware looks for one on the disks
     const char *initrd; // NULL: none
     const char *command_line;
-    const char *firmware; // NULL: BOOT_FIRMWARE
+    const char *firmware;  // NULL: BOOT_FIRMWARE
+    const char *uefi_code; // NULL, or what is used in place of `firmware`
 };
 
 struct boot_entry {

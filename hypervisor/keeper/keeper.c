@@ -84,6 +84,7 @@ static void on_signal(int signals, short what, void *context)
         event_base_loopbreak(keeper->base);
     }
     keeper_move_hear_child(keeper);
+    keeper_nvram_hear_child(keeper);
 }
 
 // --- one life ------------------------------------------------------------------------------------
@@ -153,6 +154,8 @@ static void on_report(int channel, short what, void *context)
             announce_action(keeper, "WATCHDOG", "reset");
         else if (report.what == REPORT_MEMORY && report.index < VIRTIO_MEM_KINDS)
             keeper->memory[report.index] = report.number;
+        else if (report.what == REPORT_NVRAM)
+            keeper_nvram_hear_change(keeper);
         else if (report.what == REPORT_DISK_GONE)
             on_disk_gone(keeper);
         else if (report.what == REPORT_DISKS_BACK)
@@ -177,6 +180,7 @@ static void live(struct keeper *keeper)
     memset(keeper->memory, 0, sizeof(keeper->memory));
     keeper->channel = pair[0];
     keeper_devices_begin(keeper);
+    keeper_nvram_hear_change(keeper);
     keeper->life = life_begin(&keeper->vm->machine, &files);
     close(pair[1]);
     keeper->vm->machine.arrives = NULL; // the next one boots
@@ -226,6 +230,8 @@ static bool prepare(struct keeper *keeper, struct text *why)
 {
     struct vm *vm = keeper->vm;
     const struct arrival *arrival = keeper->move.arrival;
+    if (!keeper_nvram_open(keeper, why))
+        return false;
     if (arrival == NULL)
         return disk_exports_begin(&keeper->exports, vm, why);
     vm->machine.arrives = &arrival->manifest.slots;
@@ -253,6 +259,7 @@ static void keep(struct keeper *keeper)
         vm_log("%s", why.bytes);
     }
     event_free(again);
+    keeper_nvram_close(keeper);
     disk_exports_end(&keeper->exports);
 }
 

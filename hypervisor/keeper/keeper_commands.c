@@ -237,6 +237,7 @@ static const struct {
     {"block-switch", NULL, switch_disk},
     {"device_add", NULL, keeper_device_add},
     {"device_del", NULL, keeper_device_del},
+    {"nvram-flush", keeper_nvram_flush, NULL},
     {"migrate", NULL, keeper_migrate},
     {"migrate_cancel", keeper_cancel, NULL},
     {"save", NULL, keeper_save},

@@ -13,6 +13,7 @@
 
 #include "hypervisor/devices/virtio/virtio_mem.h"
 #include "hypervisor/keeper/keeper_move.h"
+#include "hypervisor/keeper/keeper_nvram.h"
 
 enum keeper_state { KEEPER_STARTS, KEEPER_RUNS, KEEPER_PAUSED };
 
@@ -43,6 +44,7 @@ struct keeper {
     uint32_t unwanted;                     // slots whose device was to go, a bit each
     struct keeper_change change;
     struct keeper_move move;
+    struct keeper_nvram nvram[NVRAM_KINDS];
     int guest_patience_s;
     char why[PATH_MAX + 300]; // the answer to the last wish for a device
     bool is_stopped;          // somebody has asked for a pause; `state` follows a moment later

@@ -200,6 +200,8 @@ static bool load(struct machine *machine, struct boot_entry *entry)
     firmware_tell(&machine->firmware, &machine->ram, &options->hardware, options->vcpu_count,
                   &machine->rtc);
     const char *file = options->boot.firmware != NULL ? options->boot.firmware : BOOT_FIRMWARE;
+    if (options->boot.uefi_code != NULL)
+        file = options->boot.uefi_code;
     bool is_loaded = firmware_load(&machine->firmware, file, &machine->ram, machine->why);
     if (options->arrives != NULL)
         memset(machine->ram.regions[0].bytes, 0, 1 << 20);

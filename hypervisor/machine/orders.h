@@ -39,6 +39,7 @@ enum report {
         'M', // `number` of the kind `index`: virtio_balloon.h and virtio_mem.h have them
     REPORT_DISK_GONE = 'G', // nobody serves one of its disks, or it has no space: requests wait
     REPORT_DISKS_BACK = 'B',
+    REPORT_NVRAM = 'N',   // the guest has changed the enum nvram_kind `index`
     REPORT_PLUGGED = 'I', // of the slot `index`
     REPORT_REFUSED = 'F', // the device cannot be made; standard error has said why
     REPORT_LEFT = 'O',    // the slot is empty: the guest has let go, or it was taken away

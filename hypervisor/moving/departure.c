@@ -13,6 +13,7 @@
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/precopy.h"
 #include "hypervisor/moving/step.h"
+#include "hypervisor/nvram/nvram_file.h"
 #include "hypervisor/vm/snapshot.h"
 
 static const uint64_t skew_ns_max = 2000000000; // by so much a guest's clock may jump
@@ -73,14 +74,14 @@ static bool put_manifest(struct mover *mover)
 // The guest is frozen afterwards.
 static bool put_memory(struct mover *mover)
 {
-    if (!precopy_converge(&mover->copy))
+    if (!nvram_files_await(mover->copy.vm, &mover->why) || !precopy_converge(&mover->copy))
         return false;
     move_step_reach(MOVE_copied);
     mover->frozen_ns = host_clock_ns(CLOCK_MONOTONIC);
     if (!section_say(&mover->machine, "freeze") || !section_expect(&mover->machine, "frozen"))
         return false;
     move_step_reach(MOVE_frozen);
-    return precopy_finish(&mover->copy);
+    return nvram_files_await(mover->copy.vm, &mover->why) && precopy_finish(&mover->copy);
 }
 
 // It comes behind the last pages: KVM writes to the guest's memory when it is given one.

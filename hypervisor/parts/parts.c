@@ -4,5 +4,6 @@
 #include <stddef.h>
 
 const struct machine_part *const parts_all[] = {
+    &part_flash,
     NULL,
 };

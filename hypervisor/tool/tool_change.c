@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
@@ -35,6 +36,8 @@ static bool alter_hardware(struct vm *vm, const struct tool_options *options, st
     struct machine_options *machine = &vm->machine;
     if (tool_is_given(options, "vcpus"))
         machine->vcpu_count = options->machine.vcpu_count;
+    if (tool_is_given(options, "kernel")) // for the check; alter_settings copies it
+        machine->boot.kernel = options->machine.boot.kernel;
     return tool_apply_settings(options->call, &machine->hardware, why) &&
            vm_check_hardware(machine, why);
 }
@@ -61,7 +64,7 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
             return false;
         machine->boot.kernel = "kernel";
     }
-    if (tool_is_given(options, "firmware")) {
+    if (tool_is_given(options, "firmware") && machine->hardware.uefi == HARDWARE_UEFI_OFF) {
         if (!machine_file_take_in(vm->directory, wanted->boot.firmware, "firmware", why))
             return false;
         machine->boot.firmware = "firmware";
@@ -81,7 +84,8 @@ static int set(struct vm *vm, const struct tool_options *options)
         return tool_fail("%s", why.bytes);
     if (!alter_memory(vm, options, &why) || !alter_hardware(vm, options, &why))
         return tool_refuse("%s", why.bytes);
-    bool is_done = alter_settings(vm, options, &why) && vm_save(vm, vm->directory, &why);
+    bool is_done = alter_settings(vm, options, &why) && tool_firmware_change(vm, options, &why) &&
+                   vm_save(vm, vm->directory, &why);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 
@@ -127,8 +131,8 @@ const struct cli_command tool_set_command = {
     .summary = "Change the settings of a stopped VM",
     .notes = "Settings that are not given stay as they are; the defaults are those of a new VM.",
     .examples = "lunvm set web --memory 4G --vcpus 4\n",
-    .options = {tool_hardware_options, tool_setting_options, tool_policy_options,
-                tool_outcome_options},
+    .options = {tool_hardware_options, tool_setting_options, tool_firmware_reset_options,
+                tool_policy_options, tool_outcome_options},
     .run = run_set,
 };
 

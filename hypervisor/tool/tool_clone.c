@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "hypervisor/moving/linked_clone.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
@@ -163,6 +164,7 @@ static int clone_it(struct vm *vm, const struct tool_options *options)
     TEXT(why, PATH_MAX + 200);
     if (tool_is_given(options, "linked"))
         return clone_linked(vm, options->second);
+    tool_firmware_flush(vm);
     return vm_find_outside_disk(vm) != NULL && !vm_take_in_turn(vm, &why)
                ? tool_fail("%s", why.bytes)
                : tool_make_machine(options->second, fill, &(struct wish){vm, false});

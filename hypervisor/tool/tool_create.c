@@ -7,6 +7,7 @@
 
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/nvram/uefi_files.h"
 #include "hypervisor/storage/disk_import.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"
@@ -36,12 +37,26 @@ static bool choose_firmware(struct vm *vm, struct text *why)
     struct boot_options *boot = &vm->machine.boot;
     if (boot->kernel != NULL || boot->firmware != NULL)
         return true;
+    if (hardware_has_level(&vm->machine.hardware, 2)) {
+        vm->machine.hardware.uefi = HARDWARE_UEFI_ON;
+        return true;
+    }
     boot->firmware = DISK_FIRMWARE_UEFI;
     if (access(boot->firmware, F_OK) == 0)
         return true;
     text_add(why, "%s: the disk boots with UEFI, but %s is missing; install the package ovmf",
              vm->disks[0], boot->firmware);
     return false;
+}
+
+static bool take_in_firmware(const char *directory, struct machine_options *machine,
+                             struct text *why)
+{
+    const char *named = machine->boot.firmware;
+    if (machine->hardware.uefi == HARDWARE_UEFI_OFF)
+        return take_in(directory, &machine->boot.firmware, "firmware", why);
+    machine->boot.firmware = NULL;
+    return uefi_files_provide(directory, machine->hardware.uefi, named, why);
 }
 
 static bool add_disk(struct making *making, bool imports, const char *partial, const char *wish,
@@ -90,9 +105,9 @@ static bool fill(void *context, const char *partial, struct text *why)
         if (!add_disk(making, making->imports, partial, making->options.disks[i], why))
             return false;
     }
-    if (making->needs_uefi && !choose_firmware(vm, why))
+    if (making->needs_uefi && !tool_is_given(&making->options, "uefi") && !choose_firmware(vm, why))
         return false;
-    return take_in(partial, &boot->firmware, "firmware", why) && vm_save(vm, partial, why);
+    return take_in_firmware(partial, &vm->machine, why) && vm_save(vm, partial, why);
 }
 
 // With disk files alone on the command line, the user has not chosen the name.

@@ -26,8 +26,11 @@ const struct cli_option tool_setting_options[] = {
      .help = "Time of the RTC; Windows expects local time (default: utc)"},
 
     // Firmware
-    {.name = "uefi", .value = "on|off|secure", .help = "Boot with UEFI (default: off)"},
-    {.name = "tpm", .value = "on|off", .help = "A TPM 2.0 (default: off)"},
+    {.name = "uefi",
+     .value = "on|off|secure",
+     .implied = "on",
+     .help = "Boot with UEFI; secure enables Secure Boot (default: off)"},
+    {.name = "tpm", .value = "on|off", .implied = "on", .help = "A TPM 2.0 (default: off)"},
 
     // Screen, keyboard and pointer
     {.name = "display",

@@ -6,10 +6,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "hypervisor/machine/life.h"
 #include "hypervisor/machine/terminal.h"
 #include "hypervisor/parts/parts.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_firmware.h"
 
 static void on_end(int signal)
 {
@@ -37,6 +39,9 @@ static int run_run(const struct cli_call *call)
         return status;
     if ((status = tool_check_start(&options)) != 0)
         return status;
+    TEXT(problem, VM_PATH_BYTES);
+    if (!tool_firmware_prepare_run(&options.machine, &problem))
+        return tool_fail("%s", problem.bytes);
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));
     options.machine.disk_count = options.disk_count;
     options.machine.parts = parts_all;

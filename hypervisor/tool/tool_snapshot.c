@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/snapshot.h"
 
@@ -37,6 +38,7 @@ static int create_frozen(const struct vm *vm, const char *name)
     json_object_put(status);
     if (freezes)
         is_frozen = tell_agent(agent, "guest-fsfreeze-freeze", NULL, &of_agent);
+    tool_firmware_flush(vm);
     bool is_made = snapshot_create(vm, name, &why);
     if (!is_made)
         tool_fail("%s", why.bytes);

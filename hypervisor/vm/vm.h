@@ -102,6 +102,12 @@ uint64_t vm_reserved_bytes(const struct vm *vm);
 #define VM_LOCK        "running"
 #define VM_UNPACKING   ".backup-next" // a link, while a backup is being unpacked
 #define VM_SERIALS     "serials.json"
+
+#define VM_UEFI_CODE        "uefi-code"
+#define VM_UEFI_SECURE_CODE "uefi-code-secure"
+#define VM_UEFI_VARIABLES   "uefi-vars"
+#define VM_TPM_STATE        "tpm-state"
+
 enum { VM_PATH_BYTES = PATH_MAX + 2 * NAME_MAX + 16 };
 
 // A file of its directory, or of one of its snapshots.

@@ -70,12 +70,18 @@ bool vm_check_memory(struct vm_memory_sizes now, struct vm_memory_sizes before, 
 
 bool vm_check_hardware(const struct machine_options *machine, struct text *why)
 {
+    if (machine->hardware.uefi != HARDWARE_UEFI_OFF && machine->boot.kernel != NULL) {
+        text_add(why, "a VM boots either with --uefi or directly into a --kernel, not both");
+        return false;
+    }
     return vm_settings_check_level(&machine->hardware, why);
 }
 
 bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why)
 {
-    static const char *const reserved[] = {VM_DESCRIPTION, VM_LOCK, VM_STATE, VM_SPOOL, VM_SERIALS};
+    static const char *const reserved[] = {
+        VM_DESCRIPTION,      VM_LOCK,           VM_STATE,    VM_SPOOL, VM_SERIALS, VM_UEFI_CODE,
+        VM_UEFI_SECURE_CODE, VM_UEFI_VARIABLES, VM_TPM_STATE};
     const char *name = vm_inside(vm, path);
     for (size_t i = 0; name != NULL && i < sizeof(reserved) / sizeof(reserved[0]); i++) {
         if (strcmp(name, reserved[i]) == 0) {

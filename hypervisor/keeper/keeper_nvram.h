@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// The supervisor's part in the UEFI variables and the TPM's state: it loads each file into an NVRAM
+// (hypervisor/devices/nvram/nvram.h), and saves that whenever the guest has changed it.
+//
+//   REPORT_NVRAM ─ 20 ms, for the rest of the change ─► a child writes the file ─┬─► saved
+//                                                             ▲─── 1 s ◄─ failed ┘
+//
+// A child does the writing, so that a stalled volume does not stop the supervisor. Nothing is
+// written before the guest runs on this host, or once it has been offered to another.
+#pragma once
+
+#include <sys/types.h>
+
+#include "hypervisor/devices/nvram/nvram.h"
+
+struct event;
+struct json_object;
+struct keeper;
+struct text;
+
+enum { KEEPER_NVRAM_ANSWER = 600 }; // what `nvram-flush` waits for (control_socket_config)
+
+struct keeper_nvram {
+    struct keeper *keeper;
+    enum nvram_kind kind;
+    struct nvram *memory; // NULL: the VM has none of this kind
+    struct event *timer;
+    pid_t writer;             // 0: none
+    uint64_t written_version; // that the writer saves at least
+    int error;                // errno of the last attempt, or 0
+};
+
+// Before the first VM process. False with one sentence in `why`.
+bool keeper_nvram_open(struct keeper *keeper, struct text *why);
+// After the last one, while the VM is still locked: saves what is left.
+void keeper_nvram_close(struct keeper *keeper);
+
+// Begins to save what is unsaved: at REPORT_NVRAM, and when a VM process begins.
+void keeper_nvram_hear_change(struct keeper *keeper);
+void keeper_nvram_hear_child(struct keeper *keeper); // SIGCHLD
+
+// The command nvram-flush.
+int keeper_nvram_flush(struct keeper *keeper, struct json_object **result, const char **why);

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the subcommands do for --uefi and --tpm. What returns false has put one sentence into `why`.
+#pragma once
+
+#include "hypervisor/tool/tool_options.h"
+
+extern const struct cli_option tool_firmware_reset_options[];
+
+// For `set`, with the new settings in `vm`, which is locked: provides and resets the files.
+// With UEFI, --firmware names its code and is dealt with here.
+bool tool_firmware_change(const struct vm *vm, const struct tool_options *options,
+                          struct text *why);
+// For `run`: variables that last until the command ends.
+bool tool_firmware_prepare_run(struct machine_options *machine, struct text *why);
+// Before a snapshot or clone: waits until a running VM's files have what its guest has written.
+// Warns if they cannot be saved.
+void tool_firmware_flush(const struct vm *vm);

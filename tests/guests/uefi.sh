@@ -8,12 +8,23 @@ UEFI_LOADERS=/usr/lib/debian-installer/images/12/amd64/text/debian-installer/amd
 # uefi_in_machine COMMAND...: runs it in an emulated host that can run OVMF (tests/vm/in-machine).
 # The command loads kvm_amd itself. 256 MiB are enough for OVMF, GRUB and Linux with a small initramfs.
 #
-# OVMF writes CR8 in every interrupt, and QEMU aborts if a nested guest does so while another one is
-# pending. With a clock that counts instructions that is rare. That clock skips idle time, so a
-# timeout in the host says nothing about the real time.
+# OVMF writes CR8 at the end of every interrupt, and QEMU aborts if a nested guest does so while the
+# next one is pending. A clock that counts 1 ns for each instruction makes that rare, as long as
+# nothing else in the host is busy. After such an abort the command runs again, in a new host.
+# That clock skips idle time, so a timeout in the host says nothing about the real time.
 uefi_in_machine() {
-    MACHINE_OPTIONS="-icount shift=2,sleep=off ${MACHINE_OPTIONS:-}" \
-        "$REPOSITORY/tests/vm/in-machine" "$BUILD/machine" "$@"
+    local try errors status
+    errors=$(mktemp -p "${RUN_DIR:-$BUILD}")
+    for try in 1 2 3; do
+        status=0
+        MACHINE_OPTIONS="-icount shift=0,sleep=off ${MACHINE_OPTIONS:-}" \
+            "$REPOSITORY/tests/vm/in-machine" "$BUILD/machine" "$@" 2> "$errors" || status=$?
+        grep -q "tcg_handle_interrupt: assertion failed" "$errors" || break
+        echo "# try $try: QEMU has aborted at a write to CR8"
+    done
+    cat "$errors" >&2
+    rm "$errors"
+    return "$status"
 }
 
 # uefi_make_disk IMAGE SCRIPT [FILE...]: a FAT disk whose fallback loader is Debian's signed shim and

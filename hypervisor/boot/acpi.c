@@ -46,9 +46,11 @@ struct fadt { // 5.2.9
     le16_t interrupt;
     uint8_t smi[8]; // there is no other mode to switch to
     le32_t pm1a_events, pm1b_events, pm1a_control, pm1b_control, pm2_control, pm_timer;
-    uint8_t gpe[8];
+    le32_t gpe0, gpe1;
     uint8_t pm1_event_bytes, pm1_control_bytes, pm2_control_bytes, pm_timer_bytes;
-    uint8_t unused[16];
+    uint8_t gpe0_bytes, gpe1_bytes, gpe1_first, c_state_control;
+    le16_t c2_latency_us, c3_latency_us;
+    uint8_t unused[8];
     uint8_t century;
     le16_t boot_flags;
     uint8_t reserved;
@@ -79,6 +81,28 @@ struct madt_ioapic {
     le32_t address, first_interrupt;
 } __attribute__((packed));
 
+struct madt_override {
+    uint8_t type, length, bus, irq;
+    le32_t interrupt;
+    le16_t flags;
+} __attribute__((packed));
+
+struct madt_nmi {
+    uint8_t type, length, processor;
+    le16_t flags;
+    uint8_t input;
+} __attribute__((packed));
+
+struct madt_pc {
+    struct madt_override sci;
+    struct madt_nmi nmi;
+} __attribute__((packed));
+
+struct waet { // Microsoft, "Windows ACPI Emulated Devices Table", 2009
+    struct header header;
+    le32_t flags;
+} __attribute__((packed));
+
 struct mcfg { // PCI Firmware 3.2, 4.1.2
     struct header header;
     uint8_t reserved[8];
@@ -92,19 +116,24 @@ enum {
     SPACE_PORTS = 1,
     ACCESS_BYTE = 1,
     FLAG_CACHE_IS_FLUSHED = 1 << 0, // by wbinvd
+    FLAG_HAS_C1 = 1 << 2,
     FLAG_NO_FIXED_POWER_BUTTON = 1 << 4,
     FLAG_NO_FIXED_SLEEP_BUTTON = 1 << 5,
+    FLAG_NO_FIXED_RTC_WAKE = 1 << 6,
     FLAG_TIMER_32_BITS = 1 << 8,
     FLAG_RESET = 1 << 10,
     FLAG_HARDWARE_REDUCED = 1 << 20,
+    BOOT_HAS_ISA_DEVICES = 1 << 0,
+    BOOT_HAS_8042 = 1 << 1,
     BOOT_NO_VGA = 1 << 2,
     BOOT_NO_ASPM = 1 << 4,
     RTC_CENTURY = 50,
-    SYSTEM_INTERRUPT = 9,
     LAPIC_ENABLED = 1,
     HAS_PICS = 1,
     MADT_LAPIC = 0,
     MADT_IOAPIC = 1,
+    MADT_OVERRIDE = 2,
+    MADT_NMI = 4,
 };
 
 // --- building ------------------------------------------------------------------------------------
@@ -195,7 +224,7 @@ static void describe_pc(struct acpi_tables *tables, struct fadt *fadt)
     memcpy(facs, "FACS\x40", 6);
     facs[VERSION_AT] = 2;
     link_to(tables, &fadt->old_facs, sizeof(fadt->old_facs), facs);
-    fadt->interrupt = le16_make(SYSTEM_INTERRUPT);
+    fadt->interrupt = le16_make(ACPI_SCI);
     fadt->pm1a_events = le32_make(ACPI_PORT_PC + PC_POWER_EVENTS);
     fadt->pm1_event_bytes = 4;
     fadt->pm1a_control = le32_make(ACPI_PORT_PC + PC_POWER_CONTROL);
@@ -206,12 +235,42 @@ static void describe_pc(struct acpi_tables *tables, struct fadt *fadt)
                             FLAG_NO_FIXED_SLEEP_BUTTON | FLAG_TIMER_32_BITS | FLAG_RESET);
 }
 
+static struct register_address register_block(le32_t port, uint8_t bytes, uint8_t access_size)
+{
+    return (struct register_address){SPACE_PORTS, (uint8_t)(8 * bytes), 0, access_size,
+                                     le64_make(le32_get(port))};
+}
+
+// What hardware level 2 adds to a PC.
+static void describe_sci(struct fadt *fadt)
+{
+    enum { PM1A_EVENTS = 0, PM1A_CONTROL = 2, PM_TIMER = 5, GPE0 = 6 };
+    enum { ACCESS_WORD = 2, ACCESS_DWORD = 3, NO_SUCH_STATE = 0xfff };
+    struct register_address *blocks = fadt->fixed_hardware;
+    uint32_t flags = le32_get(fadt->flags) & ~(uint32_t)FLAG_NO_FIXED_POWER_BUTTON;
+    fadt->flags = le32_make(flags | FLAG_HAS_C1 | FLAG_NO_FIXED_RTC_WAKE);
+    fadt->gpe0 = le32_make(ACPI_PORT_PC + PC_POWER_PORTS);
+    fadt->gpe0_bytes = PC_POWER_GPE_PORTS;
+    fadt->c2_latency_us = fadt->c3_latency_us = le16_make(NO_SUCH_STATE);
+    blocks[PM1A_EVENTS] = register_block(fadt->pm1a_events, fadt->pm1_event_bytes, ACCESS_WORD);
+    blocks[PM1A_CONTROL] = register_block(fadt->pm1a_control, fadt->pm1_control_bytes, ACCESS_WORD);
+    blocks[PM_TIMER] = register_block(fadt->pm_timer, fadt->pm_timer_bytes, ACCESS_DWORD);
+    blocks[GPE0] = register_block(fadt->gpe0, fadt->gpe0_bytes, ACCESS_BYTE);
+}
+
+static uint16_t boot_flags(const struct acpi_machine *machine)
+{
+    bool has_display = machine->hardware.display != HARDWARE_DISPLAY_NONE;
+    return BOOT_NO_ASPM | (has_display ? BOOT_HAS_8042 : BOOT_NO_VGA) |
+           (acpi_has_sci(machine) ? BOOT_HAS_ISA_DEVICES : 0);
+}
+
 static void *build_fadt(struct acpi_tables *tables, const struct acpi_machine *machine)
 {
     void *dsdt = build_dsdt(tables, machine);
     struct fadt *fadt = take(tables, sizeof(*fadt));
     fadt->century = RTC_CENTURY;
-    fadt->boot_flags = le16_make(BOOT_NO_VGA | BOOT_NO_ASPM);
+    fadt->boot_flags = le16_make(boot_flags(machine));
     fadt->reset = byte_port(ACPI_PORT_RESET);
     fadt->reset_value = ACPI_RESET;
     fadt->minor_version = 4;
@@ -222,13 +281,27 @@ static void *build_fadt(struct acpi_tables *tables, const struct acpi_machine *m
         describe_pc(tables, fadt);
     else
         describe_reduced(fadt);
+    if (acpi_has_sci(machine))
+        describe_sci(fadt);
     return finish(tables, &fadt->header, "FACP", 6, sizeof(*fadt));
+}
+
+// Without an override the SCI would be active low.
+static struct madt_pc describe_pc_interrupts(void)
+{
+    enum { HIGH_LEVEL = 0x0d, ALL_PROCESSORS = 0xff, LINT1 = 1 };
+    return (struct madt_pc){
+        {MADT_OVERRIDE, sizeof(struct madt_override), 0, ACPI_SCI, le32_make(ACPI_SCI),
+         le16_make(HIGH_LEVEL)},
+        {MADT_NMI, sizeof(struct madt_nmi), ALL_PROCESSORS, le16_make(0), LINT1},
+    };
 }
 
 static void *build_madt(struct acpi_tables *tables, const struct acpi_machine *machine)
 {
     size_t length = sizeof(struct madt) + machine->vcpu_count * sizeof(struct madt_lapic) +
-                    sizeof(struct madt_ioapic);
+                    sizeof(struct madt_ioapic) +
+                    (acpi_has_sci(machine) ? sizeof(struct madt_pc) : 0);
     struct madt *madt = take(tables, length);
     struct madt_lapic *lapic = (struct madt_lapic *)(madt + 1);
     madt->lapic_address = le32_make(ACPI_LAPIC_ADDRESS);
@@ -239,6 +312,8 @@ static void *build_madt(struct acpi_tables *tables, const struct acpi_machine *m
     *(struct madt_ioapic *)lapic =
         (struct madt_ioapic){MADT_IOAPIC, sizeof(struct madt_ioapic),     0,
                              0,           le32_make(ACPI_IOAPIC_ADDRESS), le32_make(0)};
+    if (acpi_has_sci(machine))
+        *(struct madt_pc *)((struct madt_ioapic *)lapic + 1) = describe_pc_interrupts();
     return finish(tables, &madt->header, "APIC", 5, length);
 }
 
@@ -249,13 +324,24 @@ static void *build_mcfg(struct acpi_tables *tables)
     return finish(tables, &mcfg->header, "MCFG", 1, sizeof(*mcfg));
 }
 
-static void *build_xsdt(struct acpi_tables *tables, void *const *others, size_t count)
+// Windows reads the PM timer three times, unless it is told that once is enough.
+static void *build_waet(struct acpi_tables *tables)
 {
-    size_t length = sizeof(struct header) + count * sizeof(le64_t);
-    struct header *xsdt = take(tables, length);
+    enum { PM_TIMER_IS_GOOD = 1 << 1 };
+    struct waet *waet = take(tables, sizeof(*waet));
+    waet->flags = le32_make(PM_TIMER_IS_GOOD);
+    return finish(tables, &waet->header, "WAET", 1, sizeof(*waet));
+}
+
+// The XSDT, or the RSDT of ACPI 1.0, whose pointers have 4 bytes.
+static void *build_list(struct acpi_tables *tables, uint8_t pointer_bytes, void *const *others,
+                        size_t count)
+{
+    size_t length = sizeof(struct header) + count * pointer_bytes;
+    struct header *list = take(tables, length);
     for (size_t i = 0; i < count; i++)
-        link_to(tables, (uint8_t *)(xsdt + 1) + i * sizeof(le64_t), sizeof(le64_t), others[i]);
-    return finish(tables, xsdt, "XSDT", 1, length);
+        link_to(tables, (uint8_t *)(list + 1) + i * pointer_bytes, pointer_bytes, others[i]);
+    return finish(tables, list, pointer_bytes == sizeof(le64_t) ? "XSDT" : "RSDT", 1, length);
 }
 
 void acpi_build(struct acpi_tables *tables, const struct acpi_machine *machine)
@@ -263,15 +349,21 @@ void acpi_build(struct acpi_tables *tables, const struct acpi_machine *machine)
     CHECK(machine->vcpu_count >= 1 && machine->vcpu_count <= 255);
     *tables = (struct acpi_tables){.length = 0};
     struct root_pointer *root = take(tables, sizeof(*root));
-    void *others[3] = {build_fadt(tables, machine), build_madt(tables, machine)};
+    void *others[6] = {build_fadt(tables, machine), build_madt(tables, machine)};
     size_t count = 2;
     if (!machine->is_pc) // whose firmware and kernels go through the ports
         others[count++] = build_mcfg(tables);
+    if (acpi_has_sci(machine))
+        others[count++] = build_waet(tables);
     memcpy(root->signature, "RSD PTR ", sizeof(root->signature));
     memcpy(root->oem, "LUNFS ", sizeof(root->oem));
     root->revision = 2;
     root->length = le32_make(sizeof(*root));
-    link_to(tables, &root->xsdt, sizeof(root->xsdt), build_xsdt(tables, others, count));
+    link_to(tables, &root->xsdt, sizeof(root->xsdt),
+            build_list(tables, sizeof(le64_t), others, count));
+    if (acpi_has_sci(machine))
+        link_to(tables, &root->rsdt, sizeof(root->rsdt),
+                build_list(tables, sizeof(le32_t), others, count));
     sum_up(tables, &root->checksum, root, 20);
     sum_up(tables, &root->extended_checksum, root, sizeof(*root));
 }

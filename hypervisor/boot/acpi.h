@@ -19,6 +19,7 @@ enum {
     ACPI_BYTES_MAX = 0x10000,
     ACPI_ROOT_BYTES = 64, // of them, before the first table
 
+    ACPI_SCI = 9,                   // the interrupt of pc_power
     ACPI_BUTTON_INTERRUPT = 17,     // the power button was pressed
     ACPI_SLOTS_INTERRUPT = 18,      // devices come or go
     ACPI_GENERATION_INTERRUPT = 19, // it goes on from where it has been before
@@ -29,7 +30,7 @@ enum {
 };
 
 // Addresses in the tables, and sums over them, that are filled in where the tables come to stand.
-enum { ACPI_LINKS_MAX = 16 };
+enum { ACPI_LINKS_MAX = 24 };
 
 struct acpi_link { // at `at` stands the offset of another table in them
     uint32_t at;
@@ -59,6 +60,12 @@ struct acpi_machine {
     uint64_t low_memory_bytes; // of a PC: firmware gives devices places behind it
     struct hardware hardware;
 };
+
+// Whether events reach the guest through pc_power. Otherwise each has an interrupt and a GED.
+static inline bool acpi_has_sci(const struct acpi_machine *machine)
+{
+    return machine->is_pc && hardware_has_level(&machine->hardware, 2);
+}
 
 void acpi_build(struct acpi_tables *tables, const struct acpi_machine *machine);
 // Makes them ready to stand at `address` of the guest.

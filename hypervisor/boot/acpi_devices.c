@@ -2,7 +2,9 @@
 #include "hypervisor/boot/acpi_devices.h"
 
 #include "base/text.h"
+#include "hypervisor/boot/acpi_pc.h"
 #include "hypervisor/boot/aml.h"
+#include "hypervisor/devices/legacy/pc_power.h"
 #include "hypervisor/devices/legacy/pvpanic.h"
 #include "hypervisor/devices/pci/pci.h"
 
@@ -67,9 +69,8 @@ static void describe_slots(struct aml *aml)
 }
 
 // What is done when their interrupt comes.
-static void describe_slots_event(struct aml *aml)
+static void handle_slots(struct aml *aml)
 {
-    size_t event = aml_begin_method(aml, "_EVT", 1);
     aml_read(aml, "_SB_.PCI0.SLTS");
     aml_notify(aml, "_SB_.PCI0", LOOK_AGAIN);
     for (unsigned i = PCI_SLOT_FIRST; i < PCI_DEVICES_MAX; i++) {
@@ -80,17 +81,30 @@ static void describe_slots_event(struct aml *aml)
         aml_notify(aml, path.bytes, LET_GO);
         aml_end(aml, condition);
     }
-    aml_end(aml, event);
 }
 
-static void describe_routes(struct aml *aml)
+static void describe_panic(struct aml *aml)
 {
-    size_t routes = aml_begin_routes(aml, PCI_DEVICES_MAX * PCI_LINES);
-    for (unsigned slot = 0; slot < PCI_DEVICES_MAX; slot++) {
-        for (unsigned pin = 1; pin <= PCI_LINES; pin++)
-            aml_add_route(aml, slot, pin - 1, ACPI_PCI_INTERRUPT + pci_line(slot, pin));
-    }
-    aml_end(aml, routes);
+    size_t device = aml_begin_device(aml, "PEVT");
+    aml_name_text(aml, "_HID", "QEMU0001");
+    size_t resources = aml_begin_resources(aml);
+    aml_add_ports(aml, PVPANIC_PORT, PVPANIC_PORTS);
+    aml_end_resources(aml, resources);
+    aml_end(aml, device);
+}
+
+static void describe_isa_devices(struct aml *aml)
+{
+    describe_device(aml, "COM1", "PNP0501", 0x3f8, 8, 4);
+    describe_device(aml, "RTC0", "PNP0B00", 0x70, 2, 8);
+}
+
+static void describe_isa(struct aml *aml)
+{
+    size_t bridge = acpi_pc_begin_isa(aml);
+    describe_isa_devices(aml);
+    describe_panic(aml);
+    aml_end(aml, bridge);
 }
 
 // For I/O BARs, and for the fixed ports and memory of a VGA.
@@ -98,7 +112,7 @@ static void add_legacy_windows(struct aml *aml)
 {
     enum { VGA_ADDRESS = 0xa0000, VGA_BYTES = 0x20000 };
     aml_add_port_window(aml, 0, PCI_PORT_ADDRESS - 1);
-    aml_add_port_window(aml, PCI_PORT_ADDRESS + PCI_PORTS, UINT16_MAX);
+    aml_add_port_window(aml, PCI_IO_MIN, UINT16_MAX);
     aml_add_window(aml, VGA_ADDRESS, VGA_BYTES);
 }
 
@@ -117,7 +131,9 @@ static void describe_pci(struct aml *aml, const struct acpi_machine *machine)
         add_legacy_windows(aml);
     aml_end_resources(aml, resources);
     if (hardware_has_level(&machine->hardware, 2))
-        describe_routes(aml);
+        acpi_pc_describe_routes(aml, machine);
+    if (acpi_has_sci(machine))
+        describe_isa(aml);
     describe_slots(aml);
     aml_end(aml, device);
     if (!machine->is_pc)
@@ -149,53 +165,87 @@ static void describe_events(struct aml *aml)
     aml_end(aml, device);
 
     device = begin_event(aml, "GED1", 1, ACPI_SLOTS_INTERRUPT);
-    describe_slots_event(aml);
+    event = aml_begin_method(aml, "_EVT", 1);
+    handle_slots(aml);
+    aml_end(aml, event);
     aml_end(aml, device);
 }
 
-// Returns where the number's address goes.
-static size_t describe_generation(struct aml *aml)
+// Returns where the number's address goes. The _HID of level 1 is not of a form that ACPI allows;
+// drivers match the _CID.
+static size_t describe_generation(struct aml *aml, const struct acpi_machine *machine)
 {
     size_t device = aml_begin_device(aml, "VGEN");
-    aml_name_text(aml, "_HID", "VMGENCTR");
+    aml_name_text(aml, "_HID", hardware_has_level(&machine->hardware, 2) ? "LUNV0001" : "VMGENCTR");
     aml_name_text(aml, "_CID", "VM_Gen_Counter");
     aml_name_text(aml, "_DDN", "VM_Gen_Counter");
     size_t address = aml_name_address(aml, "ADDR");
     aml_name_ports(aml, "NEXT", ACPI_PORT_GENERATION, ACPI_GENERATION_BYTES);
     aml_end(aml, device);
-
-    // The guest fetches the next one itself: it alone knows where firmware has put the tables.
-    device = begin_event(aml, "GED2", 2, ACPI_GENERATION_INTERRUPT);
-    size_t event = aml_begin_method(aml, "_EVT", 1);
-    aml_read(aml, "_SB_.VGEN.NEXT");
-    aml_write_memory(aml, "_SB_.VGEN.ADDR", ACPI_GENERATION_BYTES);
-    aml_notify(aml, "_SB_.VGEN", CHANGED);
-    aml_end(aml, event);
-    aml_end(aml, device);
     return address;
 }
 
-static void describe_panic(struct aml *aml)
+// The guest fetches the next one itself: it alone knows where firmware has put the tables.
+static void handle_generation(struct aml *aml)
 {
-    size_t device = aml_begin_device(aml, "PEVT");
-    aml_name_text(aml, "_HID", "QEMU0001");
-    size_t resources = aml_begin_resources(aml);
-    aml_add_ports(aml, PVPANIC_PORT, PVPANIC_PORTS);
-    aml_end_resources(aml, resources);
+    aml_read(aml, "_SB_.VGEN.NEXT");
+    aml_write_memory(aml, "_SB_.VGEN.ADDR", ACPI_GENERATION_BYTES);
+    aml_notify(aml, "_SB_.VGEN", CHANGED);
+}
+
+static void describe_generation_event(struct aml *aml)
+{
+    size_t device = begin_event(aml, "GED2", 2, ACPI_GENERATION_INTERRUPT);
+    size_t event = aml_begin_method(aml, "_EVT", 1);
+    handle_generation(aml);
+    aml_end(aml, event);
     aml_end(aml, device);
+}
+
+// The events are edge-triggered, so the guest clears one before it runs the method, and does not
+// lose another that comes meanwhile.
+static void describe_general_events(struct aml *aml)
+{
+    _Static_assert(PC_POWER_GPE_SLOTS == 1 && PC_POWER_GPE_GENERATION == 2, "the methods' names");
+    size_t scope = aml_begin_scope(aml, "_GPE");
+    size_t event = aml_begin_method(aml, "_E01", 0);
+    handle_slots(aml);
+    aml_end(aml, event);
+    event = aml_begin_method(aml, "_E02", 0);
+    handle_generation(aml);
+    aml_end(aml, event);
+    aml_end(aml, scope);
+}
+
+static size_t describe_with_sci(struct aml *aml, const struct acpi_machine *machine)
+{
+    acpi_pc_describe_root(aml, machine);
+    size_t scope = aml_begin_scope(aml, "_SB_");
+    acpi_pc_describe_links(aml);
+    describe_pci(aml, machine);
+    size_t address = describe_generation(aml, machine);
+    aml_end(aml, scope);
+    describe_general_events(aml);
+    return address;
+}
+
+static size_t describe_with_ged(struct aml *aml, const struct acpi_machine *machine)
+{
+    size_t scope = aml_begin_scope(aml, "_SB_");
+    describe_isa_devices(aml);
+    describe_pci(aml, machine);
+    describe_events(aml);
+    describe_panic(aml);
+    size_t address = describe_generation(aml, machine);
+    describe_generation_event(aml);
+    aml_end(aml, scope);
+    return address;
 }
 
 size_t acpi_describe_devices(struct aml *aml, const struct acpi_machine *machine)
 {
     static const uint8_t off[] = {ACPI_SLEEP_OFF, ACPI_SLEEP_OFF, 0, 0};
     aml_name_package(aml, "_S5_", off, sizeof(off));
-    size_t scope = aml_begin_scope(aml, "_SB_");
-    describe_device(aml, "COM1", "PNP0501", 0x3f8, 8, 4);
-    describe_device(aml, "RTC0", "PNP0B00", 0x70, 2, 8);
-    describe_pci(aml, machine);
-    describe_events(aml);
-    describe_panic(aml);
-    size_t address = describe_generation(aml);
-    aml_end(aml, scope);
-    return address;
+    return acpi_has_sci(machine) ? describe_with_sci(aml, machine)
+                                 : describe_with_ged(aml, machine);
 }

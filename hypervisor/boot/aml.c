@@ -20,20 +20,24 @@ enum {
     OP_TWO_NAMES = 0x2e,
     OP_NAMES = 0x2f,
     OP_EXTENDED = 0x5b,
-    OP_REGION = 0x80, // this and the next two are extended
+    OP_REGION = 0x80, // this and the next three are extended
     OP_FIELD = 0x81,
     OP_DEVICE = 0x82,
+    OP_PROCESSOR = 0x83,
     OP_VALUE = 0x60, // a method's first variable
+    OP_ARGUMENT = 0x68,
     OP_STORE = 0x70,
     OP_AND = 0x7b,
     OP_FOLLOW = 0x83,
     OP_NOTIFY = 0x86,
     OP_ELEMENT = 0x88,
     OP_IF = 0xa0,
+    OP_RETURN = 0xa4,
 
     LENGTH_BYTES = 3, // of a length: enough for all that we build
 
     RESOURCE_IRQ = 0x22,
+    RESOURCE_IRQ_WITH_FLAGS = 0x23,
     RESOURCE_PORTS = 0x47,
     RESOURCE_END = 0x79,
     RESOURCE_MEMORY = 0x86,
@@ -167,16 +171,42 @@ void aml_name_package(struct aml *aml, const char *name, const uint8_t *numbers,
     aml_end(aml, begun);
 }
 
-size_t aml_begin_routes(struct aml *aml, uint8_t count)
+// ACPI 6.4 prefers a device ACPI0007, but old systems know only this form, and new ones accept it.
+void aml_name_processor(struct aml *aml, const char *name, uint8_t id)
 {
-    add_name(aml, "_PRT");
+    add_byte(aml, OP_EXTENDED);
+    add_byte(aml, OP_PROCESSOR);
+    size_t begun = begin(aml);
+    add_segment(aml, name);
+    add_byte(aml, id);
+    add_raw_dword(aml, 0); // it has no register block: address and length
+    add_byte(aml, 0);
+    aml_end(aml, begun);
+}
+
+static void add_path(struct aml *aml, const char *path)
+{
+    size_t count = (strlen(path) + 1) / 5;
+    add_byte(aml, '\\');
+    if (count > 1)
+        add_byte(aml, count == 2 ? OP_TWO_NAMES : OP_NAMES);
+    if (count > 2)
+        add_byte(aml, (uint8_t)count);
+    for (size_t i = 0; i < count; i++)
+        add(aml, path + 5 * i, 4);
+}
+
+size_t aml_begin_routes(struct aml *aml, const char *name, uint8_t count)
+{
+    add_name(aml, name);
     add_byte(aml, OP_PACKAGE);
     size_t begun = begin(aml);
     add_byte(aml, count);
     return begun;
 }
 
-void aml_add_route(struct aml *aml, unsigned slot, unsigned pin, uint32_t interrupt)
+void aml_add_route(struct aml *aml, unsigned slot, unsigned pin, const char *link,
+                   uint32_t interrupt)
 {
     enum { ELEMENTS = 4, ALL_FUNCTIONS = 0xffff, NO_LINK_DEVICE = 0 };
     add_byte(aml, OP_PACKAGE);
@@ -184,26 +214,18 @@ void aml_add_route(struct aml *aml, unsigned slot, unsigned pin, uint32_t interr
     add_byte(aml, ELEMENTS);
     add_dword(aml, slot << 16 | ALL_FUNCTIONS);
     add_dword(aml, pin);
-    add_byte(aml, NO_LINK_DEVICE);
-    add_dword(aml, interrupt);
+    if (link != NULL)
+        add_path(aml, link);
+    else
+        add_byte(aml, NO_LINK_DEVICE);
+    add_dword(aml, link != NULL ? 0 : interrupt);
     aml_end(aml, begun);
 }
 
 // --- methods -------------------------------------------------------------------------------------
 
-static void add_path(struct aml *aml, const char *path)
-{
-    size_t count = (strlen(path) + 1) / 5;
-    add_byte(aml, '\\');
-    add_byte(aml, count == 2 ? OP_TWO_NAMES : OP_NAMES);
-    if (count != 2)
-        add_byte(aml, (uint8_t)count);
-    for (size_t i = 0; i < count; i++)
-        add(aml, path + 5 * i, 4);
-}
-
 // A region of ports, and in it one field that is read and written at once.
-enum { SPACE_MEMORY, SPACE_PORTS };
+enum { SPACE_MEMORY, SPACE_PORTS, SPACE_PCI_CONFIG };
 
 // Where it begins follows.
 static void begin_region(struct aml *aml, const char *name, uint8_t space)
@@ -217,13 +239,13 @@ static void begin_region(struct aml *aml, const char *name, uint8_t space)
 // With one field over all of it.
 static void end_region(struct aml *aml, const char *name, uint8_t bytes)
 {
-    enum { BY_FOUR = 3, ONE_MORE_BYTE = 0x40 };
+    enum { BY_ONE = 1, BY_FOUR = 3, ONE_MORE_BYTE = 0x40 };
     add_dword(aml, bytes);
     add_byte(aml, OP_EXTENDED);
     add_byte(aml, OP_FIELD);
     size_t begun = begin(aml);
     add_segment(aml, (char[]){name[0], name[1], name[2], '_', '\0'});
-    add_byte(aml, BY_FOUR);
+    add_byte(aml, bytes == 1 ? BY_ONE : BY_FOUR);
     add_segment(aml, name);
     add_byte(aml, (uint8_t)(ONE_MORE_BYTE | 8 * bytes % 16));
     add_byte(aml, (uint8_t)(8 * bytes / 16));
@@ -235,6 +257,13 @@ void aml_name_ports(struct aml *aml, const char *name, uint16_t port, uint8_t co
     begin_region(aml, name, SPACE_PORTS);
     add_dword(aml, port);
     end_region(aml, name, count);
+}
+
+void aml_name_config(struct aml *aml, const char *name, uint8_t offset)
+{
+    begin_region(aml, name, SPACE_PCI_CONFIG);
+    add_dword(aml, offset);
+    end_region(aml, name, 1);
 }
 
 void aml_write_memory(struct aml *aml, const char *address_path, uint8_t bytes)
@@ -285,6 +314,25 @@ void aml_write(struct aml *aml, const char *path, uint32_t value)
     add_path(aml, path);
 }
 
+void aml_write_argument(struct aml *aml, const char *path)
+{
+    add_byte(aml, OP_STORE);
+    add_byte(aml, OP_ARGUMENT);
+    add_path(aml, path);
+}
+
+void aml_return(struct aml *aml, const char *path)
+{
+    add_byte(aml, OP_RETURN);
+    add_path(aml, path);
+}
+
+void aml_return_number(struct aml *aml, uint32_t value)
+{
+    add_byte(aml, OP_RETURN);
+    add_dword(aml, value);
+}
+
 void aml_notify(struct aml *aml, const char *path, uint8_t what)
 {
     add_byte(aml, OP_NOTIFY);
@@ -296,14 +344,24 @@ void aml_notify(struct aml *aml, const char *path, uint8_t what)
 // --- resources -----------------------------------------------------------------------------------
 
 // A buffer says its size once more, after the length of what it is written with.
-size_t aml_begin_resources(struct aml *aml)
+static size_t begin_resources(struct aml *aml, const char *name)
 {
-    add_name(aml, "_CRS");
+    add_name(aml, name);
     add_byte(aml, OP_BUFFER);
     size_t begun = begin(aml);
     add_byte(aml, OP_WORD);
     add(aml, "\0", 2);
     return begun;
+}
+
+size_t aml_begin_resources(struct aml *aml)
+{
+    return begin_resources(aml, "_CRS");
+}
+
+size_t aml_begin_possible_resources(struct aml *aml)
+{
+    return begin_resources(aml, "_PRS");
 }
 
 void aml_end_resources(struct aml *aml, size_t begun)
@@ -327,6 +385,15 @@ void aml_add_ports(struct aml *aml, uint16_t first, uint8_t count)
 void aml_add_interrupt(struct aml *aml, uint8_t line)
 {
     const uint8_t bytes[] = {RESOURCE_IRQ, (uint8_t)(1u << line), (uint8_t)((1u << line) >> 8)};
+    CHECK(line < 16);
+    add(aml, bytes, sizeof(bytes));
+}
+
+void aml_add_shared_interrupt(struct aml *aml, uint8_t line)
+{
+    enum { ACTIVE_LOW = 1 << 3, SHARED = 1 << 4 };
+    const uint8_t bytes[] = {RESOURCE_IRQ_WITH_FLAGS, (uint8_t)(1u << line),
+                             (uint8_t)((1u << line) >> 8), ACTIVE_LOW | SHARED};
     CHECK(line < 16);
     add(aml, bytes, sizeof(bytes));
 }

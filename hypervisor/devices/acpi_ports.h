@@ -11,4 +11,5 @@ enum {
 
     ACPI_PORT_SLOTS = 0x630,      // pci_slots
     ACPI_PORT_GENERATION = 0x640, // vmgenid
+    ACPI_PORTS_END = 0x650,
 };

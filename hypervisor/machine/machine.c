@@ -73,13 +73,7 @@ static void on_serial_interrupt(void *context, bool is_high)
 
 static void on_slots_interrupt(void *context)
 {
-    kvm_machine_pulse(((const struct machine *)context)->file, ACPI_SLOTS_INTERRUPT);
-}
-
-static void on_pci_interrupt(void *context, unsigned line, bool is_high)
-{
-    const struct machine *machine = context;
-    kvm_machine_interrupt(machine->file, ACPI_PCI_INTERRUPT + line, is_high);
+    machine_signal(context, MACHINE_EVENT_SLOTS);
 }
 
 static void on_panic(void *context, enum pvpanic_news news)
@@ -130,7 +124,7 @@ static void wire(struct machine *machine)
     serial_init(&machine->serial, &machine->serial_wires);
     rtc_init(&machine->rtc, now_s);
     pci_init(&machine->pci);
-    machine->pci.interrupt = on_pci_interrupt;
+    machine->pci.interrupt = machine_set_pci_line;
     machine->pci.context = machine;
     pci_slots_init(&machine->slots, &machine->pci,
                    &(struct pci_slots_wires){on_slots_interrupt, wake, machine});

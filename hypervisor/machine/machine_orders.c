@@ -3,9 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/boot/acpi.h"
 #include "hypervisor/devices/vm_log.h"
-#include "hypervisor/machine/kvm_machine.h"
 #include "hypervisor/machine/machine_state.h"
 
 void machine_report(const struct machine *machine, enum report what, unsigned index,
@@ -107,7 +105,11 @@ static void tell_device(struct machine *machine, const struct message *order,
                         const int files[MESSAGE_FILES_MAX])
 {
     port_bus_lock(&machine->ports);
-    if (order->what == ORDER_EJECT)
+    if (order->what == ORDER_BUTTON)
+        machine_signal(machine, MACHINE_EVENT_BUTTON);
+    else if (order->what == ORDER_GENERATION)
+        machine_signal(machine, MACHINE_EVENT_GENERATION);
+    else if (order->what == ORDER_EJECT)
         pci_slots_ask(&machine->slots, order->index);
     else if (order->what == ORDER_KEEP)
         pci_slots_keep(&machine->slots, order->index);
@@ -123,12 +125,6 @@ void machine_follow_order(struct machine *machine)
     if (!message_receive_files(machine->channel, &order, files))
         return; // the keeper is gone, and we with it
     switch (order.what) {
-    case ORDER_BUTTON:
-        kvm_machine_pulse(machine->file, ACPI_BUTTON_INTERRUPT);
-        break;
-    case ORDER_GENERATION:
-        kvm_machine_pulse(machine->file, ACPI_GENERATION_INTERRUPT);
-        break;
     case ORDER_EXPECT_LOSS:
         machine->expects_loss = order.number != 0;
         break;

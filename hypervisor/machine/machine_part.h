@@ -15,7 +15,7 @@ struct machine;
 struct machine_options;
 struct machine_passing;
 
-enum { MACHINE_PARTS_MAX = 12 };
+enum { MACHINE_PARTS_MAX = 16 };
 
 struct machine_part {
     bool (*is_wanted)(const struct machine_options *options);

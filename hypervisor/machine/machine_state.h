@@ -41,6 +41,8 @@ struct machine {
     int watchdog_timer; // a timerfd
     struct interrupts interrupts;
     struct pci pci;
+    bool is_sci_high;
+    unsigned shared_irqs; // that the SCI and the INTx lines hold high, a bit each
     struct pci_slots slots;
     struct virtio_devices devices;
     struct machine_parts parts;
@@ -68,6 +70,19 @@ static inline bool machine_runs(const struct machine *machine)
 // To its keeper, if there is one. Any thread.
 void machine_report(const struct machine *machine, enum report what, unsigned index,
                     uint64_t number);
+
+static inline bool machine_wants_sci(const struct machine_options *options)
+{
+    return options->boot.kernel == NULL && hardware_has_level(&options->hardware, 2);
+}
+
+enum machine_event { MACHINE_EVENT_BUTTON, MACHINE_EVENT_SLOTS, MACHINE_EVENT_GENERATION };
+
+// These three run on any thread, under the lock of the devices.
+void machine_signal(struct machine *machine, enum machine_event event);
+void machine_set_pci_line(void *machine, unsigned line, bool is_high);
+// The SCI or the route of an INTx line has changed.
+void machine_update_shared_irqs(struct machine *machine);
 
 // The rest is for the caller's thread, without the lock of the devices.
 void machine_follow_order(struct machine *machine); // one is there

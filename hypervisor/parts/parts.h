@@ -8,3 +8,5 @@ extern const struct machine_part part_flash;
 
 // For machine_options.parts. Ends with NULL. The order is that of their sections in a saved state.
 extern const struct machine_part *const parts_all[];
+
+extern const struct machine_part part_chipset;

@@ -20,6 +20,9 @@ enum {
     TRAPS_AT = 0x58,
     TRAPS_ARE_SET_UP = 2, // of its highest byte: there is no management mode to set up
     IS_PORTS = 1,
+
+    ROUTE_IRQ = 0x0f,
+    ROUTABLE_IRQS = 0xdef8, // the PIIX reserves 0, 1, 2, 8 and 13
 };
 
 void pc_bridges_init(struct pc_bridges *bridges, struct pci *pci)
@@ -38,4 +41,25 @@ void pc_bridges_init(struct pc_bridges *bridges, struct pci *pci)
     memcpy(bridges->power.config + POWER_BASE_AT, base, sizeof(base));
     bridges->power.config[POWER_IS_ON_AT] = 1;
     bridges->power.config[TRAPS_AT + 3] = TRAPS_ARE_SET_UP;
+}
+
+void pc_bridges_add_routes(struct pc_bridges *bridges, void (*changed)(void *context),
+                           void *context)
+{
+    struct pci_device *isa = &bridges->isa;
+    memset(isa->config + PC_BRIDGES_ROUTES_AT, PC_BRIDGES_ROUTE_OFF, PCI_LINES);
+    memset(isa->writable + PC_BRIDGES_ROUTES_AT, PC_BRIDGES_ROUTE_OFF | ROUTE_IRQ, PCI_LINES);
+    isa->configured = changed;
+    isa->context = context;
+}
+
+uint16_t pc_bridges_route(const struct pc_bridges *bridges, unsigned lines)
+{
+    unsigned irqs = 0;
+    for (unsigned line = 0; line < PCI_LINES; line++) {
+        uint8_t route = bridges->isa.config[PC_BRIDGES_ROUTES_AT + line];
+        if ((lines >> line & 1) != 0 && (route & PC_BRIDGES_ROUTE_OFF) == 0)
+            irqs |= 1U << (route & ROUTE_IRQ);
+    }
+    return irqs & ROUTABLE_IRQS;
 }

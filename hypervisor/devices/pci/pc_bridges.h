@@ -8,9 +8,21 @@
 
 #include "hypervisor/devices/pci/pci.h"
 
+enum {
+    PC_BRIDGES_SLOT = 1,
+    PC_BRIDGES_ROUTES_AT = 0x60, // of the ISA bridge: the IRQ of each INTx line, a byte each
+    PC_BRIDGES_ROUTE_OFF = 0x80,
+};
+
 struct pc_bridges {
     struct pci_device isa, power;
 };
 
 // Before other devices are added.
 void pc_bridges_init(struct pc_bridges *bridges, struct pci *pci);
+// From hardware level 2 on the guest routes the INTx lines. `changed` follows each write to the ISA
+// bridge's configuration.
+void pc_bridges_add_routes(struct pc_bridges *bridges, void (*changed)(void *context),
+                           void *context);
+// The IRQs, a bit each, to which these INTx lines lead now.
+uint16_t pc_bridges_route(const struct pc_bridges *bridges, unsigned lines);

@@ -13,7 +13,6 @@ enum {
     HAS_FUNCTIONS = 0x80,
     CAPABILITIES_BEGIN = 0x40,
     ECAM_FUNCTION_BYTES = 4096,
-    BOARD_PORTS_END = 0x1000,
     ENABLED = 0x80, // the highest bit of the address port
 };
 
@@ -373,12 +372,12 @@ static bool bar_write(struct bar_access access, const uint8_t *bytes, unsigned s
 // The board's own ports are below 0x1000, and a BAR must not hide them.
 bool pci_io_read(struct pci *pci, uint16_t port, uint8_t *bytes, unsigned size)
 {
-    return port >= BOARD_PORTS_END && bar_read(find_bar(pci, true, port, size), bytes, size);
+    return port >= PCI_IO_MIN && bar_read(find_bar(pci, true, port, size), bytes, size);
 }
 
 bool pci_io_write(struct pci *pci, uint16_t port, const uint8_t *bytes, unsigned size)
 {
-    return port >= BOARD_PORTS_END && bar_write(find_bar(pci, true, port, size), bytes, size);
+    return port >= PCI_IO_MIN && bar_write(find_bar(pci, true, port, size), bytes, size);
 }
 
 // Firmware may have put a device where the configuration would be: then that answers.

@@ -23,7 +23,8 @@ enum {
     PCI_PORT_ADDRESS = 0xcf8,
     PCI_PORTS = 8,
     PCI_BARS = 6,
-    PCI_LINES = 4, // for INTx; pin P (1 to 4) of slot S is on line pci_line(S, P)
+    PCI_LINES = 4,       // for INTx; pin P (1 to 4) of slot S is on line pci_line(S, P)
+    PCI_IO_MIN = 0x1000, // an I/O BAR answers from here on
     PCI_IO_FIRST = 0xc000,
 
     // Slots 0 to 7 can all be taken, so optional devices are further functions of slot 1.
@@ -109,7 +110,7 @@ void pci_add_bar(struct pci *pci, struct pci_device *device, unsigned index,
 // Where the guest sees that range now; 0: nowhere.
 uint64_t pci_bar_address(const struct pci_device *device, unsigned index);
 
-// Gives a device on the bus the INTx pin 1 to 4.
+// Gives a device on the bus the INTx pin 1 to 4. Outside PCI_SLOT_OPTIONAL, ACPI routes only pin 1.
 void pci_add_pin(struct pci_device *device, uint8_t pin);
 // The level is not part of pci_device_state: a device sets it again when it is loaded.
 void pci_set_pin(struct pci *pci, struct pci_device *device, bool is_high);

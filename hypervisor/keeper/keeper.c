@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/keeper/far_line.h"
+#include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/machine/life.h"
@@ -156,6 +157,8 @@ static void on_report(int channel, short what, void *context)
             keeper->memory[report.index] = report.number;
         else if (report.what == REPORT_NVRAM)
             keeper_nvram_hear_change(keeper);
+        else if (report.what == REPORT_CLOCK)
+            keeper_clock_hear(keeper);
         else if (report.what == REPORT_DISK_GONE)
             on_disk_gone(keeper);
         else if (report.what == REPORT_DISKS_BACK)
@@ -181,6 +184,7 @@ static void live(struct keeper *keeper)
     keeper->channel = pair[0];
     keeper_devices_begin(keeper);
     keeper_nvram_hear_change(keeper);
+    keeper_clock_begin(keeper);
     keeper->life = life_begin(&keeper->vm->machine, &files);
     close(pair[1]);
     keeper->vm->machine.arrives = NULL; // the next one boots
@@ -190,6 +194,7 @@ static void live(struct keeper *keeper)
     while (keeper->life > 0)
         event_base_loop(keeper->base, EVLOOP_ONCE);
     on_report(keeper->channel, EV_READ, keeper); // what it said last
+    keeper_clock_end(keeper);
     keeper_move_end(keeper);
     keeper_devices_end(keeper);
     event_free(reports);

@@ -14,6 +14,7 @@
 #include "hypervisor/devices/legacy/vmgenid.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/machine/confinement.h"
+#include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/kvm_machine.h"
 #include "hypervisor/machine/machine_state.h"
 #include "hypervisor/machine/terminal.h"
@@ -98,9 +99,9 @@ static void on_watchdog_bite(void *context)
     end(context, MACHINE_RESET);
 }
 
-static int64_t now_s(void)
+static int64_t now_ns(void)
 {
-    return (int64_t)time(NULL);
+    return (int64_t)host_clock_ns(CLOCK_REALTIME);
 }
 
 // All that the machine has at ports, and where.
@@ -122,7 +123,7 @@ static void wire(struct machine *machine)
     machine->power = (struct power){on_wish, machine};
     machine->pvpanic = (struct pvpanic){on_panic, machine, 0};
     serial_init(&machine->serial, &machine->serial_wires);
-    rtc_init(&machine->rtc, now_s);
+    rtc_init(&machine->rtc, now_ns);
     pci_init(&machine->pci);
     machine->pci.interrupt = machine_set_pci_line;
     machine->pci.context = machine;

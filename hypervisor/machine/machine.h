@@ -18,6 +18,7 @@
 #include "hypervisor/devices/virtio/card.h"
 #include "hypervisor/devices/virtio/virtio_console.h"
 
+struct machine_clock;
 struct machine_part;
 struct text;
 
@@ -62,6 +63,7 @@ struct machine_options {
     unsigned vcpu_count; // 1 to MACHINE_VCPUS_MAX
     struct boot_options boot;
     struct hardware hardware;
+    struct machine_clock *clock; // NULL: the RTC starts at UTC, and nothing is kept of it
     const struct machine_part *const *parts; // that it may have; ends with NULL, or is NULL
     int files[MACHINE_FILES];                // 0: none
     // Sockets of vhost-user-blk; those behind the first `disk_count` are for disks that come later.

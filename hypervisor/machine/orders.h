@@ -35,6 +35,7 @@ enum report {
     REPORT_PAUSED = 'P',
     REPORT_PANICKED = 'X', // the guest's kernel, of which nothing is expected any more
     REPORT_WATCHDOG = 'W', // the guest is reset, since it was silent
+    REPORT_CLOCK = 'T',    // the guest has set its RTC (hypervisor/machine/machine_clock.h)
     REPORT_MEMORY =
         'M', // `number` of the kind `index`: virtio_balloon.h and virtio_mem.h have them
     REPORT_DISK_GONE = 'G', // nobody serves one of its disks, or it has no space: requests wait

@@ -10,3 +10,4 @@ extern const struct machine_part part_flash;
 extern const struct machine_part *const parts_all[];
 
 extern const struct machine_part part_chipset;
+extern const struct machine_part part_rtc;

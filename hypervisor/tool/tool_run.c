@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "hypervisor/machine/life.h"
+#include "hypervisor/machine/machine_clock.h"
 #include "hypervisor/machine/terminal.h"
 #include "hypervisor/parts/parts.h"
 #include "hypervisor/tool/tool.h"
@@ -45,6 +46,8 @@ static int run_run(const struct cli_call *call)
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));
     options.machine.disk_count = options.disk_count;
     options.machine.parts = parts_all;
+    options.machine.clock = machine_clock_new();
+    options.machine.clock->offset = machine_clock_zone(&options.machine.hardware);
     options.machine.is_unconfined = cli_has(call, "unconfined");
     if (terminal_is_one())
         fputs("lunvm: press Ctrl-] to power off the VM\n", stderr);

@@ -126,7 +126,7 @@ static void serial_state_goes_both_ways(void **state)
 
 static int64_t fixed_now(void)
 {
-    return 1797898182; // 2026-12-22 00:09:42, a Tuesday
+    return INT64_C(1797898182000000000); // 2026-12-22 00:09:42, a Tuesday
 }
 
 static uint8_t rtc_get(struct rtc *rtc, uint8_t address)

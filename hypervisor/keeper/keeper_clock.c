@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_clock.h"
+
+#include <event2/event.h>
+
+#include "base/check.h"
+#include "base/text.h"
+#include "hypervisor/devices/legacy/rtc.h"
+#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/machine/machine_clock.h"
+#include "hypervisor/vm/vm_clock.h"
+
+// The zone is that of this moment, so a guest that follows a change to summer time has no offset,
+// and does not get the hour a second time at its next boot.
+static void store(const struct keeper *keeper)
+{
+    const struct machine_options *machine = &keeper->vm->machine;
+    TEXT(why, PATH_MAX + 200);
+    if (!atomic_exchange(&machine->clock->is_set, false))
+        return;
+    int64_t offset = atomic_load(&machine->clock->offset) % RTC_OFFSET_MAX;
+    if (!vm_clock_store(keeper->vm, offset - machine_clock_zone(&machine->hardware), &why))
+        vm_log("cannot keep the time that the guest has set: %s", why.bytes);
+}
+
+static void on_pause_over(int none, short what, void *context)
+{
+    const struct keeper *keeper = context;
+    (void)none, (void)what;
+    atomic_store(&keeper->vm->machine.clock->is_reported, false);
+    store(keeper);
+}
+
+void keeper_clock_begin(struct keeper *keeper)
+{
+    struct machine_options *machine = &keeper->vm->machine;
+    if (!hardware_has_level(&machine->hardware, 2))
+        return;
+    if (machine->clock == NULL)
+        machine->clock = machine_clock_new();
+    atomic_store(&machine->clock->offset,
+                 machine_clock_zone(&machine->hardware) + vm_clock_load(keeper->vm));
+    atomic_store(&machine->clock->is_reported, false);
+    keeper->clock_pause = evtimer_new(keeper->base, on_pause_over, keeper);
+    CHECK(keeper->clock_pause != NULL);
+}
+
+void keeper_clock_hear(struct keeper *keeper)
+{
+    if (keeper->clock_pause == NULL || evtimer_pending(keeper->clock_pause, NULL))
+        return;
+    store(keeper);
+    CHECK(evtimer_add(keeper->clock_pause, &(struct timeval){.tv_sec = 1}) == 0);
+}
+
+void keeper_clock_end(struct keeper *keeper)
+{
+    if (keeper->clock_pause == NULL)
+        return;
+    store(keeper);
+    event_free(keeper->clock_pause);
+    keeper->clock_pause = NULL;
+}

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/boot/boot_file.h"
+#include "hypervisor/boot/smbios.h"
 #include "hypervisor/devices/guest_ram.h"
 
 enum {
@@ -86,6 +87,14 @@ static void build_tables(const struct guest_ram *ram, const struct hardware *har
     memcpy(guest_ram_at(ram, ACPI_ADDRESS, tables.length), tables.bytes, tables.length);
 }
 
+static void build_smbios(const struct guest_ram *ram, const struct hardware *hardware,
+                         unsigned vcpu_count)
+{
+    struct smbios smbios;
+    smbios_build(&smbios, &(struct smbios_machine){hardware, ram, vcpu_count, false});
+    memcpy(guest_ram_at(ram, SMBIOS_ADDRESS, smbios.length), smbios.bytes, smbios.length);
+}
+
 bool boot_load(const struct boot_options *boot, const struct hardware *hardware,
                unsigned vcpu_count, const struct guest_ram *ram, struct boot_entry *entry,
                struct text *why)
@@ -95,6 +104,8 @@ bool boot_load(const struct boot_options *boot, const struct hardware *hardware,
     if (!boot_file_open(&kernel, boot->kernel, why))
         return false;
     build_tables(ram, hardware, vcpu_count);
+    if (hardware_has_level(hardware, 2))
+        build_smbios(ram, hardware, vcpu_count);
     build_page_tables(ram);
     build_descriptors(ram);
     build_reset_vector(ram);

@@ -7,6 +7,7 @@
 //
 //      0x500  descriptor table    0x7000  what the kernel is told    0x9000  page tables
 //    0x20000  command line       0xe0000  ACPI tables               0xffff0  reset vector
+//    0xf0000  SMBIOS tables
 //   from the kernel's own address on: the kernel; before the low memory's end: the initrd
 #pragma once
 

@@ -164,6 +164,16 @@ static uint32_t tell_memory(struct firmware *firmware, const struct guest_ram *r
     return count * (uint32_t)sizeof(firmware->memory[0]);
 }
 
+static void tell_smbios(struct firmware *firmware, const struct smbios_machine *machine)
+{
+    const struct smbios *smbios = &firmware->smbios;
+    smbios_build(&firmware->smbios, machine);
+    fw_cfg_add_file(&firmware->fw_cfg, "etc/smbios/smbios-anchor", smbios->bytes,
+                    SMBIOS_ANCHOR_BYTES);
+    fw_cfg_add_file(&firmware->fw_cfg, "etc/smbios/smbios-tables", smbios->bytes + SMBIOS_TABLES_AT,
+                    smbios->length - SMBIOS_TABLES_AT);
+}
+
 static void keep(struct rtc *rtc, uint8_t address, uint64_t value)
 {
     rtc_write(rtc, 0, address);
@@ -201,6 +211,8 @@ void firmware_tell(struct firmware *firmware, const struct guest_ram *ram,
                     firmware->tables.length - ACPI_ROOT_BYTES);
     fw_cfg_add_file(config, "etc/table-loader", firmware->steps,
                     firmware->step_count * (uint32_t)sizeof(firmware->steps[0]));
+    if (hardware_has_level(hardware, 2))
+        tell_smbios(firmware, &(struct smbios_machine){hardware, ram, vcpu_count, true});
     // Screen and keyboard of whatever starts by the firmware.
     fw_cfg_add_file(config, "etc/sercon-port", &firmware->console_port,
                     sizeof(firmware->console_port));

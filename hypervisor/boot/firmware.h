@@ -12,6 +12,7 @@
 #include "base/endian.h"
 #include "hypervisor/boot/acpi.h"
 #include "hypervisor/boot/fw_cfg.h"
+#include "hypervisor/boot/smbios.h"
 #include "hypervisor/devices/guest_ram.h"
 #include "hypervisor/devices/legacy/pc_power.h"
 #include "hypervisor/devices/pci/pc_bridges.h"
@@ -62,6 +63,7 @@ struct firmware {
     struct pc_power pc_power;
     struct pc_bridges bridges;
     struct acpi_tables tables;
+    struct smbios smbios;
     struct firmware_step steps[FIRMWARE_STEPS_MAX];
     uint32_t step_count;
     struct firmware_memory memory[GUEST_RAM_REGIONS_MAX + 1];

@@ -14,7 +14,7 @@
 enum {
     FW_CFG_PORT = 0x510,
     FW_CFG_PORTS = 2,
-    FW_CFG_ITEMS_MAX = 16,
+    FW_CFG_ITEMS_MAX = 24,
 
     FW_CFG_SIGNATURE = 0x00,
     FW_CFG_FEATURES = 0x01,

@@ -11,6 +11,8 @@
 // never changes, because guests and saved states depend on it.
 enum { HARDWARE_LEVEL_LATEST = 2 };
 
+enum { HARDWARE_UUID_BYTES = 16 };
+
 enum hardware_clock { HARDWARE_CLOCK_UTC, HARDWARE_CLOCK_LOCAL };
 enum hardware_uefi { HARDWARE_UEFI_OFF, HARDWARE_UEFI_ON, HARDWARE_UEFI_SECURE };
 enum hardware_display { HARDWARE_DISPLAY_NONE, HARDWARE_DISPLAY_VGA };
@@ -23,7 +25,8 @@ struct hardware {
     unsigned has_nested, has_pmu, has_hyperv;
 
     // Board
-    unsigned clock; // enum hardware_clock
+    unsigned clock;                    // enum hardware_clock
+    uint8_t uuid[HARDWARE_UUID_BYTES]; // in the order of its text
 
     // Firmware
     unsigned uefi; // enum hardware_uefi

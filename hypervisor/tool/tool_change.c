@@ -10,6 +10,7 @@
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_remains.h"
+#include "hypervisor/vm/vm_uuid.h"
 
 // --- set -----------------------------------------------------------------------------------------
 
@@ -38,8 +39,12 @@ static bool alter_hardware(struct vm *vm, const struct tool_options *options, st
         machine->vcpu_count = options->machine.vcpu_count;
     if (tool_is_given(options, "kernel")) // for the check; alter_settings copies it
         machine->boot.kernel = options->machine.boot.kernel;
-    return tool_apply_settings(options->call, &machine->hardware, why) &&
-           vm_check_hardware(machine, why);
+    if (!tool_apply_settings(options->call, &machine->hardware, why))
+        return false;
+    if (!hardware_has_level(&machine->hardware, 2) && !tool_is_given(options, "uuid"))
+        vm_uuid_renew(&machine->hardware); // to none
+    vm_uuid_complete(&machine->hardware);
+    return vm_check_hardware(machine, why);
 }
 
 static bool alter_settings(struct vm *vm, const struct tool_options *options, struct text *why)

@@ -18,6 +18,7 @@
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_uuid.h"
 
 static bool share(const char *from, const char *to, struct text *why)
 {
@@ -118,6 +119,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     vm_remove_file(&clone, VM_LOCK);
     vm_remove_file(&clone, VM_STATE);   // it knows the other's disks
     vm_remove_file(&clone, VM_SERIALS); // its disks are new ones
+    vm_uuid_renew(&clone.machine.hardware);
     if (wish->is_linked)
         fit_for_link(&clone);
     // The copy is checked, because the original may have changed since it was loaded.

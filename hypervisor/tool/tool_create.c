@@ -12,6 +12,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_uuid.h"
 
 struct making {
     bool imports;    // all disks; else only that of --image
@@ -89,6 +90,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     struct vm *vm = &making->vm;
     struct boot_options *boot = &vm->machine.boot;
     vm->machine = making->options.machine;
+    vm_uuid_complete(&vm->machine.hardware);
     vm->memory = making->options.memory;
     vm->on_disk_loss = (enum vm_loss)making->options.on_disk_loss;
     if (path_named_mkdir(partial, 0755) != 0) {

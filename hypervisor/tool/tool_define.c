@@ -18,6 +18,7 @@
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_uuid.h"
 
 // --- a description that makes sense --------------------------------------------------------------
 
@@ -58,6 +59,22 @@ static bool check_memory(const struct vm *vm, struct text *why)
     return vm_check_memory(vm_memory_sizes_of(&vm->machine, &vm->memory), before, why);
 }
 
+// A description without a UUID keeps the stored one, so that defining a VM again changes nothing.
+static void complete_uuid(struct vm *vm)
+{
+    struct hardware *hardware = &vm->machine.hardware;
+    struct vm stored;
+    TEXT(uuid, 40);
+    TEXT(ignored, PATH_MAX + 300);
+    vm_uuid_format(hardware, &uuid);
+    if (uuid.length == 0 && hardware_has_level(hardware, 2) &&
+        vm_load(&stored, vm->directory, &ignored)) {
+        memcpy(hardware->uuid, stored.machine.hardware.uuid, sizeof(hardware->uuid));
+        vm_unload(&stored);
+    }
+    vm_uuid_complete(hardware);
+}
+
 // `edited`: NULL, or the description that the file began as.
 static bool replace(const char *directory, int input, const char *file, const struct vm *edited,
                     struct text *why)
@@ -65,6 +82,7 @@ static bool replace(const char *directory, int input, const char *file, const st
     static struct vm vm;
     if (!vm_read(&vm, input, file, directory, why))
         return false;
+    complete_uuid(&vm);
     bool is_saved = has_files(&vm, why) && vm_check_description(&vm, why) &&
                     check_memory(&vm, why) && vm_access_grant_new(&vm, edited, why) &&
                     card_pool_claim(&vm, why) && vm_save(&vm, directory, why);

@@ -24,6 +24,7 @@ const struct cli_option tool_setting_options[] = {
     {.name = "clock",
      .value = "utc|local",
      .help = "Time of the RTC; Windows expects local time (default: utc)"},
+    {.name = "uuid", .value = "UUID", .help = "The VM's UUID in SMBIOS (default: a random one)"},
 
     // Firmware
     {.name = "uefi",

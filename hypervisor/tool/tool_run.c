@@ -13,6 +13,7 @@
 #include "hypervisor/parts/parts.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
+#include "hypervisor/vm/vm_uuid.h"
 
 static void on_end(int signal)
 {
@@ -45,6 +46,7 @@ static int run_run(const struct cli_call *call)
         return tool_fail("%s", problem.bytes);
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));
     options.machine.disk_count = options.disk_count;
+    vm_uuid_complete(&options.machine.hardware);
     options.machine.parts = parts_all;
     options.machine.clock = machine_clock_new();
     options.machine.clock->offset = machine_clock_zone(&options.machine.hardware);

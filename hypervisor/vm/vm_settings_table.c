@@ -2,6 +2,8 @@
 // The settings. Their options are in hypervisor/tool/tool_hardware.c.
 #include "hypervisor/vm/vm_settings.h"
 
+#include "hypervisor/vm/vm_uuid.h"
+
 #define AT(name)     .offset = offsetof(struct hardware, name)
 #define CHOICES(...) .choices = ((const char *const[]){__VA_ARGS__, NULL})
 
@@ -18,6 +20,8 @@ const struct vm_setting vm_settings[] = {
 
     // Board
     {"clock", "clock", VM_SETTING_CHOICE, AT(clock), CHOICES("utc", "local"), .level = 2},
+    {"uuid", "uuid", VM_SETTING_TEXT, AT(uuid), .parse = vm_uuid_parse, .format = vm_uuid_format,
+     .level = 2},
 
     // Firmware
     {"uefi", "uefi", VM_SETTING_CHOICE, AT(uefi), CHOICES("off", "on", "secure"), .level = 2},

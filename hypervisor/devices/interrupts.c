@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <linux/kvm.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -31,7 +33,7 @@ int interrupts_init(struct interrupts *interrupts, int machine, bool has_pics)
     struct kvm_irq_routing *routing =
         memory_new(sizeof(*routing) + ROUTES_MAX * sizeof(routing->entries[0]));
     *interrupts =
-        (struct interrupts){machine, routing, memory_new(ROUTES_MAX * sizeof(uint32_t)), 0};
+        (struct interrupts){machine, routing, memory_new(ROUTES_MAX * sizeof(uint32_t)), 0, -1};
     for (uint32_t i = 0; i < IOAPIC_PINS; i++)
         add_pin(routing, i, KVM_IRQCHIP_IOAPIC, i);
     for (uint32_t i = 0; has_pics && i < PICS * PIC_PINS; i++)
@@ -40,8 +42,16 @@ int interrupts_init(struct interrupts *interrupts, int machine, bool has_pics)
     return tell(interrupts);
 }
 
+int interrupts_add_pins(struct interrupts *interrupts)
+{
+    interrupts->pin_events = epoll_create1(EPOLL_CLOEXEC);
+    return interrupts->pin_events >= 0 ? 0 : -errno;
+}
+
 void interrupts_deinit(struct interrupts *interrupts)
 {
+    if (interrupts->routing != NULL && interrupts->pin_events >= 0)
+        close(interrupts->pin_events);
     free(interrupts->routing);
     free(interrupts->spare);
     interrupts->routing = NULL;

@@ -14,11 +14,16 @@ struct interrupts {
     struct kvm_irq_routing *routing;
     uint32_t *spare; // numbers that were given back
     unsigned spare_count;
+    // An epoll descriptor for the events of virtio devices that use their INTx pin
+    // (hypervisor/devices/virtio/virtio_intx.h); -1: they have no pin.
+    int pin_events;
 };
 
 // After KVM_CREATE_IRQCHIP. 0 or a negative errno, as all that follow.
 int interrupts_init(struct interrupts *interrupts, int machine, bool has_pics);
 void interrupts_deinit(struct interrupts *interrupts);
+// Before the first device is added.
+int interrupts_add_pins(struct interrupts *interrupts);
 // A number for one more message, which goes nowhere yet.
 uint32_t interrupts_add_message(struct interrupts *interrupts);
 // Nothing is connected to it any more.

@@ -155,7 +155,9 @@ static bool make_machine(struct machine *machine)
     };
     machine->file = kvm_machine_make(machine->system, &options);
     bool is_made = machine->file >= 0 &&
-                   interrupts_init(&machine->interrupts, machine->file, options.has_timer) == 0;
+                   interrupts_init(&machine->interrupts, machine->file, options.has_timer) == 0 &&
+                   (!hardware_has_level(&machine->options->hardware, 2) ||
+                    interrupts_add_pins(&machine->interrupts) == 0);
     return is_made || fail(machine, "cannot create the KVM virtual machine");
 }
 

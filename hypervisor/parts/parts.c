@@ -7,5 +7,6 @@ const struct machine_part *const parts_all[] = {
     &part_flash,
     &part_chipset,
     &part_rtc,
+    &part_intx,
     NULL,
 };

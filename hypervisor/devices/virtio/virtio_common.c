@@ -23,6 +23,7 @@ void virtio_common_reset(struct virtio_pci *device)
     device->status = 0;
     device->accepted = 0;
     device->queue_select = 0;
+    device->intx.isr = 0;
     msix_set_vector(&device->msix, VIRTIO_CONFIG_EVENT, MSIX_NO_VECTOR);
     for (unsigned i = 0; i < device->queue_count; i++) {
         struct virtio_queue *queue = &device->queues[i];

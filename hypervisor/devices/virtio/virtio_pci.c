@@ -91,6 +91,7 @@ static void on_configured(void *context)
     move_kicks(device, pci_memory_address(&device->pci));
     msix_switch(&device->msix, (flags & PCI_MSIX_FLAGS_ENABLE >> 8) != 0 &&
                                    (flags & PCI_MSIX_FLAGS_MASKALL >> 8) == 0);
+    virtio_intx_update(device);
 }
 
 static void write_notify(struct virtio_pci *device, uint32_t offset)
@@ -110,6 +111,8 @@ static void on_read(void *context, uint32_t offset, uint8_t *bytes, unsigned siz
     if (part == COMMON_AT && size <= 4) {
         uint32_t value = virtio_common_read(device, inside);
         memcpy(bytes, &value, size);
+    } else if (offset == ISR_AT) {
+        bytes[0] = virtio_intx_acknowledge(device);
     } else if (part == CONFIG_AT && inside + size <= sizeof(device->config)) {
         memcpy(bytes, device->config + inside, size);
     } else if (part == TABLE_AT) {
@@ -159,12 +162,14 @@ void virtio_pci_set_config(struct virtio_pci *device, unsigned offset, const voi
     CHECK(offset + size <= sizeof(device->config));
     memcpy(device->config + offset, bytes, size);
     device->config_generation++;
+    virtio_intx_note_config(device);
     call_for_config(device);
 }
 
 void virtio_pci_break(struct virtio_pci *device)
 {
     device->status |= VIRTIO_CONFIG_S_NEEDS_RESET;
+    virtio_intx_note_config(device);
     call_for_config(device);
 }
 
@@ -193,6 +198,9 @@ void virtio_pci_wake(struct virtio_pci *device)
 
 void virtio_pci_call_all(const struct virtio_pci *device)
 {
+    // The ISR is in the state. Firmware that polls would leave a further interrupt pending.
+    if (device->intx.watched != 0)
+        return;
     for (unsigned i = 0; i < device->queue_count && device->is_started; i++) {
         if (device->queues[i].is_enabled)
             CHECK(eventfd_write(device->queues[i].call, 1) == 0);
@@ -209,6 +217,7 @@ void virtio_pci_state(struct virtio_pci *device, struct device_state *state)
     pci_device_state(&device->pci, state);
     msix_state(&device->msix, state);
     virtio_common_state(device, state);
+    virtio_intx_state(device, state);
     if (state->is_cut && state->loads)
         virtio_common_reset(device);
     on_configured(device);
@@ -271,6 +280,7 @@ bool virtio_pci_init(struct virtio_pci *device, const struct virtio_place *place
         pci_add_in_slot(place->pci, &device->pci, &identity, place->slot);
     else
         pci_add(place->pci, &device->pci, &identity);
+    virtio_intx_init(device);
     bool is_good = open_events(device);
     virtio_common_reset(device);
     on_configured(device);
@@ -281,6 +291,7 @@ void virtio_pci_deinit(struct virtio_pci *device)
 {
     pci_remove(device->bus, &device->pci);
     virtio_common_stop(device);
+    virtio_intx_deinit(device);
     move_kicks(device, 0);
     for (unsigned i = 0; i < device->queue_count; i++) {
         msix_set_event(&device->msix, i, -1);

@@ -13,6 +13,7 @@
 
 #include "hypervisor/devices/pci/msix.h"
 #include "hypervisor/devices/pci/pci.h"
+#include "hypervisor/devices/virtio/virtio_intx.h"
 
 enum { VIRTIO_QUEUES_MAX = 32, VIRTIO_QUEUE_SIZE_MAX = 256, VIRTIO_CONFIG_BYTES_MAX = 256 };
 
@@ -52,6 +53,7 @@ struct virtio_pci {
     struct pci *bus;
     struct pci_device pci;
     struct msix msix;
+    struct virtio_intx intx;
     uint8_t msix_at;                         // in the configuration
     uint64_t notified_at[VIRTIO_QUEUES_MAX]; // where the kicks are connected; 0: nowhere
     const struct virtio_work *work;

@@ -94,38 +94,9 @@ static int set(struct vm *vm, const struct tool_options *options)
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 
-// --- delete --------------------------------------------------------------------------------------
-
-static int delete (struct vm *vm, const struct tool_options *options)
-{
-    TEXT(why, PATH_MAX + 200);
-    (void)options;
-    if (!vm_take(vm, &why) || !disk_exports_prove_idle(vm, &why))
-        return tool_fail("%s", why.bytes);
-    const char *written = disk_find_written(vm);
-    if (written != NULL)
-        return tool_fail("%s: another program, such as QEMU, has this disk open for writing",
-                         written);
-    card_pool_release(vm);
-    return machine_directory_remove(vm->directory, &why) ? TOOL_EXIT_OK
-                                                         : tool_fail("%s", why.bytes);
-}
-
 static int run_set(const struct cli_call *call)
 {
     return tool_on_vm(call, set);
-}
-
-static int run_delete(const struct cli_call *call)
-{
-    struct tool_options options;
-    TEXT(why, PATH_MAX + 200);
-    int status = tool_parse(call, &options);
-    if (status >= 0)
-        return status;
-    if (!vm_remains_exist(options.target))
-        return tool_on_target(&options, delete);
-    return vm_remains_remove(options.target, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -139,15 +110,4 @@ const struct cli_command tool_set_command = {
     .options = {tool_hardware_options, tool_setting_options, tool_firmware_reset_options,
                 tool_policy_options, tool_outcome_options},
     .run = run_set,
-};
-
-const struct cli_command tool_delete_command = {
-    .name = "delete",
-    .operands = "NAME",
-    .summary = "Delete a stopped VM and everything in its directory",
-    .notes = "Also removes what a killed create, import, clone, define, unpack or delete has left "
-             "of a VM.",
-    .examples = "lunvm delete web\n",
-    .options = {tool_outcome_options},
-    .run = run_delete,
 };

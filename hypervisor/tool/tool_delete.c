@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm delete, which asks first on a terminal.
+#include <dirent.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "hypervisor/storage/disk_capacity.h"
+#include "hypervisor/storage/disk_writers.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/disk_exports.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_remains.h"
+
+enum { WHY_BYTES = PATH_MAX + 600 };
+
+static int is_visible(const struct dirent *entry)
+{
+    return entry->d_name[0] != '.';
+}
+
+static void list_folder(const struct vm *vm, const char *folder, const char *title)
+{
+    char path[VM_PATH_BYTES];
+    struct dirent **entries;
+    vm_path(vm, folder, path);
+    int count = scandir(path, &entries, is_visible, alphasort);
+    for (int i = 0; i < count; i++) {
+        escape_fprintf(stderr, "%s%s", i == 0 ? title : ", ", entries[i]->d_name);
+        free(entries[i]);
+    }
+    if (count > 0)
+        (void)fputc('\n', stderr);
+    if (count >= 0)
+        free(entries);
+}
+
+static void list_disks(const struct vm *vm)
+{
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        TEXT(size, NAME_MAX);
+        uint64_t bytes;
+        if (!vm_holds(vm, vm->disks[i]))
+            text_add(&size, "is kept");
+        else if (disk_capacity(vm->disks[i], &bytes) == 0)
+            text_add_size(&size, bytes);
+        else
+            text_add(&size, "size unknown");
+        escape_fprintf(stderr, "  disk       %s (%s)\n", vm->disks[i], size.bytes);
+    }
+}
+
+static bool is_confirmed(const struct vm *vm)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t capacity = 0;
+    escape_fprintf(stderr, "This deletes %s and everything in it:\n", vm->directory);
+    list_disks(vm);
+    list_folder(vm, MACHINE_SNAPSHOTS, "  snapshots  ");
+    list_folder(vm, ".", "  files      ");
+    escape_fprintf(stderr, "Delete the %sVM %s? [y/N] ", vm_is_saved(vm) ? "saved " : "", vm->name);
+    if (getline(&line, &capacity, stdin) < 0) {
+        (void)fputc('\n', stderr);
+        return false;
+    }
+    char *rest;
+    const char *answer = strtok_r(line, " \t\r\n", &rest);
+    return answer != NULL && (strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0);
+}
+
+// A running VM is refused without a question.
+static bool should_ask(const struct vm *vm, const struct tool_options *options)
+{
+    struct vm_runner runner;
+    if (tool_is_given(options, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+        return false;
+    vm_find_runner(vm, &runner);
+    return !runner.is_running;
+}
+
+// The question comes before the lock, which would keep the VM from starting until it is answered.
+static int delete_vm(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, WHY_BYTES);
+    if (should_ask(vm, options) && !is_confirmed(vm))
+        return tool_fail("%s was not deleted", vm->name);
+    if (!vm_take(vm, &why) || !disk_exports_prove_idle(vm, &why))
+        return tool_fail("%s", why.bytes);
+    const char *written = disk_find_written(vm);
+    if (written != NULL)
+        return tool_fail("%s: another program, such as QEMU, has this disk open for writing",
+                         written);
+    card_pool_release(vm);
+    return machine_directory_remove(vm->directory, &why) ? TOOL_EXIT_OK
+                                                         : tool_fail("%s", why.bytes);
+}
+
+static int run_delete(const struct cli_call *call)
+{
+    struct tool_options options;
+    TEXT(why, WHY_BYTES);
+    int status = tool_parse(call, &options);
+    if (status >= 0)
+        return status;
+    if (!vm_remains_exist(options.target))
+        return tool_on_target(&options, delete_vm);
+    return vm_remains_remove(options.target, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_delete_command = {
+    .name = "delete",
+    .operands = "NAME",
+    .summary = "Delete a stopped VM and everything in its directory",
+    .notes = "On a terminal, lists what would be deleted and asks. Also removes what a killed "
+             "create, import, clone, define, unpack or delete has left of a VM.",
+    .examples = "lunvm delete web\n",
+    .options = {CLI_OPTIONS(
+                    {.name = "yes", .alias = "force", .letters = "y", .help = "Do not ask"}),
+                tool_outcome_options},
+    .run = run_delete,
+};

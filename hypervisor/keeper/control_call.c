@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 
-enum { AGENT_MARK = 0xff, AGENT_SYNC_SECONDS = 5, AGENT_WORK_SECONDS = 60 };
+enum { AGENT_MARK = 0xff, AGENT_SYNC_MS = 5000, AGENT_WORK_MS = 60000 };
 
 struct talk {
     int socket;
@@ -98,6 +98,12 @@ static bool call(int socket, const struct control_listener *listener, const char
     return is_done;
 }
 
+void control_limit_wait(int socket, uint64_t ms)
+{
+    const struct timeval patience = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
+    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+}
+
 bool control_call(int socket, const char *command, struct json_object *arguments,
                   struct json_object **result, struct text *why)
 {
@@ -111,12 +117,6 @@ bool control_follow(int socket, const char *command, struct json_object *argumen
 }
 
 // --- the guest's agent ---------------------------------------------------------------------------
-
-static void limit_patience(int socket, int seconds)
-{
-    const struct timeval patience = {.tv_sec = seconds};
-    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-}
 
 // Somebody else may have left before his answer came: what is before ours is not for us. The mark
 // makes the agent forget half a request.
@@ -143,9 +143,9 @@ bool agent_call(int socket, const char *command, struct json_object **result, st
 {
     const struct talk talk = {socket, fdopen(socket, "r"), NULL};
     CHECK(talk.answers != NULL);
-    limit_patience(socket, AGENT_SYNC_SECONDS);
+    control_limit_wait(socket, AGENT_SYNC_MS);
     bool is_there = find_agent(&talk);
-    limit_patience(socket, AGENT_WORK_SECONDS);
+    control_limit_wait(socket, AGENT_WORK_MS);
     bool is_done = is_there && execute(&talk, command, NULL, result, why);
     fclose(talk.answers);
     if (!is_done && why->length == 0)

@@ -3,9 +3,16 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct json_object;
 struct text;
+
+// How often a caller repeats system_powerdown: a guest that is booting misses the button.
+enum { CONTROL_PRESS_AGAIN_MS = 20000 };
+
+// A call at this socket fails if the other end is silent for so long, which is more than 0.
+void control_limit_wait(int socket, uint64_t ms);
 
 // Has one command carried out at `socket`, a new connection (vm_connect), which is closed, and
 // waits for it. `arguments` (may be NULL) stay the caller's; `result` (may be NULL) gets the

@@ -207,6 +207,25 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     return is_done ? 0 : -EIO;
 }
 
+// {"policy": as --on-host-shutdown}
+static int set_host_shutdown(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct vm *vm = keeper->vm;
+    enum vm_host_shutdown before = vm->on_host_shutdown;
+    struct text text;
+    *why = "expected the argument policy: " VM_HOST_SHUTDOWN_CHOICES;
+    if (!vm_host_shutdown_parse(json_object_get_string(json_object_object_get(arguments, "policy")),
+                                &vm->on_host_shutdown))
+        return -EINVAL;
+    text_init(&text, keeper->why, sizeof(keeper->why));
+    *why = keeper_devices_find_hindrance(keeper);
+    if (*why == NULL && vm_save(vm, vm->directory, &text))
+        return 0;
+    *why = *why != NULL ? *why : keeper->why;
+    vm->on_host_shutdown = before;
+    return -EIO;
+}
+
 static int quit(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
@@ -231,6 +250,7 @@ static const struct {
     {"system_reset", reset, NULL},
     {"system_powerdown", press_button, NULL},
     {"quit", quit, NULL},
+    {"set-host-shutdown", NULL, set_host_shutdown},
     {"query-balloon", query_balloon, NULL},
     {"balloon", NULL, balloon},
     {"block_resize", NULL, resize},

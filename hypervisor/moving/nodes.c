@@ -59,6 +59,17 @@ bool nodes_read(struct nodes *nodes, struct text *why)
     return nodes->own < nodes->count;
 }
 
+unsigned nodes_find_host(const struct nodes *nodes, const char *host)
+{
+    size_t length = strcspn(host, ".");
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if (strcspn(nodes->each[i].name, ".") == length &&
+            strncmp(nodes->each[i].name, host, length) == 0)
+            return i;
+    }
+    return NODES_MAX;
+}
+
 const struct node *nodes_find(const struct nodes *nodes, const char *name, struct text *why)
 {
     for (unsigned i = 0; i < nodes->count; i++) {

@@ -22,5 +22,7 @@ struct nodes {
 // All return false, or NULL, with one sentence in `why`.
 bool nodes_read(struct nodes *nodes, struct text *why);
 const struct node *nodes_find(const struct nodes *nodes, const char *name, struct text *why);
+// Hosts and corosync may know each other with their domains, or without. NODES_MAX: none.
+unsigned nodes_find_host(const struct nodes *nodes, const char *host);
 // Made from corosync's for moves alone. The caller wipes it.
 bool nodes_derive_key(uint8_t key[NODES_KEY_BYTES], struct text *why);

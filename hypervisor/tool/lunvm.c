@@ -51,6 +51,8 @@ static const struct cli_command *const subcommands[] = {
     CLI_HEADING("Services of a node"),
     &tool_listen_command,
     &tool_balance_command,
+    &tool_host_shutdown_command,
+    &tool_host_start_command,
     NULL,
 };
 

@@ -57,6 +57,8 @@ struct arrival;
 int tool_launch(struct vm *vm, struct arrival *arrival);
 // The machine, which has been taken, goes on from its state, or from that of `snapshot`: the same.
 int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options);
+// The work of `lunvm restore`, for tool_on_target.
+int tool_restore(struct vm *vm, const struct tool_options *options);
 // Has its memory copied to the node or snapshot `name`, or "", and says how it went: the exit
 // status. It is cancelled when `stop` comes.
 struct stop_request;
@@ -66,6 +68,8 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
 // Bytes of its memory that the guest writes to in a second; 0 also if nobody tells.
 uint64_t tool_measure(const struct vm *vm);
 
+extern const struct cli_command tool_host_shutdown_command, tool_host_start_command,
+    tool_rename_command;
 extern const struct cli_command tool_addresses_command, tool_attach_command, tool_backup_command,
     tool_balance_command, tool_cancel_command, tool_clone_command, tool_console_command,
     tool_create_command, tool_define_command, tool_delete_command, tool_detach_command,

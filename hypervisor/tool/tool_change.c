@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verbs that change what a machine is, while it is off: nobody can start it meanwhile.
+#include <json-c/json.h>
+
 #include "base/text.h"
-#include "hypervisor/storage/disk_writers.h"
+#include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
-#include "hypervisor/vm/card_pool.h"
-#include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
-#include "hypervisor/vm/vm_remains.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 // --- set -----------------------------------------------------------------------------------------
@@ -59,6 +58,8 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
         machine->boot.command_line = wanted->boot.command_line;
     if (tool_is_given(options, "on-disk-loss"))
         vm->on_disk_loss = (enum vm_loss)options->on_disk_loss;
+    if (tool_is_given(options, "on-host-shutdown"))
+        vm->on_host_shutdown = options->on_host_shutdown;
     if (tool_is_given(options, "initrd") && !tool_is_given(options, "kernel") &&
         machine->boot.kernel == NULL) {
         text_add(why, "%s: an initrd needs a kernel, and this VM has none", vm->name);
@@ -82,9 +83,38 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
     return true;
 }
 
+// The one setting that can change while the VM runs, and its supervisor owns vm.json.
+static bool is_for_supervisor(const struct vm *vm, const struct cli_call *call)
+{
+    struct vm_runner runner;
+    for (int i = 0; i < call->given_count; i++) {
+        int id = call->given[i].option->id;
+        if (id != TOOL_OPTION_ON_HOST_SHUTDOWN && id != TOOL_OPTION_OUTCOME)
+            return false;
+    }
+    vm_find_runner(vm, &runner);
+    return runner.is_running && cli_has(call, "on-host-shutdown");
+}
+
+static int tell_supervisor(const struct vm *vm, enum vm_host_shutdown policy)
+{
+    TEXT(why, PATH_MAX + 200);
+    int socket = vm_connect(vm, "control", &why);
+    if (socket < 0)
+        return tool_fail("%s", why.bytes);
+    struct json_object *arguments = json_object_new_object();
+    json_object_object_add(arguments, "policy",
+                           json_object_new_string(vm_host_shutdown_names[policy]));
+    bool is_done = control_call(socket, "set-host-shutdown", arguments, NULL, &why);
+    json_object_put(arguments);
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s: %s", vm->name, why.bytes);
+}
+
 static int set(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
+    if (is_for_supervisor(vm, options->call))
+        return tell_supervisor(vm, options->on_host_shutdown);
     if (!vm_take(vm, &why))
         return tool_fail("%s", why.bytes);
     if (!alter_memory(vm, options, &why) || !alter_hardware(vm, options, &why))
@@ -105,7 +135,8 @@ const struct cli_command tool_set_command = {
     .name = "set",
     .operands = "NAME",
     .summary = "Change the settings of a stopped VM",
-    .notes = "Settings that are not given stay as they are; the defaults are those of a new VM.",
+    .notes = "Settings that are not given stay as they are; the defaults are those of a new VM. "
+             "--on-host-shutdown alone can also be set while the VM runs.",
     .examples = "lunvm set web --memory 4G --vcpus 4\n",
     .options = {tool_hardware_options, tool_setting_options, tool_firmware_reset_options,
                 tool_policy_options, tool_outcome_options},

@@ -93,6 +93,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     vm_uuid_complete(&vm->machine.hardware);
     vm->memory = making->options.memory;
     vm->on_disk_loss = (enum vm_loss)making->options.on_disk_loss;
+    vm->on_host_shutdown = making->options.on_host_shutdown;
     if (path_named_mkdir(partial, 0755) != 0) {
         text_add(why, "%s: %s", partial, strerror(errno));
         return false;

@@ -28,18 +28,6 @@ struct drain {
     bool is_unsure; // a machine may be there that we know nothing of
 };
 
-// Hosts and corosync may know each other with their domains, or without. NODES_MAX: none.
-static unsigned find_host(const struct nodes *nodes, const char *host)
-{
-    size_t length = strcspn(host, ".");
-    for (unsigned i = 0; i < nodes->count; i++) {
-        if (strcspn(nodes->each[i].name, ".") == length &&
-            strncmp(nodes->each[i].name, host, length) == 0)
-            return i;
-    }
-    return NODES_MAX;
-}
-
 // True: it is to leave, and is loaded.
 static bool look_at(struct drain *drain, struct vm *vm, const char *directory)
 {
@@ -49,7 +37,7 @@ static bool look_at(struct drain *drain, struct vm *vm, const char *directory)
         vm_find_runner(vm, &runner);
     if (!runner.is_running)
         return false;
-    unsigned node = find_host(&drain->nodes, runner.node);
+    unsigned node = nodes_find_host(&drain->nodes, runner.node);
     if (node == NODES_MAX)
         text_add(&why, "%s is running on %s, which is not a node name in corosync's configuration",
                  vm->name, runner.node);

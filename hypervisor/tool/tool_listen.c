@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "hypervisor/devices/vm_log.h"
+#include "hypervisor/host/host_shutdown.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/link.h"
@@ -15,6 +16,15 @@
 #include "hypervisor/tool/tool.h"
 
 enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // strangers among them
+
+// After the VM has settled here, so that a shutdown either finds it or is seen by it.
+static bool is_open(struct text *why)
+{
+    if (!host_shutdown_has_begun())
+        return true;
+    text_add(why, "the destination is shutting down; if it is not, run `lunvm host-start` there");
+    return false;
+}
 
 static int receive(int socket, const struct sockaddr *address, socklen_t length)
 {
@@ -29,7 +39,7 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
         return TOOL_EXIT_OK;
     }
     if (!is_known || !arrival_find_machine(&arrival, &vm) || !vm_settle_here(&vm, &arrival.why) ||
-        !memory_pool_admit(&vm, &arrival.why)) {
+        !is_open(&arrival.why) || !memory_pool_admit(&vm, &arrival.why)) {
         arrival_end(&arrival);
         return tool_fail("%s", arrival.why.bytes);
     }

@@ -61,6 +61,11 @@ const struct cli_option tool_policy_options[] = {
      .value = "pause|run|stop",
      .id = TOOL_OPTION_ON_DISK_LOSS,
      .help = "What the VM does while a disk is unavailable or out of space (default: pause)"},
+    {.name = "on-host-shutdown",
+     .value = "migrate|save|shutdown|power-off",
+     .id = TOOL_OPTION_ON_HOST_SHUTDOWN,
+     .help = "What happens to the VM when its host shuts down; if that fails, the next of these is "
+             "tried (default: migrate)"},
     {0},
 };
 

@@ -199,6 +199,9 @@ static bool take_of_vm(struct tool_options *options, const struct cli_given *giv
         return take_port(machine, given, why);
     case TOOL_OPTION_ON_DISK_LOSS:
         return take_loss(options, given, why);
+    case TOOL_OPTION_ON_HOST_SHUTDOWN:
+        return vm_host_shutdown_parse(given->value, &options->on_host_shutdown) ||
+               refuse_choice(given, VM_HOST_SHUTDOWN_CHOICES, why);
     default:
         return true;
     }

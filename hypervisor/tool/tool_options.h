@@ -23,6 +23,7 @@ enum tool_option {
     TOOL_OPTION_LIMIT,
     TOOL_OPTION_SHARES,
     TOOL_OPTION_ON_DISK_LOSS,
+    TOOL_OPTION_ON_HOST_SHUTDOWN,
     TOOL_OPTION_POOL,
     TOOL_OPTION_IMAGE,
     TOOL_OPTION_FROM,
@@ -60,6 +61,7 @@ struct tool_options {
     unsigned disk_count;
     int on_disk_loss;                                // enum vm_loss
     uint64_t downtime_ms, bytes_per_s, stream_count; // 0: not said
+    enum vm_host_shutdown on_host_shutdown;
     struct vm_memory memory;
     uint64_t pool_bytes;
     const char *if_busy, *since, *format, *image;

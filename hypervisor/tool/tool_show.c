@@ -79,6 +79,8 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     if (machine->vsock_cid != 0)
         printf("vsock    %u\n", machine->vsock_cid);
     print_settings(&machine->hardware);
+    if (vm->on_host_shutdown != VM_HOST_SHUTDOWN_MIGRATE)
+        printf("policy   %s at host shutdown\n", vm_host_shutdown_names[vm->on_host_shutdown]);
     print_start(&machine->boot);
     for (unsigned i = 0; i < vm->disk_count; i++)
         print_disk(vm->disks[i]);

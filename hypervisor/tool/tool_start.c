@@ -8,6 +8,8 @@
 
 #include "base/text.h"
 #include "hypervisor/devices/vm_log.h"
+#include "hypervisor/host/local_vms.h"
+#include "hypervisor/host/systemd_scope.h"
 #include "hypervisor/keeper/keeper.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
@@ -32,6 +34,10 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
         dup2(log, STDERR_FILENO) < 0 || chdir("/") != 0)
         _exit(TOOL_EXIT_FAILURE);
     vm_log_begin();
+    TEXT(why, 500);
+    local_vm_register(vm);
+    if (!systemd_scope_enter(vm, &why))
+        vm_log("the VM has no systemd scope, so a host shutdown may cut its power: %s", why.bytes);
     keeper_run(vm, arrival, started);
 }
 
@@ -101,7 +107,7 @@ int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *o
     return tool_fail("%s", arrival.why.bytes);
 }
 
-static int take_and_restore(struct vm *vm, const struct tool_options *options)
+int tool_restore(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
     if (!vm_take(vm, &why))
@@ -118,7 +124,7 @@ static int run_start(const struct cli_call *call)
 
 static int run_restore(const struct cli_call *call)
 {
-    return tool_on_vm(call, take_and_restore);
+    return tool_on_vm(call, tool_restore);
 }
 
 // --- command line --------------------------------------------------------------------------------

@@ -202,6 +202,26 @@ static bool read_loss(struct vm *vm, struct json_object *value)
     return vm_loss_parse(text_of(value), &vm->on_disk_loss);
 }
 
+const char *const vm_host_shutdown_names[] = {"migrate", "save", "shutdown", "power-off"};
+
+bool vm_host_shutdown_parse(const char *text, enum vm_host_shutdown *policy)
+{
+    if (text != NULL && strcasecmp(text, "poweroff") == 0) // as systemctl spells it
+        text = vm_host_shutdown_names[VM_HOST_SHUTDOWN_POWER_OFF];
+    for (int i = VM_HOST_SHUTDOWN_MIGRATE; i <= VM_HOST_SHUTDOWN_POWER_OFF; i++) {
+        if (text != NULL && strcasecmp(text, vm_host_shutdown_names[i]) == 0) {
+            *policy = (enum vm_host_shutdown)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool read_host_shutdown(struct vm *vm, struct json_object *value)
+{
+    return vm_host_shutdown_parse(text_of(value), &vm->on_host_shutdown);
+}
+
 static bool read_cards(struct vm *vm, struct json_object *value)
 {
     bool is_list = json_object_is_type(value, json_type_array) &&
@@ -242,6 +262,7 @@ static const struct member {
     {"command_line", read_command_line, "must be a string", true},
     {"disks", read_disks, "must be a list of at most 16 file names", false},
     {"on_disk_loss", read_loss, "must be pause, run or stop", false},
+    {"on_host_shutdown", read_host_shutdown, "must be " VM_HOST_SHUTDOWN_CHOICES, false},
     {"cards", read_cards,
      "must be a list of at most 8 objects with tap and mac, such as 02:12:34:56:78:9a", false},
 };

@@ -33,6 +33,17 @@ enum vm_loss { VM_LOSS_PAUSE, VM_LOSS_RUN, VM_LOSS_STOP };
 extern const char *const vm_loss_names[];
 bool vm_loss_parse(const char *text, enum vm_loss *loss);
 
+// The first thing that is tried when its host shuts down (hypervisor/host/host_shutdown.h).
+enum vm_host_shutdown {
+    VM_HOST_SHUTDOWN_MIGRATE,
+    VM_HOST_SHUTDOWN_SAVE,
+    VM_HOST_SHUTDOWN_SHUTDOWN,
+    VM_HOST_SHUTDOWN_POWER_OFF,
+};
+#define VM_HOST_SHUTDOWN_CHOICES "migrate, save, shutdown or power-off"
+extern const char *const vm_host_shutdown_names[];
+bool vm_host_shutdown_parse(const char *text, enum vm_host_shutdown *policy);
+
 // When a node's machines have more memory than it has (hypervisor/memory/shares.h). 0: not said.
 struct vm_memory {
     uint64_t reserved_bytes, limit_bytes;
@@ -58,6 +69,7 @@ struct vm {
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;
     enum vm_loss on_disk_loss;
+    enum vm_host_shutdown on_host_shutdown;
     struct vm_memory memory;
     int lock; // -1: not held
     int here; // a lock of this node's, which stays when the volume goes; -1: not held

@@ -106,6 +106,10 @@ struct json_object *vm_describe(const struct vm *vm)
     json_object_object_add(json, "disks", disks);
     json_object_object_add(json, "on_disk_loss",
                            json_object_new_string(vm_loss_names[vm->on_disk_loss]));
+    if (vm->on_host_shutdown != VM_HOST_SHUTDOWN_MIGRATE)
+        json_object_object_add(
+            json, "on_host_shutdown",
+            json_object_new_string(vm_host_shutdown_names[vm->on_host_shutdown]));
     json_object_object_add(json, "cards", describe_cards(machine));
     vm_settings_describe(&machine->hardware, json);
     if (is_version_1(json))

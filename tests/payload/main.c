@@ -9,6 +9,7 @@
 enum { SERIAL = 0x3f8, SERIAL_STATUS = SERIAL + 5, TICKS_BETWEEN_LOOKS = 8, TOLD_MAX = 4 };
 
 static uint64_t wrong_count, longest_gap_ns;
+static bool obeys_button;
 
 void say(const char *text)
 {
@@ -162,19 +163,24 @@ static void end(uint64_t how)
         __asm__ volatile("hlt");
 }
 
+// From now on a device's interrupt powers it off, and the power button of hardware level 1 is one.
+static void obey_button(uint64_t ignored)
+{
+    enum { BUTTON_PIN = 17, FIRST_ROUTE = 0x10, WINDOW = 4 };
+    volatile uint32_t *ioapic = (volatile uint32_t *)0xfec00000;
+    (void)ignored;
+    ioapic[0] = FIRST_ROUTE + 2 * BUTTON_PIN;
+    ioapic[WINDOW] = VECTOR_DEVICE;
+    obeys_button = true;
+}
+
 static const struct order {
     const char *word;
     void (*run)(uint64_t number);
 } orders[] = {
-    {"report", report},
-    {"mark", mark},
-    {"scan", scan},
-    {"pages", count_pages},
-    {"records", write_records},
-    {"echo", echo},
-    {"arp", arp},
-    {"hostile", be_hostile},
-    {"end", end},
+    {"report", report},         {"mark", mark}, {"scan", scan}, {"pages", count_pages},
+    {"records", write_records}, {"echo", echo}, {"arp", arp},   {"hostile", be_hostile},
+    {"obey", obey_button},      {"end", end},
 };
 
 static bool is_same(const char *a, const char *b)
@@ -225,6 +231,8 @@ _Noreturn void payload_main(void)
     processor_start();
     for (unsigned turn = 0;; turn++) {
         __asm__ volatile("hlt");
+        if (obeys_button && device_interrupts > 0)
+            end(1);
         watch_clock();
         patterns_step();
         while (turn % TICKS_BETWEEN_LOOKS == 0 && (port_read(SERIAL_STATUS) & 1) != 0)

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// Takes all VMs off this host before it shuts down, each in a process of its own. A VM begins at
+// the step that its policy names, and falls back to the next when a step fails or runs out of time:
+//
+//   0 ─ migrate ─► 40% ─ save ─► 70% ─ shut the guest down ─► 100% of the time limit: power off
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+// Logs what happens to each VM. False if one lost power against its policy, or still runs.
+bool host_shutdown_run(uint64_t limit_ms);
+
+// From host_shutdown_run until host_shutdown_forget or the next boot. The host must not accept VMs
+// then, or hosts that shut down together would hand them to each other.
+bool host_shutdown_has_begun(void);
+void host_shutdown_forget(void);

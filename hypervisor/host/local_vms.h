@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// The VMs that run on this host, by their folders in /run/lunvm. These functions reach the instance
+// here even if the volume is unavailable, or names another host because this one was fenced.
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct json_object;
+struct paths;
+struct text;
+struct vm;
+
+// Deadlines are times of this clock.
+uint64_t local_now_ms(void);
+
+// Records where the VM's directory is, once it has settled here.
+void local_vm_register(const struct vm *vm);
+// Adds the folder of each VM that runs here.
+void local_vms_list(struct paths *folders);
+// Whether the folder is that of the VM with this name or absolute path.
+bool local_vm_is_named(const char *folder, const char *name);
+// Loads its description from the volume. False with one sentence in `why`.
+bool local_vm_load(const char *folder, struct vm *vm, struct text *why);
+
+// False if the VM is still running at the deadline. A deadline of 0 only looks.
+bool local_vm_wait_gone(const char *folder, uint64_t deadline_ms);
+// control_call at its socket. It fails at the deadline, but the command may continue.
+bool local_vm_call(const char *folder, const char *command, struct json_object *arguments,
+                   uint64_t deadline_ms, struct text *why);
+// Appends the status that query-status gives, or nothing if there is no answer by the deadline.
+void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status);
+// Returns when the VM is gone, or false after a few seconds.
+bool local_vm_power_off(const char *folder, struct text *why);

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+// What lunvm-guests.service runs when the host shuts down, and when it is back.
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/cli/value.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/host/host_shutdown.h"
+#include "hypervisor/host/local_vms.h"
+#include "hypervisor/host/resume_list.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/program.h"
+
+enum { TIMEOUT_MS = 600000, TIMEOUT_MS_MIN = 1000, TIMEOUT_MS_MAX = 86400000 };
+
+// Returns CLI_CONTINUE, or the exit status after it has reported the error.
+static int parse(const struct cli_call *call, struct tool_options *options, uint64_t *timeout_ms)
+{
+    static const struct value_rule rule = {
+        .name = "--timeout", .example = "10min", .min = TIMEOUT_MS_MIN, .max = TIMEOUT_MS_MAX};
+    const char *timeout = cli_value(call, "timeout");
+    TEXT(why, VALUE_WHY_BYTES);
+    *timeout_ms = TIMEOUT_MS;
+    if (timeout != NULL && !value_parse_duration(timeout, &rule, timeout_ms, &why))
+        return tool_refuse("%s", why.bytes);
+    if (geteuid() != 0)
+        return tool_fail("permission denied: run as root");
+    return tool_parse(call, options);
+}
+
+static int run_host_shutdown(const struct cli_call *call)
+{
+    struct tool_options options;
+    uint64_t timeout_ms;
+    int status = parse(call, &options, &timeout_ms);
+    if (status != CLI_CONTINUE)
+        return status;
+    vm_log_begin();
+    return host_shutdown_run(timeout_ms) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+}
+
+// In a child, so that the supervisor inherits nothing of the VMs before it.
+static bool restore(struct tool_options *options, const char *directory)
+{
+    options->target = directory;
+    pid_t child = fork();
+    if (child == 0)
+        _exit(tool_on_target(options, tool_restore));
+    bool is_restored = program_wait(child) == TOOL_EXIT_OK;
+    vm_log("%s: %s", directory, is_restored ? "restored" : "not restored; the VM stays saved");
+    return is_restored;
+}
+
+// One pass over the list. Returns how many VMs still wait for their volume.
+static unsigned restore_due(struct tool_options *options, bool is_last, bool *has_failed)
+{
+    CLEANUP_PATHS struct paths entries = {.count = 0};
+    unsigned waiting = 0;
+    resume_list_read(&entries);
+    for (size_t i = 0; i < entries.count && !host_shutdown_has_begun(); i++) {
+        char directory[PATH_MAX];
+        enum resume_state state = resume_list_examine(entries.each[i], directory);
+        if (state == RESUME_WAITING && is_last)
+            vm_log("%s: not restored: its volume is not mounted", directory);
+        if (state == RESUME_DUE && !restore(options, directory))
+            *has_failed = true;
+        if (state == RESUME_WAITING)
+            waiting++;
+        else
+            unlink(entries.each[i]);
+    }
+    return waiting;
+}
+
+static int run_host_start(const struct cli_call *call)
+{
+    struct tool_options options;
+    uint64_t timeout_ms;
+    int status = parse(call, &options, &timeout_ms);
+    if (status != CLI_CONTINUE)
+        return status;
+    vm_log_begin();
+    host_shutdown_forget();
+    bool has_failed = false;
+    for (uint64_t deadline_ms = local_now_ms() + timeout_ms;; sleep(1)) {
+        bool is_last = local_now_ms() >= deadline_ms;
+        unsigned waiting = restore_due(&options, is_last, &has_failed);
+        if (waiting == 0 || is_last)
+            return waiting == 0 && !has_failed ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    }
+}
+
+// --- command line --------------------------------------------------------------------------------
+
+const struct cli_command tool_host_shutdown_command = {
+    .name = "host-shutdown",
+    .summary = "Migrate, save or shut down all VMs of this node",
+    .notes = "Each VM follows its --on-host-shutdown. The node then refuses incoming migrations "
+             "until 'lunvm host-start' or the next boot. lunvm-guests.service runs this when the "
+             "host shuts down.",
+    .examples = "lunvm host-shutdown --timeout 5min\n",
+    .options = {CLI_OPTIONS({.name = "timeout",
+                             .value = "TIME",
+                             .help = "Power off the VMs that still run after this time (default: "
+                                     "10min)"})},
+    .run = run_host_shutdown,
+};
+
+const struct cli_command tool_host_start_command = {
+    .name = "host-start",
+    .summary = "Restore the VMs that host-shutdown saved on this node",
+    .notes = "lunvm-guests.service runs this when the host boots.",
+    .examples = "lunvm host-start\n",
+    .options = {CLI_OPTIONS({.name = "timeout",
+                             .value = "TIME",
+                             .help = "How long to wait for their volumes (default: 10min)"}),
+                tool_restore_options},
+    .run = run_host_start,
+};

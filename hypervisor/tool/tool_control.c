@@ -16,14 +16,6 @@ static int ask(const struct vm *vm, const char *command)
                : tool_fail("%s: %s", vm->name, why.bytes);
 }
 
-static int stop(struct vm *vm, const struct tool_options *options)
-{
-    int status = ask(vm, options->is_forced ? "quit" : "system_powerdown");
-    if (status == TOOL_EXIT_OK)
-        vm_wait(vm);
-    return status;
-}
-
 static int pause_it(struct vm *vm, const struct tool_options *options)
 {
     (void)options;
@@ -53,11 +45,6 @@ static int run_cancel(const struct cli_call *call)
     return tool_on_vm(call, cancel);
 }
 
-static int run_stop(const struct cli_call *call)
-{
-    return tool_on_vm(call, stop);
-}
-
 static int run_pause(const struct cli_call *call)
 {
     return tool_on_vm(call, pause_it);
@@ -82,20 +69,6 @@ const struct cli_command tool_cancel_command = {
     .examples = "lunvm cancel web\n",
     .options = {tool_outcome_options},
     .run = run_cancel,
-};
-
-static const struct cli_option stop_options[] = {
-    {.name = "force", .help = "Power the VM off instead of pressing its power button"},
-    {0},
-};
-
-const struct cli_command tool_stop_command = {
-    .name = "stop",
-    .operands = "NAME",
-    .summary = "Shut a VM down and wait until it is off",
-    .examples = "lunvm stop web\n",
-    .options = {stop_options, tool_outcome_options},
-    .run = run_stop,
 };
 
 const struct cli_command tool_pause_command = {

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm stop: presses a VM's power button and waits, or powers the VM off.
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/cli/value.h"
+#include "base/escape.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "hypervisor/host/local_vms.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/tool/tool.h"
+
+enum {
+    TIMEOUT_MS = 300000,
+    ANSWER_MS = 60000,
+    QUIET_MS = 2000, // a guest that shuts down at once needs no message
+    LOOK_EVERY_US = 50000,
+    MS_PER_S = 1000,
+    WHY_BYTES = PATH_MAX + 500,
+};
+
+#define FOR_EVER_MS (UINT64_MAX / 2)
+
+static bool ask(const struct vm *vm, const char *command, struct text *why)
+{
+    TEXT(refusal, WHY_BYTES);
+    int socket = vm_connect(vm, "control", why);
+    if (socket < 0)
+        return false;
+    control_limit_wait(socket, ANSWER_MS);
+    if (control_call(socket, command, NULL, NULL, &refusal))
+        return true;
+    text_add(why, "%s: %s", vm->name, refusal.bytes);
+    return false;
+}
+
+// --- waiting for the guest -----------------------------------------------------------------------
+
+struct waiting {
+    const struct vm *vm;
+    uint64_t timeout_ms;
+    uint64_t shown_s; // 0: nothing has been shown
+};
+
+// One line, and on a terminal a count of the seconds below it.
+static void show(struct waiting *waiting, uint64_t waited_ms)
+{
+    TEXT(limit, NAME_MAX);
+    uint64_t waited_s = waited_ms / MS_PER_S;
+    if (waited_ms < QUIET_MS || waited_s == waiting->shown_s)
+        return;
+    if (waiting->timeout_ms != FOR_EVER_MS)
+        text_add(&limit, " of %" PRIu64 " s", waiting->timeout_ms / MS_PER_S);
+    if (waiting->shown_s == 0)
+        escape_fprintf(stderr,
+                       "lunvm: waiting for %s to shut down; Ctrl-C stops waiting, and `lunvm stop "
+                       "--force` powers it off\n",
+                       waiting->vm->name);
+    if (isatty(STDERR_FILENO))
+        (void)fprintf(stderr, "\r%" PRIu64 " s%s ", waited_s, limit.bytes);
+    waiting->shown_s = waited_s;
+}
+
+// The button is pressed again only in the same run: the VM may have been started anew meanwhile.
+static bool wait_until_off(struct waiting *waiting, const struct vm_runner *first)
+{
+    uint64_t begun_ms = local_now_ms(), pressed_ms = 0;
+    for (;; usleep(LOOK_EVERY_US)) {
+        struct vm_runner runner;
+        TEXT(ignored, 1);
+        uint64_t waited_ms = local_now_ms() - begun_ms;
+        vm_find_runner(waiting->vm, &runner);
+        if (!runner.is_running || waited_ms >= waiting->timeout_ms)
+            return !runner.is_running;
+        show(waiting, waited_ms);
+        if (waited_ms - pressed_ms >= CONTROL_PRESS_AGAIN_MS &&
+            strcmp(runner.group, first->group) == 0) {
+            ask(waiting->vm, "system_powerdown", &ignored);
+            pressed_ms = waited_ms;
+        }
+    }
+}
+
+static bool shut_down(const struct vm *vm, uint64_t timeout_ms, struct text *why)
+{
+    struct waiting waiting = {.vm = vm, .timeout_ms = timeout_ms};
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    if (!ask(vm, "system_powerdown", why))
+        return false;
+    bool is_off = wait_until_off(&waiting, &runner);
+    if (waiting.shown_s != 0 && isatty(STDERR_FILENO))
+        (void)fputs("\r\033[K", stderr);
+    if (!is_off)
+        text_add(why,
+                 "%s: the guest has not shut down within %g s and is still running; it may ignore "
+                 "the power button. Shut it down from inside, wait longer with --timeout, or power "
+                 "it off with --force",
+                 vm->name, (double)timeout_ms / MS_PER_S);
+    return is_off;
+}
+
+// --- the subcommand ------------------------------------------------------------------------------
+
+static int power_off(const struct vm *vm)
+{
+    TEXT(why, WHY_BYTES);
+    if (!ask(vm, "quit", &why))
+        return tool_fail("%s", why.bytes);
+    vm_wait(vm);
+    return TOOL_EXIT_OK;
+}
+
+static bool parse_timeout(const char *value, uint64_t *timeout_ms, struct text *why)
+{
+    static const struct value_rule rule = {.name = "--timeout", .example = "2min"};
+    *timeout_ms = value == NULL ? TIMEOUT_MS : FOR_EVER_MS;
+    return value == NULL || strcasecmp(value, "none") == 0 ||
+           value_parse_duration(value, &rule, timeout_ms, why);
+}
+
+static int stop(struct vm *vm, const struct tool_options *options)
+{
+    const char *timeout = cli_value(options->call, "timeout");
+    uint64_t timeout_ms;
+    TEXT(why, WHY_BYTES);
+    if (!parse_timeout(timeout, &timeout_ms, &why))
+        return tool_refuse("%s", why.bytes);
+    if (options->is_forced && timeout == NULL)
+        return power_off(vm);
+    if (shut_down(vm, timeout_ms, &why))
+        return TOOL_EXIT_OK;
+    if (!options->is_forced)
+        return tool_fail("%s", why.bytes);
+    int status = power_off(vm);
+    if (status == TOOL_EXIT_OK)
+        tool_say("%s did not shut down and was powered off.", vm->name);
+    return status;
+}
+
+// Does not look at the volume, which a fenced host may not have.
+static int power_off_here(const struct cli_call *call)
+{
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    const char *name = call->operands[0], *found = NULL;
+    TEXT(why, WHY_BYTES);
+    if (cli_has(call, "json"))
+        tool_outcome_keep();
+    if (!cli_has(call, "force") || cli_has(call, "timeout"))
+        return tool_refuse("--here powers the VM off at once: give --force, and no --timeout");
+    local_vms_list(&folders);
+    for (size_t i = 0; i < folders.count; i++) {
+        if (!local_vm_is_named(folders.each[i], name))
+            continue;
+        if (found != NULL)
+            return tool_fail("%s: the name is ambiguous; give the VM's absolute path", name);
+        found = folders.each[i];
+    }
+    if (found == NULL)
+        return tool_fail("%s: %s", name,
+                         geteuid() == 0 ? "no VM with this name or absolute path runs on this host"
+                                        : "permission denied: run as root to control the VM");
+    return local_vm_power_off(found, &why) ? TOOL_EXIT_OK : tool_fail("%s: %s", name, why.bytes);
+}
+
+static int run_stop(const struct cli_call *call)
+{
+    return cli_has(call, "here") ? power_off_here(call) : tool_on_vm(call, stop);
+}
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option stop_options[] = {
+    {.name = "timeout",
+     .value = "TIME",
+     .help = "How long to wait for the guest; a plain number is seconds, and none waits for ever "
+             "(default: 5min)"},
+    {.name = "force",
+     .help = "Power the VM off instead of pressing its power button; with --timeout, only if the "
+             "guest has not shut down by then"},
+    {.name = "here",
+     .help = "With --force: power off the instance on this host, even if the VM has been started "
+             "elsewhere since this host was fenced"},
+    {0},
+};
+
+const struct cli_command tool_stop_command = {
+    .name = "stop",
+    .operands = "NAME",
+    .summary = "Shut a VM down and wait until it is off",
+    .notes = "If the guest has not shut down in time, the command fails and the VM keeps running.",
+    .examples = "lunvm stop web\n"
+                "lunvm stop web --timeout 1min --force\n",
+    .options = {stop_options, tool_outcome_options},
+    .run = run_stop,
+};

@@ -10,6 +10,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_import_command,
     &tool_clone_command,
     &tool_define_command,
+    &tool_rename_command,
     &tool_delete_command,
 
     CLI_HEADING("Run VMs"),

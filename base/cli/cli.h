@@ -41,7 +41,7 @@
 #include <stddef.h>
 
 enum {
-    CLI_OPTION_SETS_MAX = 10,
+    CLI_OPTION_SETS_MAX = 14,
     CLI_NAME_BYTES_MAX = 64,
     CLI_CONTINUE = -1, // from cli_parse(); no exit code
 };

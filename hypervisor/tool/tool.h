@@ -46,6 +46,8 @@ struct json_object *tool_ask(const struct vm *vm, const char *command);
 void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text *state);
 // An array with the capacity of each disk as the guest sees it, null where unknown; the caller's.
 struct json_object *tool_disk_capacities(const struct vm *vm);
+// Grows a disk that no VM uses, as `lunvm resize` does. False with one sentence in `why`.
+bool tool_grow_file(const char *file, const char *size, struct text *why);
 // machine_directory_make, and the addresses of its network cards become its own: the exit status.
 int tool_make_machine(const char *target,
                       bool (*fill)(void *context, const char *partial, struct text *why),

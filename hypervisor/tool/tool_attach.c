@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_parts.h"
@@ -35,6 +36,8 @@ static bool attach_all(struct vm *vm, const struct tool_options *options,
         is_done = vm_add_disk(vm, options->disks[i], &is_new, why);
         if (is_done && is_new)
             made[(*made_count)++] = vm->disks[vm->disk_count - 1];
+        if (is_done)
+            tool_cloud_init_keep_last(vm);
     }
     for (unsigned i = 0; i < wanted->card_count && is_done; i++)
         is_done = vm_add_card(vm, &wanted->cards[i], why);

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -110,18 +111,33 @@ static int tell_supervisor(const struct vm *vm, enum vm_host_shutdown policy)
     return is_done ? TOOL_EXIT_OK : tool_fail("%s: %s", vm->name, why.bytes);
 }
 
-static int set(struct vm *vm, const struct tool_options *options)
+static int set_stopped(struct vm *vm, const struct tool_options *options,
+                       const struct tool_cloud_init *cloud_init)
 {
     TEXT(why, PATH_MAX + 200);
-    if (is_for_supervisor(vm, options->call))
-        return tell_supervisor(vm, options->on_host_shutdown);
     if (!vm_take(vm, &why))
         return tool_fail("%s", why.bytes);
     if (!alter_memory(vm, options, &why) || !alter_hardware(vm, options, &why))
         return tool_refuse("%s", why.bytes);
-    bool is_done = alter_settings(vm, options, &why) && tool_firmware_change(vm, options, &why) &&
+    bool is_done = tool_cloud_init_change(cloud_init, vm, &why) &&
+                   alter_settings(vm, options, &why) && tool_firmware_change(vm, options, &why) &&
                    vm_save(vm, vm->directory, &why);
+    if (is_done)
+        tool_cloud_init_finish(cloud_init, vm);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+static int set(struct vm *vm, const struct tool_options *options)
+{
+    struct tool_cloud_init cloud_init;
+    TEXT(why, PATH_MAX + 200);
+    if (is_for_supervisor(vm, options->call))
+        return tell_supervisor(vm, options->on_host_shutdown);
+    if (!tool_cloud_init_parse(&cloud_init, options->call, &why))
+        return tool_refuse("%s", why.bytes);
+    int status = set_stopped(vm, options, &cloud_init);
+    tool_cloud_init_release(&cloud_init);
+    return status;
 }
 
 static int run_set(const struct cli_call *call)
@@ -139,6 +155,6 @@ const struct cli_command tool_set_command = {
              "--on-host-shutdown alone can also be set while the VM runs.",
     .examples = "lunvm set web --memory 4G --vcpus 4\n",
     .options = {tool_hardware_options, tool_setting_options, tool_firmware_reset_options,
-                tool_policy_options, tool_outcome_options},
+                tool_policy_options, tool_cloud_init_options, tool_outcome_options},
     .run = run_set,
 };

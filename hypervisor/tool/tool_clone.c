@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "hypervisor/moving/linked_clone.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
@@ -99,6 +100,8 @@ static bool take_in_disks(const struct vm *original, struct vm *clone, struct te
 struct wish {
     const struct vm *vm;
     bool is_linked;
+    const char *target;                       // of a clone that is not linked,
+    const struct tool_cloud_init *cloud_init; // as this
 };
 
 // Its guest would go on with the original's addresses.
@@ -127,6 +130,9 @@ static bool fill(void *context, const char *partial, struct text *why)
     bool is_done = check_boot_files(vm, &clone, why) && take_in_disks(vm, &clone, why);
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++)
         is_done = tool_choose_mac(clone.machine.cards[i].mac);
+    // A linked clone continues with the disks as they are.
+    if (is_done && !wish->is_linked)
+        is_done = tool_cloud_init_clone(wish->cloud_init, &clone, wish->target, why);
     is_done = is_done && vm_save(&clone, partial, why);
     vm_unload(&clone);
     return is_done;
@@ -152,7 +158,7 @@ static int clone_linked(struct vm *vm, const char *target)
             "%s: a linked clone needs a saved VM; run `lunvm save` while the VM is running",
             vm->name);
     int status = vm_take_in_turn(vm, &why) && linked_original_open(&original, vm, &why)
-                     ? tool_make_machine(target, fill, &(struct wish){vm, true})
+                     ? tool_make_machine(target, fill, &(struct wish){.vm = vm, .is_linked = true})
                      : tool_fail("%s", why.bytes);
     if (status == TOOL_EXIT_OK)
         status = link_to(&original, target, &why);
@@ -161,15 +167,30 @@ static int clone_linked(struct vm *vm, const char *target)
 }
 
 // Disks that stand elsewhere are cloned one after another, so nothing may write to them.
-static int clone_it(struct vm *vm, const struct tool_options *options)
+static int clone_with(struct vm *vm, const struct tool_options *options,
+                      const struct tool_cloud_init *cloud_init)
 {
     TEXT(why, PATH_MAX + 200);
+    if (tool_is_given(options, "linked") && cloud_init->changes != NULL)
+        return tool_refuse("a linked clone does not boot, so cloud-init cannot configure it");
     if (tool_is_given(options, "linked"))
         return clone_linked(vm, options->second);
     tool_firmware_flush(vm);
     return vm_find_outside_disk(vm) != NULL && !vm_take_in_turn(vm, &why)
                ? tool_fail("%s", why.bytes)
-               : tool_make_machine(options->second, fill, &(struct wish){vm, false});
+               : tool_make_machine(options->second, fill,
+                                   &(struct wish){vm, false, options->second, cloud_init});
+}
+
+static int clone_it(struct vm *vm, const struct tool_options *options)
+{
+    struct tool_cloud_init cloud_init;
+    TEXT(why, PATH_MAX + 200);
+    if (!tool_cloud_init_parse(&cloud_init, options->call, &why))
+        return tool_refuse("%s", why.bytes);
+    int status = clone_with(vm, options, &cloud_init);
+    tool_cloud_init_release(&cloud_init);
+    return status;
 }
 
 static int run_clone(const struct cli_call *call)
@@ -194,6 +215,6 @@ const struct cli_command tool_clone_command = {
              "failure.",
     .examples = "lunvm clone template web\n"
                 "lunvm clone template test1 --linked && lunvm restore test1\n",
-    .options = {clone_options, tool_outcome_options},
+    .options = {clone_options, tool_cloud_init_options, tool_outcome_options},
     .run = run_clone,
 };

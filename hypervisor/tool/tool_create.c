@@ -5,11 +5,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/nvram/uefi_files.h"
 #include "hypervisor/storage/disk_import.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_uuid.h"
@@ -19,6 +21,7 @@ struct making {
     bool needs_uefi; // the first disk
     struct text *notes;
     struct tool_options options;
+    struct tool_cloud_init cloud_init;
     struct vm vm;
     char disk_names[MACHINE_DISKS_MAX][PATH_MAX];
 };
@@ -84,6 +87,14 @@ static bool add_disk(struct making *making, bool imports, const char *partial, c
     return true;
 }
 
+static bool grow_image(const struct making *making, const char *partial, struct text *why)
+{
+    const char *size = cli_value(making->options.call, "image-size");
+    TEXT(path, VM_PATH_BYTES);
+    text_add(&path, "%s/%s", partial, making->disk_names[0]);
+    return size == NULL || tool_grow_file(path.bytes, size, why);
+}
+
 static bool fill(void *context, const char *partial, struct text *why)
 {
     struct making *making = context;
@@ -102,12 +113,15 @@ static bool fill(void *context, const char *partial, struct text *why)
         !take_in(partial, &boot->initrd, "initrd", why))
         return false;
     const char *image = making->options.image;
-    if (image != NULL && !add_disk(making, true, partial, image, why))
+    if (image != NULL &&
+        (!add_disk(making, true, partial, image, why) || !grow_image(making, partial, why)))
         return false;
     for (unsigned i = 0; i < making->options.disk_count; i++) {
         if (!add_disk(making, making->imports, partial, making->options.disks[i], why))
             return false;
     }
+    if (!tool_cloud_init_create(&making->cloud_init, vm, partial, making->options.target, why))
+        return false;
     if (making->needs_uefi && !tool_is_given(&making->options, "uefi") && !choose_firmware(vm, why))
         return false;
     return take_in_firmware(partial, &vm->machine, why) && vm_save(vm, partial, why);
@@ -122,6 +136,18 @@ static void say_imported(const char *directory)
         tool_say("Imported VM %s in %s.", vm.name, vm.directory);
 }
 
+// Before the image is copied, which can take minutes.
+static bool check_image_size(const struct tool_options *options, struct text *why)
+{
+    static const struct value_rule rule = {.name = "--image-size", .example = "40G"};
+    const char *size = cli_value(options->call, "image-size");
+    uint64_t bytes;
+    if (size != NULL && options->image == NULL)
+        text_add(why, "--image-size needs --image; --disk SIZE adds an empty disk");
+    return size == NULL ||
+           (options->image != NULL && value_parse_new_size(size, &rule, 0, &bytes, why));
+}
+
 static int make(const struct cli_call *call, bool imports, const char *advice)
 {
     static struct making making;
@@ -133,7 +159,12 @@ static int make(const struct cli_call *call, bool imports, const char *advice)
         return status;
     if ((status = tool_check_start(&making.options)) != 0)
         return status;
+    TEXT(why, PATH_MAX + VALUE_WHY_BYTES);
+    if (!check_image_size(&making.options, &why) ||
+        !tool_cloud_init_parse(&making.cloud_init, call, &why))
+        return tool_refuse("%s", why.bytes);
     status = tool_make_machine(making.options.target, fill, &making);
+    tool_cloud_init_release(&making.cloud_init);
     if (status == TOOL_EXIT_OK && imports)
         say_imported(making.options.target);
     for (char *rest = notes.bytes; status == TOOL_EXIT_OK && rest != NULL && *rest != '\0';)
@@ -163,6 +194,9 @@ static const struct cli_option create_options[] = {
      .value = "FILE",
      .id = TOOL_OPTION_IMAGE,
      .help = "Use a copy of this image as the first disk, in any format that import accepts"},
+    {.name = "image-size",
+     .value = "SIZE",
+     .help = "Grow that copy to this size, or by +SIZE (default: the image's size)"},
     {0},
 };
 
@@ -173,9 +207,12 @@ const struct cli_command tool_create_command = {
     .notes = "The VM's description, kernel and new disks are stored in its directory. A VM can "
              "have up to 16 disks and 8 NICs.",
     .examples = "lunvm create web --kernel /boot/vmlinuz-$(uname -r) --disk 40G --net tap0\n"
-                "lunvm create test --image debian-12-nocloud-amd64.qcow2 --memory 4G\n",
+                "lunvm create test --image debian-12-nocloud-amd64.qcow2 --memory 4G\n"
+                "lunvm create db --image debian-12-genericcloud-amd64.qcow2 --image-size 40G \\\n"
+                "    --net tap0 --user admin --ssh-key ~/.ssh/id_ed25519.pub\n",
     .options = {tool_hardware_options, tool_setting_options, tool_new_disk_options, create_options,
-                tool_import_options, tool_nic_options, tool_policy_options, tool_outcome_options},
+                tool_import_options, tool_nic_options, tool_policy_options, tool_cloud_init_options,
+                tool_outcome_options},
     .run = run_create,
 };
 

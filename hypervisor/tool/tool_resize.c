@@ -65,6 +65,12 @@ static bool parse_new_size(const char *file, bool is_device, const char *size, u
     return result == 0 && value_parse_new_size(size, &rule, rule.min, bytes, why);
 }
 
+bool tool_grow_file(const char *file, const char *size, struct text *why)
+{
+    uint64_t bytes;
+    return parse_new_size(file, false, size, &bytes, why) && resize_resting(file, bytes, why);
+}
+
 static bool grow(struct vm *vm, const char *wish, const char *size, struct text *why)
 {
     struct vm_runner runner;

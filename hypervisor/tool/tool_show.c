@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_settings.h"
 
@@ -91,6 +92,7 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
         card_add_mac(&mac, machine->cards[i].mac);
         escape_printf("nic      %s, %s\n", machine->cards[i].tap, mac.bytes);
     }
+    tool_cloud_init_print(vm);
 }
 
 struct json_object *tool_disk_capacities(const struct vm *vm)

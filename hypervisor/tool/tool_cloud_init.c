@@ -1,0 +1,415 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/tool/tool_cloud_init.h"
+
+#include <ctype.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "hypervisor/cloud_init/guest_network.h"
+#include "hypervisor/cloud_init/seed.h"
+#include "hypervisor/cloud_init/ssh_keys.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_parts.h"
+
+#define BLANKS " \t\r\n"
+
+enum { USER_BYTES_MAX = 32, LABEL_BYTES_MAX = 63, HOSTNAME_BYTES_MAX = 253 };
+enum { OPTION_SWITCH = 1000, OPTION_USER, OPTION_HOSTNAME, OPTION_LIST, OPTION_DATA };
+
+const struct cli_option tool_cloud_init_options[] = {
+    {.name = "user",
+     .value = "USER",
+     .id = OPTION_USER,
+     .help = "cloud-init: the user who gets the keys and may use sudo (default: the image's)"},
+    {.name = "ssh-key",
+     .value = "FILE",
+     .id = OPTION_LIST,
+     .repeats = true,
+     .help = "cloud-init: a file with public SSH keys, a key itself, or none"},
+    {.name = "ip",
+     .value = "ADDRESS/PREFIX",
+     .id = OPTION_LIST,
+     .repeats = true,
+     .help = "cloud-init: an IPv4 or IPv6 address of the first NIC (default: dhcp)"},
+    {.name = "gateway",
+     .value = "ADDRESS",
+     .id = OPTION_LIST,
+     .repeats = true,
+     .help = "cloud-init: the default gateway for --ip, or none"},
+    {.name = "dns",
+     .value = "ADDRESS",
+     .id = OPTION_LIST,
+     .repeats = true,
+     .help = "cloud-init: a DNS server, or none"},
+    {.name = "hostname",
+     .value = "HOST",
+     .id = OPTION_HOSTNAME,
+     .help = "cloud-init: the host name, with or without a domain (default: from the VM's name)"},
+    {.name = "user-data",
+     .value = "FILE",
+     .id = OPTION_DATA,
+     .help = "cloud-init: a #cloud-config file or a script, or none"},
+    {.name = "cloud-init",
+     .value = "on|off",
+     .id = OPTION_SWITCH,
+     .help = "Give the VM a cloud-init seed, or remove it (default: on with any of its options)"},
+    {0},
+};
+
+// --- values --------------------------------------------------------------------------------------
+
+static bool is_user_name(const char *name)
+{
+    size_t length = 0;
+    while (isalnum((unsigned char)name[length]) ||
+           (name[length] != '\0' && strchr("_.-", name[length]) != NULL))
+        length++;
+    return name[length] == '\0' && length <= USER_BYTES_MAX && *name != '-' &&
+           strspn(name, "0123456789") < length && strspn(name, ".") < length;
+}
+
+static bool is_hostname(const char *name)
+{
+    for (const char *label = name;; label++) {
+        size_t length = 0;
+        while (isalnum((unsigned char)label[length]) || label[length] == '-')
+            length++;
+        if (length == 0 || length > LABEL_BYTES_MAX || *label == '-' || label[length - 1] == '-')
+            return false;
+        label += length;
+        if (*label != '.')
+            return *label == '\0' && label - name <= HOSTNAME_BYTES_MAX;
+    }
+}
+
+// A VM may have any name; what a host name cannot have becomes a hyphen.
+static struct json_object *hostname_for(const char *directory)
+{
+    char copy[PATH_MAX];
+    TEXT(host, LABEL_BYTES_MAX + 1);
+    text_copy(copy, sizeof(copy), directory);
+    for (size_t length = strlen(copy); length > 1 && copy[length - 1] == '/';)
+        copy[--length] = '\0';
+    const char *name = basename(copy);
+    if (is_hostname(name))
+        return json_object_new_string(name);
+    for (size_t i = 0; name[i] != '\0' && host.length < LABEL_BYTES_MAX - 1; i++) {
+        if (!isalnum((unsigned char)name[i]))
+            continue;
+        bool is_apart = host.length > 0 && !isalnum((unsigned char)name[i - 1]);
+        text_add(&host, "%s%c", is_apart ? "-" : "", name[i]);
+    }
+    return json_object_new_string(host.length > 0 ? host.bytes : "vm");
+}
+
+// cloud-init ignores data that begins with none of these, and says so only in the guest's log.
+static bool is_user_data(const struct user_text *data)
+{
+    static const char *const starts[] = {"#cloud-",       "#!",           "#include",
+                                         "#part-handler", "## template:", "Content-Type:",
+                                         "MIME-Version:", "From ",        "\x1f\x8b"};
+    const char *first = data->bytes + strspn(data->bytes, BLANKS);
+    for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++) {
+        if (strncasecmp(first, starts[i], strlen(starts[i])) == 0)
+            return true;
+    }
+    return false;
+}
+
+// --- the command line ----------------------------------------------------------------------------
+
+static bool take_data(struct tool_cloud_init *wish, const char *file, struct text *why)
+{
+    struct user_text data = {.bytes = NULL};
+    if (strcasecmp(file, "none") != 0 && !user_text_read(&data, file, why))
+        return false;
+    free(wish->data.bytes);
+    wish->data = data;
+    wish->changes_data = true;
+    if (data.bytes == NULL || is_user_data(&data))
+        return true;
+    text_add(why,
+             "%s: cloud-init would ignore this file; its first line must be #cloud-config, or #! "
+             "for a script",
+             file);
+    return false;
+}
+
+static bool take_list(struct json_object *changes, const char *option, const char *value,
+                      struct text *why)
+{
+    bool is_ip = strcmp(option, "ip") == 0;
+    if (strcasecmp(value, is_ip ? "dhcp" : "none") == 0) {
+        json_object_object_add(changes, option, NULL);
+        return true;
+    }
+    struct json_object *list = json_object_object_get(changes, option);
+    if (list == NULL) {
+        list = json_object_new_array();
+        json_object_object_add(changes, option, list);
+    }
+    return strcmp(option, "ssh-key") == 0 ? ssh_keys_read(value, list, why)
+                                          : guest_network_parse(option, value, is_ip, list, why);
+}
+
+// NULL if the value is valid.
+static const char *take_word(struct tool_cloud_init *wish, const struct cli_option *option,
+                             const char *word)
+{
+    if (option->id == OPTION_SWITCH) {
+        wish->is_off = strcasecmp(word, "off") == 0;
+        return wish->is_off || strcasecmp(word, "on") == 0 ? NULL : "on or off";
+    }
+    json_object_object_add(wish->changes, option->name, json_object_new_string(word));
+    if (option->id == OPTION_USER)
+        return is_user_name(word) ? NULL : "up to 32 letters, digits and _.-, and not only digits";
+    return is_hostname(word) ? NULL : "letters, digits and hyphens, with dots between the labels";
+}
+
+static bool take(struct tool_cloud_init *wish, const struct cli_given *given, struct text *why)
+{
+    const struct cli_option *option = given->option;
+    if (option->id == OPTION_DATA)
+        return take_data(wish, given->value, why);
+    CLEANUP_FREE char *word = strdup(given->value + strspn(given->value, BLANKS));
+    CHECK(word != NULL);
+    const char *surplus = option->id == OPTION_HOSTNAME ? BLANKS "." : BLANKS;
+    for (size_t length = strlen(word); length > 0 && strchr(surplus, word[length - 1]) != NULL;)
+        word[--length] = '\0';
+    if (option->id == OPTION_LIST)
+        return take_list(wish->changes, option->name, word, why);
+    const char *advice = take_word(wish, option, word);
+    if (advice != NULL)
+        text_add(why, "invalid --%s '%.80s': use %s", option->name, word, advice);
+    return advice == NULL;
+}
+
+bool tool_cloud_init_parse(struct tool_cloud_init *wish, const struct cli_call *call,
+                           struct text *why)
+{
+    bool is_valid = true;
+    *wish = (struct tool_cloud_init){.changes = NULL};
+    for (int i = 0; i < call->given_count && is_valid; i++) {
+        if (call->given[i].option->id < OPTION_SWITCH || call->given[i].option->id > OPTION_DATA)
+            continue;
+        if (wish->changes == NULL)
+            wish->changes = json_object_new_object();
+        is_valid = take(wish, &call->given[i], why);
+    }
+    if (is_valid && wish->is_off &&
+        (wish->changes_data || json_object_object_length(wish->changes) > 0)) {
+        text_add(why, "--cloud-init off cannot be combined with the options of cloud-init");
+        is_valid = false;
+    }
+    if (!is_valid)
+        tool_cloud_init_release(wish);
+    return is_valid;
+}
+
+void tool_cloud_init_release(struct tool_cloud_init *wish)
+{
+    json_object_put(wish->changes);
+    free(wish->data.bytes);
+    *wish = (struct tool_cloud_init){.changes = NULL};
+}
+
+// --- the settings of a VM ------------------------------------------------------------------------
+
+static bool has(struct json_object *settings, const char *name)
+{
+    return json_object_object_get_ex(settings, name, NULL);
+}
+
+static void merge(struct json_object *settings, struct json_object *changes)
+{
+    if (changes == NULL)
+        return;
+    if (has(changes, "ip") && json_object_object_get(changes, "ip") == NULL)
+        json_object_object_del(settings, "gateway"); // DHCP brings its own
+    json_object_object_foreach(changes, name, value)
+    {
+        if (value != NULL)
+            json_object_object_add(settings, name, json_object_get(value));
+        else
+            json_object_object_del(settings, name);
+    }
+}
+
+static bool complete(struct json_object *settings, const struct tool_cloud_init *wish,
+                     const struct vm *vm, const char *target, struct text *why)
+{
+    TEXT(mac, NAME_MAX);
+    merge(settings, wish->changes);
+    if (!has(settings, "hostname"))
+        json_object_object_add(settings, "hostname", hostname_for(target));
+    json_object_object_del(settings, SEED_MAC);
+    if (vm->machine.card_count > 0 && (has(settings, "ip") || has(settings, "dns"))) {
+        card_add_mac(&mac, vm->machine.cards[0].mac);
+        json_object_object_add(settings, SEED_MAC, json_object_new_string(mac.bytes));
+    }
+    return seed_check_settings(settings, why);
+}
+
+// As the last disk, the seed changes neither the names of the others nor which one boots.
+static bool write_seed(struct vm *vm, const char *directory, struct json_object *settings,
+                       const struct user_text *data, struct text *why)
+{
+    int index = seed_find_disk(vm);
+    if (index < 0 && vm->disk_count == MACHINE_DISKS_MAX) {
+        text_add(why, "a VM can have at most %d disks, including the cloud-init seed",
+                 MACHINE_DISKS_MAX);
+        return false;
+    }
+    if (!seed_write(directory, settings, data, why))
+        return false;
+    vm->disks[index >= 0 ? (unsigned)index : vm->disk_count++] = SEED_DISK;
+    return true;
+}
+
+static void drop_seed(struct vm *vm)
+{
+    int index = seed_find_disk(vm);
+    if (index >= 0)
+        vm_remove_disk(vm, (unsigned)index);
+}
+
+bool tool_cloud_init_create(const struct tool_cloud_init *wish, struct vm *vm, const char *partial,
+                            const char *target, struct text *why)
+{
+    if (wish->changes == NULL || wish->is_off)
+        return true;
+    struct json_object *settings = json_object_new_object();
+    bool is_done = complete(settings, wish, vm, target, why) &&
+                   write_seed(vm, partial, settings, &wish->data, why);
+    json_object_put(settings);
+    return is_done;
+}
+
+// What is in a VM's directory.
+struct stored {
+    struct json_object *settings;
+    struct user_text data;
+};
+
+static void release_stored(struct stored *stored)
+{
+    json_object_put(stored->settings);
+    free(stored->data.bytes);
+}
+
+#define CLEANUP_STORED __attribute__((cleanup(release_stored)))
+
+static bool load(struct stored *stored, const struct vm *vm, struct text *why)
+{
+    stored->settings = seed_load_settings(vm, why);
+    return stored->settings != NULL && seed_load_user_data(vm, &stored->data, why);
+}
+
+bool tool_cloud_init_clone(const struct tool_cloud_init *wish, struct vm *clone, const char *target,
+                           struct text *why)
+{
+    CLEANUP_STORED struct stored stored = {.settings = NULL};
+    if (wish->is_off) {
+        drop_seed(clone);
+        seed_remove_files(clone);
+    }
+    if (wish->is_off || (wish->changes == NULL && seed_find_disk(clone) < 0))
+        return true;
+    if (!load(&stored, clone, why))
+        return false;
+    bool loses_address = has(stored.settings, "ip") && !has(wish->changes, "ip");
+    json_object_object_del(stored.settings, "hostname");
+    if (loses_address) {
+        json_object_object_del(stored.settings, "ip");
+        json_object_object_del(stored.settings, "gateway");
+    }
+    if (clone->machine.card_count == 0)
+        json_object_object_del(stored.settings, "dns");
+    if (!complete(stored.settings, wish, clone, target, why) ||
+        !write_seed(clone, clone->directory, stored.settings,
+                    wish->changes_data ? &wish->data : &stored.data, why))
+        return false;
+    if (loses_address)
+        tool_say(
+            "The original has a static address. The clone uses DHCP unless you give it its own "
+            "with `lunvm set --ip`.");
+    return true;
+}
+
+static bool is_same_data(const struct user_text *one, const struct user_text *other)
+{
+    return one->length == other->length &&
+           (one->length == 0 || memcmp(one->bytes, other->bytes, one->length) == 0);
+}
+
+// cloud-init applies settings once for each instance ID, so only a real change gets a new one.
+bool tool_cloud_init_change(const struct tool_cloud_init *wish, struct vm *vm, struct text *why)
+{
+    CLEANUP_STORED struct stored stored = {.settings = NULL}, before = {.settings = NULL};
+    if (wish->changes == NULL)
+        return true;
+    if (vm_is_saved(vm)) {
+        text_add(why, "%s: the seed is a disk of the saved state; restore and stop the VM first",
+                 vm->name);
+        return false;
+    }
+    if (wish->is_off) {
+        drop_seed(vm);
+        return true;
+    }
+    if (!load(&stored, vm, why) || !load(&before, vm, why) ||
+        !complete(stored.settings, wish, vm, vm->directory, why))
+        return false;
+    const struct user_text *data = wish->changes_data ? &wish->data : &stored.data;
+    int index = seed_find_disk(vm);
+    if (index >= 0 && access(vm->disks[index], F_OK) == 0 && is_same_data(data, &before.data) &&
+        json_object_equal(stored.settings, before.settings) != 0)
+        return true;
+    if (!write_seed(vm, vm->directory, stored.settings, data, why))
+        return false;
+    if (index >= 0)
+        tool_say(
+            "At its next boot cloud-init sets %s up as a new instance, with new SSH host keys.",
+            vm->name);
+    return true;
+}
+
+void tool_cloud_init_finish(const struct tool_cloud_init *wish, const struct vm *vm)
+{
+    if (wish->is_off)
+        seed_remove_files(vm);
+}
+
+void tool_cloud_init_keep_last(struct vm *vm)
+{
+    int index = seed_find_disk(vm);
+    if (index < 0 || (unsigned)index + 2 != vm->disk_count)
+        return;
+    const char *seed = vm->disks[index];
+    vm->disks[index] = vm->disks[index + 1];
+    vm->disks[index + 1] = seed;
+}
+
+void tool_cloud_init_print(const struct vm *vm)
+{
+    static const char *const names[] = {"hostname", "user", "ip", "gateway", "dns"};
+    TEXT(ignored, 1);
+    struct json_object *settings =
+        seed_find_disk(vm) >= 0 ? seed_load_settings(vm, &ignored) : NULL;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        struct json_object *value = json_object_object_get(settings, names[i]);
+        bool is_list = json_object_is_type(value, json_type_array);
+        for (size_t k = 0; k < (is_list ? json_object_array_length(value) : 1); k++) {
+            const char *word =
+                json_object_get_string(is_list ? json_object_array_get_idx(value, k) : value);
+            if (word != NULL)
+                escape_printf("%-8s %s\n", names[i], word);
+        }
+    }
+    json_object_put(settings);
+}

@@ -5,10 +5,10 @@
 #include <json-c/json.h>
 #include <limits.h>
 #include <openssl/evp.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-#include "base/cleanup.h"
 #include "base/endian.h"
 #include "base/escape.h"
 #include "base/text.h"
@@ -211,10 +211,11 @@ bool ssh_keys_read(const char *value, struct json_object *keys, struct text *why
         strstr(value, " AAAA") != NULL || strchr(value, '\n') != NULL || is_private(value);
     if (!is_literal && !user_text_read(&text, value, why))
         return false;
-    CLEANUP_FREE char *content = is_literal ? strdup(value) : text.bytes;
-    if (content != NULL && !text.is_binary && ssh_keys_parse(content, keys, &problem))
-        return true;
-    text_add(why, "%s: %s", is_literal ? "--ssh-key" : value,
-             text.is_binary ? "not a text file" : problem.bytes);
-    return false;
+    char *content = is_literal ? strdup(value) : text.bytes;
+    bool is_parsed = content != NULL && !text.is_binary && ssh_keys_parse(content, keys, &problem);
+    free(content);
+    if (!is_parsed)
+        text_add(why, "%s: %s", is_literal ? "--ssh-key" : value,
+                 text.is_binary ? "not a text file" : problem.bytes);
+    return is_parsed;
 }

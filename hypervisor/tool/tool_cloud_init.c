@@ -6,9 +6,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/escape.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/cloud_init/guest_network.h"
 #include "hypervisor/cloud_init/seed.h"
@@ -176,8 +176,8 @@ static bool take(struct tool_cloud_init *wish, const struct cli_given *given, st
     const struct cli_option *option = given->option;
     if (option->id == OPTION_DATA)
         return take_data(wish, given->value, why);
-    CLEANUP_FREE char *word = strdup(given->value + strspn(given->value, BLANKS));
-    CHECK(word != NULL);
+    CLEANUP_FREE char *word = memory_new(strlen(given->value) + 1);
+    text_copy(word, strlen(given->value) + 1, given->value + strspn(given->value, BLANKS));
     const char *surplus = option->id == OPTION_HOSTNAME ? BLANKS "." : BLANKS;
     for (size_t length = strlen(word); length > 0 && strchr(surplus, word[length - 1]) != NULL;)
         word[--length] = '\0';

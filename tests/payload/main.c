@@ -178,9 +178,19 @@ static const struct order {
     const char *word;
     void (*run)(uint64_t number);
 } orders[] = {
-    {"report", report},         {"mark", mark}, {"scan", scan}, {"pages", count_pages},
-    {"records", write_records}, {"echo", echo}, {"arp", arp},   {"hostile", be_hostile},
-    {"obey", obey_button},      {"end", end},
+    {"report", report},
+    {"mark", mark},
+    {"scan", scan},
+    {"pages", count_pages},
+    {"records", write_records},
+    {"echo", echo},
+    {"arp", arp},
+    {"hostile", be_hostile},
+    {"obey", obey_button},
+    {"cpuid", inventory_processor},
+    {"bus", inventory_bus},
+    {"firmware", inventory_firmware},
+    {"end", end},
 };
 
 static bool is_same(const char *a, const char *b)

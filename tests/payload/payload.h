@@ -31,6 +31,13 @@ void say(const char *text);
 void say_number(const char *before, uint64_t number);
 void wrong(const char *what, uint64_t number);
 
+// --- inventory.c ---------------------------------------------------------------------------------
+
+// Says in hexadecimal what the guest has: CPUID, the PCI bus, or the files of fw_cfg.
+void inventory_processor(uint64_t ignored);
+void inventory_bus(uint64_t ignored);
+void inventory_firmware(uint64_t ignored);
+
 // --- virtio.c ------------------------------------------------------------------------------------
 
 enum { QUEUE_SIZE = 4, QUEUES = 2, SLOTS = 32 };
@@ -57,6 +64,9 @@ struct device {
 
 extern struct device devices[SLOTS];
 
+uint32_t config_read(unsigned slot, unsigned offset);
+// Of a virtio device that nothing drives: the word `index` of the features that it offers.
+uint32_t virtio_offered(unsigned slot, uint32_t index);
 // Drives what has come to the bus, and forgets what has gone.
 void virtio_scan(void);
 // The first one of a kind; NULL: there is none.

@@ -16,7 +16,7 @@ static void select_word(unsigned slot, unsigned offset)
     __asm__ volatile("outl %0, %w1" : : "a"(1u << 31 | slot << 11 | offset), "d"(0xcf8));
 }
 
-static uint32_t config_read(unsigned slot, unsigned offset)
+uint32_t config_read(unsigned slot, unsigned offset)
 {
     uint32_t value;
     select_word(slot, offset);
@@ -80,6 +80,16 @@ static void enable_queue(unsigned slot, uint16_t index)
     common->queue_enable = 1;
     queue->notify = (void *)(notify + common->queue_notify_off *
                                           config_read(slot, at + VIRTIO_PCI_NOTIFY_CAP_MULT));
+}
+
+uint32_t virtio_offered(unsigned slot, uint32_t index)
+{
+    config_write(slot, PCI_COMMAND, 0);
+    config_write(slot, PCI_BASE_ADDRESS_0, (uint32_t)(uintptr_t)memory_of(slot));
+    config_write(slot, PCI_COMMAND, PCI_COMMAND_MEMORY);
+    volatile struct virtio_pci_common_cfg *common = find_part(slot, VIRTIO_PCI_CAP_COMMON_CFG);
+    common->device_feature_select = index;
+    return common->device_feature;
 }
 
 static void drive(unsigned slot, uint16_t queue_count)

@@ -14,8 +14,8 @@
 #include "hypervisor/boot/boot.h"
 #include "hypervisor/devices/guest_ram.h"
 #include "hypervisor/devices/hardware.h"
+#include "hypervisor/devices/net/card.h"
 #include "hypervisor/devices/pci/pci.h"
-#include "hypervisor/devices/virtio/card.h"
 #include "hypervisor/devices/virtio/virtio_console.h"
 
 struct machine_clock;

@@ -5,11 +5,11 @@
 
 #include <poll.h>
 
-#include "hypervisor/devices/vhost/vhost_net.h"
+#include "hypervisor/devices/net/vhost_net.h"
+#include "hypervisor/devices/net/virtio_net.h"
 #include "hypervisor/devices/vhost/vhost_user_disk.h"
 #include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/devices/virtio/served_devices.h"
-#include "hypervisor/devices/virtio/virtio_net.h"
 #include "hypervisor/machine/machine.h"
 
 enum { VIRTIO_DEVICES_FILES_MAX = 1 + 3 * MACHINE_DISKS_MAX + MACHINE_CARDS_MAX };

@@ -21,7 +21,7 @@ FUZZ_vhd          := $(FUZZ_BASE) $(filter-out %/file_posix.c %/new_file.c vhd/t
 FUZZ_ring         := $(FUZZ_BASE) base/virtio/virtio_ring.c fs/export/queue/virtio_block.c base/virtio/guest_memory.c
 FUZZ_device       := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/guest_memory.c \
                      $(addprefix hypervisor/devices/,device_state.c guest_ram.c interrupts.c pci/msix.c pci/pci.c) \
-                     $(filter-out %/card.c %/served_devices.c %/virtio_net.c,$(wildcard hypervisor/devices/virtio/*.c))
+                     $(filter-out %/served_devices.c,$(wildcard hypervisor/devices/virtio/*.c))
 
 define fuzz_program
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/vhost/vhost_net.h"
+#include "hypervisor/devices/net/vhost_net.h"
 
 #include <errno.h>
 #include <linux/if_tun.h>

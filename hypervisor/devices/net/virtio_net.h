@@ -9,7 +9,7 @@
 
 #include <linux/virtio_net.h>
 
-#include "hypervisor/devices/virtio/card.h"
+#include "hypervisor/devices/net/card.h"
 #include "hypervisor/devices/virtio/virtio_served.h"
 
 struct virtio_net_frame {

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "hypervisor/devices/virtio/card.h"
+#include "hypervisor/devices/net/card.h"
 #include "hypervisor/devices/virtio/virtio_pci.h"
 
 struct guest_ram;

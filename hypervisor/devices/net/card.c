@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/devices/virtio/card.h"
+#include "hypervisor/devices/net/card.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// Makes a tap device a port of a Linux bridge. The bridge keeps its MAC address and MTU, and its
+// other ports are not changed. Functions that return false have put one sentence into `why`.
+#pragma once
+
+#include <linux/if_ether.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct text;
+
+#define BRIDGE_TAP_PREFIX "lv" // of the tap devices that lunvm creates
+
+struct bridge {
+    const char *name;
+    unsigned vlan; // of the new port; 0: the bridge's default
+    int index;
+    unsigned mtu, default_vlan;
+    uint8_t mac[ETH_ALEN];
+    bool is_bridge, filters_vlans;
+    bool has_ports, has_vlan_uplink;
+};
+
+// Finds the bridge and checks that it can have a port in `vlan`.
+bool bridge_find(struct bridge *bridge, const char *name, unsigned vlan, struct text *why);
+// Adds the device `tap`, which is down, as an untagged member of that VLAN alone, and sets it up.
+bool bridge_add_port(const struct bridge *bridge, const char *tap, struct text *why);

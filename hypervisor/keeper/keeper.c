@@ -265,6 +265,7 @@ static void keep(struct keeper *keeper)
     }
     event_free(again);
     keeper_nvram_close(keeper);
+    keeper_devices_release(keeper);
     disk_exports_end(&keeper->exports);
 }
 

@@ -258,6 +258,7 @@ static const struct {
     {"device_add", NULL, keeper_device_add},
     {"device_del", NULL, keeper_device_del},
     {"nvram-flush", keeper_nvram_flush, NULL},
+    {"set_link", NULL, keeper_set_link},
     {"migrate", NULL, keeper_migrate},
     {"migrate_cancel", keeper_cancel, NULL},
     {"save", NULL, keeper_save},

@@ -12,8 +12,10 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/machine/nic_orders.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_parts.h"
 
 // What whoever asked waits for (control_socket_config): no number of a report's.
@@ -71,6 +73,7 @@ void keeper_devices_begin(struct keeper *keeper)
             arrives != NULL ? arrives->cards[i] : (uint8_t)(MACHINE_CARD_SLOT + i);
     keeper->last_card = MACHINE_CARDS_MAX - 1;
     keeper->unwanted = 0;
+    machine_hold_cards(&keeper->vm->machine);
 }
 
 void keeper_devices_tell_lost(struct keeper *keeper, uint32_t slots)
@@ -89,6 +92,18 @@ void keeper_devices_get_slots(const struct keeper *keeper, struct machine_slots 
     for (unsigned i = 0; i < keeper->vm->disk_count; i++)
         slots->disks[i] = (uint8_t)slot_of_disk(keeper, i);
     memcpy(slots->cards, keeper->card_slots, keeper->vm->machine.card_count);
+    for (unsigned i = 0; i < keeper->vm->machine.card_count; i++) {
+        const struct card_options *card = &keeper->vm->machine.cards[i];
+        bool is_told =
+            card->model == CARD_VIRTIO && hardware_has_level(&keeper->vm->machine.hardware, 2);
+        slots->card_mtus[i] = is_told ? (uint16_t)card->held.mtu : 0;
+    }
+}
+
+void keeper_devices_release(struct keeper *keeper)
+{
+    for (unsigned i = 0; i < keeper->vm->machine.card_count; i++)
+        card_close(&keeper->vm->machine.cards[i].held);
 }
 
 // --- what the description says -------------------------------------------------------------------
@@ -136,15 +151,13 @@ static const char *text_of(struct json_object *arguments, const char *name)
     return json_object_is_type(value, json_type_string) ? json_object_get_string(value) : NULL;
 }
 
-static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_files *files,
-                      const uint8_t *mac, struct text *why)
+// `card` and `files` are NULL for a disk.
+static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_options *card,
+                      const struct card_files *files, struct text *why)
 {
-    struct message order = {ORDER_PLUG, (uint8_t)slot, 0};
-    const int both[] = {files != NULL ? files->tap : -1, files != NULL ? files->vhost : -1};
-    if (mac != NULL)
-        memcpy(&order.number, mac, CARD_MAC_BYTES);
-    bool is_sent =
-        message_send_files(keeper->channel, &order, both, (both[0] >= 0) + (both[1] >= 0));
+    const struct message order = {ORDER_PLUG, (uint8_t)slot, 0};
+    bool is_sent = card != NULL ? nic_order_send(keeper->channel, slot, card, files)
+                                : message_send(keeper->channel, &order);
     if (!is_sent)
         text_add(why, "the VM process does not respond");
     return is_sent;
@@ -198,25 +211,35 @@ static bool take_card(struct keeper *keeper, const struct card_options *card, st
     return true;
 }
 
+// The arguments are the NIC's members of vm.json, but `driver` stands for `model`.
+static bool read_card(struct card_options *card, struct json_object *arguments, struct text *why)
+{
+    struct json_object *members = json_object_new_object();
+    json_object_object_foreach(arguments, name, value)
+    {
+        json_object_object_add(members, strcmp(name, "driver") == 0 ? "model" : name,
+                               json_object_get(value));
+    }
+    bool is_read = vm_nic_read(card, members, true, why) && vm_check_mac(card->mac, why);
+    json_object_put(members);
+    return is_read;
+}
+
 static bool add_card(struct keeper *keeper, struct json_object *arguments, struct text *why)
 {
-    const char *tap = text_of(arguments, "tap"), *mac = text_of(arguments, "mac");
-    struct card_options card = {.tap = tap};
-    struct card_files files;
+    struct card_options card;
+    struct card_files files = {.count = 0};
     TEXT(ignored, PATH_MAX + 100);
-    if (tap == NULL || mac == NULL || json_object_object_length(arguments) != 3) {
-        text_add(why, "a NIC needs exactly the arguments driver, tap (a tap device of the host) "
-                      "and mac (its MAC address)");
+    if (!read_card(&card, arguments, why))
         return false;
-    }
-    if (!value_parse_mac(mac, card.mac, why) || !vm_check_mac(card.mac, why) ||
-        !card_open(&files, tap, why))
-        return false;
-    bool is_taken = take_card(keeper, &card, why);
+    bool is_taken = card_hold(&card, 0, why) && card_open(&files, &card, 0, why) &&
+                    take_card(keeper, &card, why);
     bool is_done = is_taken && card_pool_claim(keeper->vm, why) && save(keeper, why) &&
-                   send_plug(keeper, keeper->change.slot, &files, card.mac, why);
+                   send_plug(keeper, keeper->change.slot, &card, &files, why);
     card_close(&files);
-    if (is_taken && !is_done)
+    if (!is_taken)
+        card_close(&card.held);
+    else if (!is_done)
         forget(keeper, keeper->change.slot, &ignored);
     return is_done;
 }
@@ -241,13 +264,37 @@ int keeper_device_add(struct keeper *keeper, struct json_object *arguments, cons
     bool is_begun = false;
     if (driver != NULL && strcmp(driver, "virtio-blk-pci") == 0)
         is_begun = add_disk(keeper, arguments, &text);
-    else if (driver != NULL && strcmp(driver, "virtio-net-pci") == 0)
+    else if (driver != NULL &&
+             (strcmp(driver, "virtio-net-pci") == 0 || strcmp(driver, "e1000") == 0))
         is_begun = add_card(keeper, arguments, &text);
     else
-        text_add(&text, "driver must be virtio-blk-pci or virtio-net-pci");
+        text_add(&text, "driver must be virtio-blk-pci, virtio-net-pci or e1000");
     if (!is_begun)
         keeper->change = (struct keeper_change){.slot = 0};
     return is_begun ? answer_of(keeper->change.slot) : -EINVAL;
+}
+
+int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const char *name = text_of(arguments, "name");
+    struct json_object *up = json_object_object_get(arguments, "up");
+    struct text text;
+    *why = "expected the arguments name (a NIC's MAC address, bridge or tap device) and up (true "
+           "or false)";
+    if (name == NULL || !json_object_is_type(up, json_type_boolean))
+        return -EINVAL;
+    *why = keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -EBUSY;
+    *why = keeper->why;
+    text_init(&text, keeper->why, sizeof(keeper->why));
+    bool is_up = json_object_get_boolean(up);
+    int index = vm_set_link(keeper->vm, name, is_up, &text);
+    if (index < 0)
+        return -EINVAL;
+    *why = "the VM process does not respond";
+    const struct message order = {ORDER_NIC_LINK, keeper->card_slots[index], is_up};
+    return message_send(keeper->channel, &order) ? 0 : -EIO;
 }
 
 // --- going ---------------------------------------------------------------------------------------

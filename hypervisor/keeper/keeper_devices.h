@@ -21,11 +21,13 @@ struct keeper;
 struct machine_slots;
 
 // {"driver": "virtio-blk-pci", "drive": SIZE or FILE}
-// {"driver": "virtio-net-pci", "tap": NAME, "mac": ADDRESS}
+// {"driver": "virtio-net-pci" or "e1000", "tap" or "bridge": NAME, "mac": ADDRESS, ...}
 // As handlers of control_socket_config, but for `result`.
 int keeper_device_add(struct keeper *keeper, struct json_object *arguments, const char **why);
 // {"id": a disk's file or a card's address}; "force": true, without asking the guest
 int keeper_device_del(struct keeper *keeper, struct json_object *arguments, const char **why);
+// {"name": a card, as for vm_find_card, "up": true or false}
+int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const char **why);
 
 // Before a life: each disk and card gets its slot.
 void keeper_devices_begin(struct keeper *keeper);
@@ -34,6 +36,7 @@ void keeper_devices_get_slots(const struct keeper *keeper, struct machine_slots 
 const char *keeper_devices_find_hindrance(const struct keeper *keeper);
 // REPORT_PLUGGED, REPORT_REFUSED or REPORT_LEFT of a slot.
 void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot);
-void keeper_devices_end(struct keeper *keeper); // after a life
+void keeper_devices_end(struct keeper *keeper);     // after a life
+void keeper_devices_release(struct keeper *keeper); // after the last: removes its tap devices
 // The guest has had cards in these slots, a bit each, and the machine has none.
 void keeper_devices_tell_lost(struct keeper *keeper, uint32_t slots);

@@ -42,6 +42,20 @@ static void close_others(const int *kept, unsigned count)
     }
 }
 
+static void keep_only_own(const struct machine_options *machine, const struct life_files *files)
+{
+    int kept[3 + MACHINE_FILES + MACHINE_CARDS_MAX * CARD_QUEUES_MAX] = {
+        files->channel, files->locks[0], files->locks[1]};
+    unsigned count = 3 + MACHINE_FILES;
+    memcpy(kept + 3, machine->files, sizeof(machine->files));
+    for (unsigned i = 0; i < machine->card_count; i++) {
+        const struct card_files *held = &machine->cards[i].held;
+        memcpy(kept + count, held->taps, held->count * sizeof(*kept));
+        count += held->count;
+    }
+    close_others(kept, count);
+}
+
 _Noreturn static void live(const struct machine_options *machine, const struct life_files *files)
 {
     static const int statuses[] = {[MACHINE_OFF] = EXIT_SUCCESS,
@@ -53,9 +67,7 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     if (files->console >= 0 &&
         (dup2(files->console, STDIN_FILENO) < 0 || dup2(files->console, STDOUT_FILENO) < 0))
         _exit(EXIT_FAILURE);
-    int kept[3 + MACHINE_FILES] = {files->channel, files->locks[0], files->locks[1]};
-    memcpy(kept + 3, machine->files, sizeof(machine->files));
-    close_others(kept, 3 + MACHINE_FILES);
+    keep_only_own(machine, files);
     descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, files->channel, &why);
     if (end == MACHINE_FAILED)

@@ -45,6 +45,7 @@ static inline bool machine_can_have_memory(uint64_t bytes)
 // Where disks and cards stand, in their order.
 struct machine_slots {
     uint8_t disks[MACHINE_DISKS_MAX], cards[MACHINE_CARDS_MAX];
+    uint16_t card_mtus[MACHINE_CARDS_MAX]; // that the guest has taken from a bridge; else 0
 };
 
 // Descriptors that the supervisor opens for the machine's parts, and its process inherits.
@@ -101,6 +102,9 @@ static inline uint64_t machine_all_memory(const struct machine_options *options)
     return options->memory_bytes + machine_spare_memory(options);
 }
 
+// Creates the tap devices that are missing on bridges, so that they outlast the VM process. The
+// process tries again for those that fail here, and reports the reason.
+void machine_hold_cards(struct machine_options *options);
 // Makes the machine, runs it with its console on standard input and output, and takes it down. The
 // process is confined from then on, and can make no other one. `channel`: its keeper's orders
 // (hypervisor/machine/orders.h); -1: it has none.

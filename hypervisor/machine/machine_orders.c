@@ -25,25 +25,31 @@ void machine_report_disks(struct machine *machine)
 
 // --- disks and cards that come and go ------------------------------------------------------------
 
-static bool add_device(struct machine *machine, const struct message *order,
-                       const struct card_files *files, struct text *why)
+static bool add_device(struct machine *machine, const struct message *order, struct text *why)
 {
-    uint8_t mac[CARD_MAC_BYTES];
-    memcpy(mac, &order->number, sizeof(mac));
-    return order->index < MACHINE_CARD_SLOT
-               ? virtio_devices_add_disk(&machine->devices, order->index,
-                                         machine->options->disks[order->index - MACHINE_DISK_SLOT],
-                                         why)
-               : virtio_devices_add_card(&machine->devices, order->index, files, mac, why);
+    if (order->index < MACHINE_CARD_SLOT)
+        return virtio_devices_add_disk(&machine->devices, order->index,
+                                       machine->options->disks[order->index - MACHINE_DISK_SLOT],
+                                       why);
+    struct nic_order nic = machine->next_nic;
+    machine->next_nic.files.count = 0;
+    memcpy(nic.card.mac, &order->number, sizeof(nic.card.mac));
+    return virtio_devices_add_card(&machine->devices, order->index, &nic.card, &nic.files, why);
+}
+
+static void set_link(struct machine *machine, const struct message *order)
+{
+    struct nic *nic = machine->devices.cards[order->index - MACHINE_CARD_SLOT];
+    if (nic != NULL) // the guest may have just ejected it
+        nic_set_link(nic, order->number != 0);
 }
 
 // The guest waits meanwhile, if it speaks with a device.
-static void plug(struct machine *machine, const struct message *order,
-                 const struct card_files *files)
+static void plug(struct machine *machine, const struct message *order)
 {
     TEXT(why, 300);
     port_bus_lock(&machine->ports);
-    bool is_added = add_device(machine, order, files, &why);
+    bool is_added = add_device(machine, order, &why);
     if (is_added)
         pci_slots_tell(&machine->slots);
     port_bus_unlock(&machine->ports);
@@ -113,6 +119,10 @@ static void tell_device(struct machine *machine, const struct message *order,
         pci_slots_ask(&machine->slots, order->index);
     else if (order->what == ORDER_KEEP)
         pci_slots_keep(&machine->slots, order->index);
+    else if (order->what == ORDER_NIC_QUEUE)
+        nic_order_add_queue(&machine->next_nic, order, files);
+    else if (order->what == ORDER_NIC_LINK)
+        set_link(machine, order);
     else if (!machine_parts_follow(&machine->parts, order, files))
         change_memory(machine, order);
     port_bus_unlock(&machine->ports);
@@ -142,7 +152,7 @@ void machine_follow_order(struct machine *machine)
         machine_move_complete(machine);
         break;
     case ORDER_PLUG:
-        plug(machine, &order, &(struct card_files){files[0], files[1]});
+        plug(machine, &order);
         break;
     case ORDER_PULL:
         pull(machine, order.index);

@@ -89,8 +89,8 @@ static void pass_virtio(struct machine_passing *p, struct virtio_devices *device
         if (device != NULL && slot < MACHINE_CARD_SLOT)
             vhost_user_disk_state(&devices->disks[slot - MACHINE_DISK_SLOT],
                                   next_of(p, "disk", slot));
-        else if (device != NULL)
-            virtio_pci_state(device, next_of(p, "card", slot));
+        else if (slot >= MACHINE_CARD_SLOT && devices->cards[slot - MACHINE_CARD_SLOT] != NULL)
+            nic_state(devices->cards[slot - MACHINE_CARD_SLOT], next_of(p, "card", slot));
     }
     if (devices->has_vsock)
         virtio_pci_state(&devices->vsock.pci, next(p, "vsock"));

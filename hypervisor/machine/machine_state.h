@@ -19,6 +19,7 @@
 #include "hypervisor/machine/machine.h"
 #include "hypervisor/machine/machine_move.h"
 #include "hypervisor/machine/machine_part.h"
+#include "hypervisor/machine/nic_orders.h"
 #include "hypervisor/machine/orders.h"
 #include "hypervisor/machine/vcpus.h"
 #include "hypervisor/machine/virtio_devices.h"
@@ -46,6 +47,7 @@ struct machine {
     struct pci_slots slots;
     struct virtio_devices devices;
     struct machine_parts parts;
+    struct nic_order next_nic;
     bool is_disk_gone; // as the keeper knows it
     bool expects_loss;
     struct vcpus vcpus;

@@ -16,12 +16,14 @@ enum order {
     ORDER_GROW = 'g',        // `number`: bytes that it shall have besides those it started with
     ORDER_ASK = 'a',         // the guest for REPORT_MEMORY of each kind
     // `index` is a slot of the PCI bus (hypervisor/machine/machine.h). A disk is at the socket that
-    // was named for that slot when the machine began; a card has the address `number`, and its two
-    // open files come along.
+    // was named for that slot when the machine began; a card has the address `number`, and its
+    // files have come before (hypervisor/machine/nic_orders.h).
     ORDER_PLUG = 'i',
-    ORDER_EJECT = 'e', // ask the guest to let go of the device
-    ORDER_KEEP = 'k',  // it may keep it after all
-    ORDER_PULL = 'o',  // take the device away, whatever the guest does with it
+    ORDER_NIC_QUEUE = 'q',
+    ORDER_NIC_LINK = 'u', // `number` 1: up, 0: down
+    ORDER_EJECT = 'e',    // ask the guest to let go of the device
+    ORDER_KEEP = 'k',     // it may keep it after all
+    ORDER_PULL = 'o',     // take the device away, whatever the guest does with it
     // hypervisor/machine/machine_move.h. The mover's socket comes along, and dirty pages if it
     // leaves, or its base if a linked clone arrives.
     ORDER_MOVE = 'm',

@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/machine/virtio_devices.h"
 
+#include <errno.h>
+#include <string.h>
+
+#include "base/text.h"
 #include "hypervisor/devices/pci/pci.h"
+#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/machine/host_clock.h"
 
 _Static_assert((int)MACHINE_SLOTS_END == (int)PCI_DEVICES_MAX, "each slot is a disk's or a card's");
 
@@ -12,7 +18,7 @@ enum {
     BOUNCES = NEWS + MACHINE_DISKS_MAX,
     CARDS = BOUNCES + MACHINE_DISKS_MAX
 };
-enum { RETRY_MS = 100 };
+enum { RETRY_MS = 100, ANNOUNCEMENTS = 5, ANNOUNCE_FIRST_GAP_MS = 100, MS_NS = 1000000 };
 
 // --- disks and cards -----------------------------------------------------------------------------
 
@@ -44,14 +50,13 @@ bool virtio_devices_add_disk(struct virtio_devices *devices, unsigned slot, cons
 }
 
 bool virtio_devices_add_card(struct virtio_devices *devices, unsigned slot,
-                             const struct card_files *files, const uint8_t mac[CARD_MAC_BYTES],
+                             const struct card_options *card, const struct card_files *files,
                              struct text *why)
 {
     const struct virtio_place place = place_in(devices, slot);
-    struct virtio_card *card = &devices->cards[slot - MACHINE_CARD_SLOT];
-    card->is_served = files->vhost < 0;
-    bool is_added = card->is_served ? virtio_net_init(&card->served, files, mac, &place, why)
-                                    : vhost_net_init(&card->vhost, files, mac, &place, why);
+    struct nic *nic = nic_new(card, devices->is_level_2, files, &place, why);
+    bool is_added = nic != NULL;
+    devices->cards[slot - MACHINE_CARD_SLOT] = nic;
     devices->slots |= (uint32_t)is_added << slot;
     return is_added;
 }
@@ -60,13 +65,25 @@ void virtio_devices_remove(struct virtio_devices *devices, unsigned slot)
 {
     if (!has(devices, slot))
         return;
-    if (slot < MACHINE_CARD_SLOT)
+    if (slot < MACHINE_CARD_SLOT) {
         vhost_user_disk_deinit(&devices->disks[slot - MACHINE_DISK_SLOT]);
-    else if (devices->cards[slot - MACHINE_CARD_SLOT].is_served)
-        virtio_net_deinit(&devices->cards[slot - MACHINE_CARD_SLOT].served);
-    else
-        vhost_net_deinit(&devices->cards[slot - MACHINE_CARD_SLOT].vhost);
+    } else {
+        nic_free(devices->cards[slot - MACHINE_CARD_SLOT]);
+        devices->cards[slot - MACHINE_CARD_SLOT] = NULL;
+    }
     devices->slots &= ~(1u << slot);
+}
+
+static unsigned guest_mtu(const struct machine_options *options, unsigned card)
+{
+    return options->arrives != NULL ? options->arrives->card_mtus[card] : 0;
+}
+
+void machine_hold_cards(struct machine_options *options)
+{
+    TEXT(ignored, 300);
+    for (unsigned i = 0; i < options->card_count; i++)
+        card_hold(&options->cards[i], guest_mtu(options, i), &ignored);
 }
 
 static bool add_all(struct virtio_devices *devices, const struct machine_options *options,
@@ -83,11 +100,29 @@ static bool add_all(struct virtio_devices *devices, const struct machine_options
         const struct card_options *card = &options->cards[i];
         unsigned slot =
             options->arrives != NULL ? options->arrives->cards[i] : MACHINE_CARD_SLOT + i;
-        if (!card_open(&files, card->tap, why) ||
-            !virtio_devices_add_card(devices, slot, &files, card->mac, why))
+        struct card_files held = card->held;
+        bool is_open = card_open(&files, card, guest_mtu(options, i), why);
+        card_close(&held); // this process's copies would keep the tap device after a detach
+        if (!is_open || !virtio_devices_add_card(devices, slot, card, &files, why))
             return false;
     }
     return true;
+}
+
+// A switch may miss the first announcement, so they are repeated at doubling intervals.
+static void announce_cards(struct virtio_devices *devices)
+{
+    if (devices->announcements_left == 0 ||
+        host_clock_ns(CLOCK_MONOTONIC) < devices->announce_at_ns)
+        return;
+    unsigned round = ANNOUNCEMENTS - devices->announcements_left--;
+    devices->announce_at_ns =
+        host_clock_ns(CLOCK_MONOTONIC) + ((uint64_t)ANNOUNCE_FIRST_GAP_MS * MS_NS << round);
+    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
+        if (devices->cards[i] != NULL && !nic_announce(devices->cards[i]) && round == 0)
+            vm_log("cannot announce a NIC's MAC address: %s; check that its tap device is up",
+                   strerror(errno));
+    }
 }
 
 // --- all of them ---------------------------------------------------------------------------------
@@ -97,6 +132,7 @@ bool virtio_devices_init(struct virtio_devices *devices, const struct machine_op
                          const struct virtio_balloon_wires *balloon, struct text *why)
 {
     devices->place = *place;
+    devices->is_level_2 = hardware_has_level(&options->hardware, 2);
     devices->lacks_disks = options->arrives != NULL;
     if (!add_all(devices, options, why))
         return false;
@@ -120,7 +156,7 @@ void virtio_devices_deinit(struct virtio_devices *devices)
 int virtio_devices_list(const struct virtio_devices *devices,
                         struct pollfd files[VIRTIO_DEVICES_FILES_MAX])
 {
-    int patience_ms = -1;
+    int patience_ms = devices->announcements_left > 0 ? RETRY_MS : -1;
     files[SERVED] = (struct pollfd){devices->served.news, POLLIN, 0};
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
         int file = has_disk(devices, i) ? devices->disks[i].socket : -1;
@@ -133,9 +169,8 @@ int virtio_devices_list(const struct virtio_devices *devices,
             patience_ms = RETRY_MS;
     }
     for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
-        bool is_served = has(devices, MACHINE_CARD_SLOT + i) && devices->cards[i].is_served;
-        files[CARDS + i] =
-            (struct pollfd){is_served ? devices->cards[i].served.news : -1, POLLIN, 0};
+        const struct nic *nic = devices->cards[i];
+        files[CARDS + i] = (struct pollfd){nic != NULL ? nic->news : -1, POLLIN, 0};
     }
     return patience_ms;
 }
@@ -147,8 +182,9 @@ void virtio_devices_work(struct virtio_devices *devices,
         served_devices_work(&devices->served);
     for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
         if (files[CARDS + i].revents != 0)
-            virtio_net_work(&devices->cards[i].served);
+            nic_work(devices->cards[i]);
     }
+    announce_cards(devices);
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
         if (!has_disk(devices, i))
             continue;
@@ -181,15 +217,15 @@ struct virtio_pci *virtio_devices_in_slot(struct virtio_devices *devices, unsign
         return NULL;
     if (slot < MACHINE_CARD_SLOT)
         return &devices->disks[slot - MACHINE_DISK_SLOT].pci;
-    struct virtio_card *card = &devices->cards[slot - MACHINE_CARD_SLOT];
-    return card->is_served ? &card->served.served.pci : &card->vhost.pci;
+    struct virtio_net *net = devices->cards[slot - MACHINE_CARD_SLOT]->virtio;
+    return net != NULL ? &net->served.pci : NULL;
 }
 
 static unsigned list_all(struct virtio_devices *devices, struct virtio_pci *all[ALL_MAX])
 {
     unsigned count = 0;
     for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_SLOTS_END; slot++) {
-        if (has(devices, slot))
+        if (virtio_devices_in_slot(devices, slot) != NULL)
             all[count++] = virtio_devices_in_slot(devices, slot);
     }
     if (devices->has_vsock)
@@ -216,6 +252,10 @@ void virtio_devices_wake(struct virtio_devices *devices)
     devices->lacks_disks = false;
     for (unsigned i = list_all(devices, all); i-- > 0;)
         virtio_pci_wake(all[i]);
+    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
+        if (devices->cards[i] != NULL)
+            nic_wake(devices->cards[i]);
+    }
 }
 
 bool virtio_devices_leave_disks(struct virtio_devices *devices)
@@ -234,11 +274,6 @@ void virtio_devices_announce(struct virtio_devices *devices)
     struct virtio_pci *all[ALL_MAX];
     for (unsigned i = list_all(devices, all); i-- > 0;)
         virtio_pci_call_all(all[i]);
-    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
-        const struct virtio_card *card = &devices->cards[i];
-        const struct virtio_pci *device = virtio_devices_in_slot(devices, MACHINE_CARD_SLOT + i);
-        if (device != NULL) // its configuration begins with its address
-            card_announce(card->is_served ? &card->served.files : &card->vhost.files,
-                          device->config);
-    }
+    devices->announcements_left = devices->slots >> MACHINE_CARD_SLOT != 0 ? ANNOUNCEMENTS : 0;
+    announce_cards(devices);
 }

@@ -5,8 +5,7 @@
 
 #include <poll.h>
 
-#include "hypervisor/devices/net/vhost_net.h"
-#include "hypervisor/devices/net/virtio_net.h"
+#include "hypervisor/devices/net/nic.h"
 #include "hypervisor/devices/vhost/vhost_user_disk.h"
 #include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/devices/virtio/served_devices.h"
@@ -14,19 +13,14 @@
 
 enum { VIRTIO_DEVICES_FILES_MAX = 1 + 3 * MACHINE_DISKS_MAX + MACHINE_CARDS_MAX };
 
-struct virtio_card {
-    bool is_served; // by the machine's own thread
-    union {
-        struct vhost_net vhost;
-        struct virtio_net served;
-    };
-};
-
 struct virtio_devices {
     struct virtio_place place;
     struct vhost_user_disk disks[MACHINE_DISKS_MAX];
-    struct virtio_card cards[MACHINE_CARDS_MAX];
-    uint32_t slots; // of the PCI bus that have one of these, a bit each
+    struct nic *cards[MACHINE_CARDS_MAX]; // NULL: the slot is empty
+    bool is_level_2;
+    unsigned announcements_left;
+    uint64_t announce_at_ns; // of CLOCK_MONOTONIC
+    uint32_t slots;          // of the PCI bus that have one of these, a bit each
     struct vhost_vsock vsock;
     bool has_vsock;
     bool lacks_disks; // they are still another machine's
@@ -43,7 +37,7 @@ void virtio_devices_deinit(struct virtio_devices *devices); // one of zeros has 
 bool virtio_devices_add_disk(struct virtio_devices *devices, unsigned slot, const char *socket,
                              struct text *why);
 bool virtio_devices_add_card(struct virtio_devices *devices, unsigned slot,
-                             const struct card_files *files, const uint8_t mac[CARD_MAC_BYTES],
+                             const struct card_options *card, const struct card_files *files,
                              struct text *why);
 void virtio_devices_remove(struct virtio_devices *devices, unsigned slot); // which may be empty
 // What to wait for; returns for how long at most, in ms: disks without a process are looked for
@@ -57,12 +51,13 @@ void virtio_devices_work(struct virtio_devices *devices,
 
 // --- when the machine moves ----------------------------------------------------------------------
 
-// Of a disk or card; NULL: the slot is empty.
+// Of a disk or card; NULL: the slot is empty, or has an e1000.
 struct virtio_pci *virtio_devices_in_slot(struct virtio_devices *devices, unsigned slot);
 // As virtio_pci_rest and virtio_pci_wake, for all. Disks that were left are connected again.
 void virtio_devices_rest(struct virtio_devices *devices);
 void virtio_devices_wake(struct virtio_devices *devices);
 // They rest. As vhost_user_disk_leave, for all.
 bool virtio_devices_leave_disks(struct virtio_devices *devices);
-// Awake on another host: drivers look for news, and switches learn where the cards are.
+// Awake on another host: drivers look for news, and switches learn where the cards are, which
+// virtio_devices_work repeats a few times.
 void virtio_devices_announce(struct virtio_devices *devices);

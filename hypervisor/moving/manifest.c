@@ -53,8 +53,10 @@ static void pass(const struct passing *p, struct manifest *manifest)
         slots->disks[i] = (uint8_t)pass_of(p, "disk_slot", i, slots->disks[i]);
         manifest->generations[i] = pass_of(p, "disk_generation", i, manifest->generations[i]);
     }
-    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++)
+    for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
         slots->cards[i] = (uint8_t)pass_of(p, "card_slot", i, slots->cards[i]);
+        slots->card_mtus[i] = (uint16_t)pass_of(p, "card_mtu", i, slots->card_mtus[i]);
+    }
 }
 
 bool manifest_put(const struct manifest *manifest, const struct vm *vm, struct section_stream *to)
@@ -119,12 +121,26 @@ static bool is_unchanged(const struct manifest *manifest, const struct vm *vm,
     return false;
 }
 
+// A cable may be plugged in or pulled out while the VM is saved.
+static void ignore_links(struct json_object *description)
+{
+    struct json_object *cards = json_object_object_get(description, "cards");
+    for (size_t i = 0;
+         json_object_is_type(cards, json_type_array) && i < json_object_array_length(cards); i++) {
+        struct json_object *card = json_object_array_get_idx(cards, i);
+        if (json_object_is_type(card, json_type_object))
+            json_object_object_del(card, "link");
+    }
+}
+
 bool manifest_fits(const struct manifest *manifest, const struct vm *vm, struct text *why)
 {
     static const char *const names[] = {
         "memory_bytes", "memory_max_bytes", "vcpus", "vsock", "kernel", "disks", "cards"};
     struct json_object *now = vm_describe(vm);
     bool fits = true;
+    ignore_links(now);
+    ignore_links(manifest->description);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && fits; i++)
         fits = is_unchanged(manifest, vm, now, names[i], why);
     for (const struct vm_setting *setting = vm_settings; setting->member != NULL && fits; setting++)

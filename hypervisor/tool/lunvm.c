@@ -34,6 +34,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_edit_command,
     &tool_attach_command,
     &tool_detach_command,
+    &tool_link_command,
     &tool_resize_command,
 
     CLI_HEADING("Migrate VMs"),

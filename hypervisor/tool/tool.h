@@ -71,7 +71,7 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
 uint64_t tool_measure(const struct vm *vm);
 
 extern const struct cli_command tool_host_shutdown_command, tool_host_start_command,
-    tool_rename_command;
+    tool_link_command, tool_rename_command;
 extern const struct cli_command tool_addresses_command, tool_attach_command, tool_backup_command,
     tool_balance_command, tool_cancel_command, tool_clone_command, tool_console_command,
     tool_create_command, tool_define_command, tool_delete_command, tool_detach_command,

@@ -16,6 +16,7 @@
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_parts.h"
 
 static bool is_running(const struct vm *vm)
@@ -23,6 +24,14 @@ static bool is_running(const struct vm *vm)
     struct vm_runner runner;
     vm_find_runner(vm, &runner);
     return runner.is_running;
+}
+
+// The index of the NIC that `detach --net` means, or -1. `wish` gets the option's network.
+static int find_card(const struct vm *vm, const struct card_options *wanted, struct text *wish,
+                     struct text *why)
+{
+    card_add_network(wish, wanted);
+    return vm_find_card(vm, wish->bytes, why);
 }
 
 // --- a machine that is off -----------------------------------------------------------------------
@@ -78,7 +87,8 @@ static bool detach_resting(struct vm *vm, const struct tool_options *options, st
     if (!vm_take(vm, why) || !remove_disks(vm, options, why))
         return false;
     for (unsigned i = 0; i < wanted->card_count; i++) {
-        int index = vm_find_card(vm, wanted->cards[i].tap, why);
+        TEXT(wish, 100);
+        int index = find_card(vm, &wanted->cards[i], &wish, why);
         if (index < 0)
             return false;
         gone[i] = vm->machine.cards[index];
@@ -124,12 +134,9 @@ static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
 
 static bool plug_card(const struct vm *vm, const struct card_options *card, struct text *why)
 {
-    TEXT(mac, 20);
-    struct json_object *arguments = json_object_new_object();
-    card_add_mac(&mac, card->mac);
-    add_text(arguments, "driver", "virtio-net-pci");
-    add_text(arguments, "tap", card->tap);
-    add_text(arguments, "mac", mac.bytes);
+    struct json_object *arguments = vm_nic_describe(card);
+    json_object_object_del(arguments, "model");
+    add_text(arguments, "driver", card->model == CARD_E1000 ? "e1000" : "virtio-net-pci");
     return ask(vm, "device_add", arguments, why);
 }
 
@@ -173,12 +180,12 @@ static bool detach_running(const struct vm *vm, const struct tool_options *optio
             return false;
     }
     for (unsigned i = 0; i < wanted->card_count; i++) {
-        const char *wish = wanted->cards[i].tap;
-        int index = vm_find_card(vm, wish, why);
+        TEXT(wish, 100);
+        int index = find_card(vm, &wanted->cards[i], &wish, why);
         TEXT(mac, 20);
         if (index >= 0)
             card_add_mac(&mac, vm->machine.cards[index].mac);
-        if (index < 0 || !unplug(vm, mac.bytes, wish, options->is_forced, why))
+        if (index < 0 || !unplug(vm, mac.bytes, wish.bytes, options->is_forced, why))
             return false;
     }
     return true;
@@ -220,7 +227,7 @@ const struct cli_command tool_attach_command = {
     .summary = "Add disks and NICs to a VM, also while it runs",
     .notes = "A VM can have up to 16 disks and 8 NICs.",
     .examples = "lunvm attach web --disk 100G\n"
-                "lunvm attach web --net tap1\n",
+                "lunvm attach web --net bridge=br0,vlan=20\n",
     .options = {tool_new_disk_options, tool_nic_options, tool_outcome_options},
     .run = run_attach,
 };
@@ -232,10 +239,10 @@ static const struct cli_option detach_options[] = {
      .repeats = true,
      .help = "Remove this disk and keep its file"},
     {.name = "net",
-     .value = "TAP|MAC",
+     .value = "NIC",
      .id = TOOL_OPTION_NET,
      .repeats = true,
-     .help = "Remove the NIC with this tap device or MAC address"},
+     .help = "Remove the NIC with this MAC address, bridge or tap device"},
     {.name = "force", .help = "Do not ask a running guest to release the devices first"},
     {0},
 };

@@ -128,8 +128,11 @@ static bool fill(void *context, const char *partial, struct text *why)
     // The copy is checked, because the original may have changed since it was loaded.
     clone.origin.is_user_writable |= vm->origin.is_user_writable;
     bool is_done = check_boot_files(vm, &clone, why) && take_in_disks(vm, &clone, why);
-    for (unsigned i = 0; i < clone.machine.card_count && is_done; i++)
-        is_done = tool_choose_mac(clone.machine.cards[i].mac);
+    for (unsigned i = 0; i < clone.machine.card_count && is_done; i++) {
+        struct card_options *card = &clone.machine.cards[i];
+        is_done = tool_choose_mac(card->mac) && vm_access_check_bridge(vm, card, why) &&
+                  vm_access_grant_bridge(&clone, card, why);
+    }
     // A linked clone continues with the disks as they are.
     if (is_done && !wish->is_linked)
         is_done = tool_cloud_init_clone(wish->cloud_init, &clone, wish->target, why);

@@ -91,6 +91,17 @@ static void add_state(struct json_object *row, const struct vm *vm)
     cli_json_add_text(row, "state", state.bytes);
 }
 
+static void add_networks(struct json_object *row, const struct vm *vm)
+{
+    struct json_object *networks = json_object_new_array();
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        TEXT(network, 100);
+        card_add_network(&network, &vm->machine.cards[i]);
+        json_object_array_add(networks, json_object_new_string(network.bytes));
+    }
+    json_object_object_add(row, "networks", networks);
+}
+
 static struct json_object *describe(const char *directory)
 {
     static struct vm vm;
@@ -107,6 +118,7 @@ static struct json_object *describe(const char *directory)
     cli_json_add_number(row, "vcpus", vm.machine.vcpu_count);
     cli_json_add_number(row, "disks", vm.disk_count);
     json_object_object_add(row, "disk_capacity_bytes", tool_disk_capacities(&vm));
+    add_networks(row, &vm);
     vm_unload(&vm);
     return row;
 }
@@ -128,6 +140,16 @@ static void add_size_cell(struct cli_table *table, struct json_object *row, cons
         cli_table_add(table, "-");
 }
 
+static void add_networks_cell(struct cli_table *table, struct json_object *row)
+{
+    struct json_object *networks = json_object_object_get(row, "networks");
+    TEXT(all, 400);
+    for (size_t i = 0; networks != NULL && i < json_object_array_length(networks); i++)
+        text_add(&all, "%s%s", i > 0 ? " " : "",
+                 json_object_get_string(json_object_array_get_idx(networks, i)));
+    cli_table_add(table, "%s", all.length > 0 ? all.bytes : "-");
+}
+
 static bool has_problem(struct json_object *rows)
 {
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
@@ -137,13 +159,14 @@ static bool has_problem(struct json_object *rows)
     return false;
 }
 
-static void print_table(struct json_object *rows, bool shows_rates)
+static void print_table(struct json_object *rows, bool shows_rates, bool shows_networks)
 {
     struct cli_table table;
     bool shows_problems = has_problem(rows);
     TEXT(titles, 100);
-    text_add(&titles, "NAME\tNODE\tSTATE\t>MEMORY\t>VCPUS%s%s",
-             shows_rates ? "\t>CPU\t>READ/s\t>WRITE/s" : "", shows_problems ? "\tPROBLEM" : "");
+    text_add(&titles, "NAME\tNODE\tSTATE\t>MEMORY\t>VCPUS%s%s%s",
+             shows_rates ? "\t>CPU\t>READ/s\t>WRITE/s" : "", shows_networks ? "\tNETWORKS" : "",
+             shows_problems ? "\tPROBLEM" : "");
     cli_table_init(&table, titles.bytes);
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
@@ -157,6 +180,8 @@ static void print_table(struct json_object *rows, bool shows_rates)
             add_size_cell(&table, row, "read_bytes_per_s");
             add_size_cell(&table, row, "write_bytes_per_s");
         }
+        if (shows_networks)
+            add_networks_cell(&table, row);
         if (shows_problems)
             add_text_cell(&table, row, "problem", "");
     }
@@ -182,7 +207,7 @@ static int run_list(const struct cli_call *call)
     if (options.json)
         cli_json_print(rows);
     else
-        print_table(rows, has_rates);
+        print_table(rows, has_rates, cli_has(call, "networks"));
     json_object_put(rows);
     return TOOL_EXIT_OK;
 }
@@ -191,6 +216,7 @@ static int run_list(const struct cli_call *call)
 
 static const struct cli_option list_options[] = {
     {.name = "no-rates", .help = "Do not spend a second measuring CPU and disk usage"},
+    {.name = "networks", .help = "Add a column with the bridge or tap device of each NIC"},
     {0},
 };
 

@@ -80,11 +80,12 @@ const struct cli_option tool_new_disk_options[] = {
 
 const struct cli_option tool_nic_options[] = {
     {.name = "net",
-     .value = "TAP[,MAC]",
+     .value = "NIC",
      .id = TOOL_OPTION_NET,
      .repeats = true,
-     .help = "Add a NIC on this tap device, or 'user' for unprivileged networking with passt "
-             "(default MAC address: random)"},
+     .help = "Add a NIC: bridge=BRIDGE[,vlan=N], an existing tap device, or 'user' for passt; then "
+             "any of ,model=virtio|e1000 ,mac=MAC ,mtu=N ,queues=N ,link=up|down (default: virtio, "
+             "with a random MAC address)"},
     {0},
 };
 

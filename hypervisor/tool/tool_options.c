@@ -6,12 +6,14 @@
 #include <sys/random.h>
 
 #include "base/cli/value.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_nics.h"
 
 static bool refuse_choice(const struct cli_given *given, const char *choices, struct text *why)
 {
@@ -108,10 +110,9 @@ static bool take_card(struct machine_options *machine, char *value, struct text 
     if (!has_room(machine->card_count, MACHINE_CARDS_MAX, "NICs", why))
         return false;
     struct card_options *card = &machine->cards[machine->card_count++];
-    card->tap = strsep(&value, ",");
-    if (value != NULL)
-        return value_parse_mac(value, card->mac, why) && vm_check_mac(card->mac, why);
-    if (tool_choose_mac(card->mac))
+    if (!vm_nic_parse(card, value, why))
+        return false;
+    if (!memory_is_zero(card->mac, sizeof(card->mac)) || tool_choose_mac(card->mac))
         return true;
     text_add(why, "cannot choose a MAC address: the host provides no random numbers");
     return false;

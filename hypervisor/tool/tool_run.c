@@ -56,6 +56,7 @@ static int run_run(const struct cli_call *call)
     signal(SIGTERM, on_end);
     signal(SIGHUP, on_end);
     signal(SIGINT, on_end);
+    machine_hold_cards(&options.machine);
     terminal_begin();
     do {
         status = live_once(&options.machine);

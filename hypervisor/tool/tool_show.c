@@ -11,6 +11,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 
 static void print_disk(const char *path)
@@ -88,9 +89,12 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     if (vm->on_disk_loss != VM_LOSS_PAUSE)
         printf("on-disk-loss %s\n", vm_loss_names[vm->on_disk_loss]);
     for (unsigned i = 0; i < machine->card_count; i++) {
-        TEXT(mac, 20);
-        card_add_mac(&mac, machine->cards[i].mac);
-        escape_printf("nic      %s, %s\n", machine->cards[i].tap, mac.bytes);
+        TEXT(nic, 200);
+        card_add_network(&nic, &machine->cards[i]);
+        text_add(&nic, ", ");
+        card_add_mac(&nic, machine->cards[i].mac);
+        vm_nic_add_settings(&nic, &machine->cards[i]);
+        escape_printf("nic      %s\n", nic.bytes);
     }
     tool_cloud_init_print(vm);
 }

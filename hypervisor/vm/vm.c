@@ -20,6 +20,7 @@
 #include "base/text.h"
 #include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
@@ -228,11 +229,12 @@ static bool read_cards(struct vm *vm, struct json_object *value)
                    json_object_array_length(value) <= MACHINE_CARDS_MAX;
     size_t count = is_list ? json_object_array_length(value) : 0;
     for (size_t i = 0; i < count; i++) {
-        struct json_object *one = json_object_array_get_idx(value, i);
         struct card_options *card = &vm->machine.cards[vm->machine.card_count++];
-        const char *mac = text_of(json_object_object_get(one, "mac"));
-        card->tap = text_of(json_object_object_get(one, "tap"));
-        if (card->tap == NULL || mac == NULL || !value_parse_mac(mac, card->mac, NULL))
+        TEXT(ignored, VALUE_WHY_BYTES);
+        struct json_object *one = json_object_array_get_idx(value, i);
+        // Unknown members beside `tap` have always been ignored. Beside `bridge`, a misspelt `vlan`
+        // would put the VM on the wrong network.
+        if (!vm_nic_read(card, one, !json_object_object_get_ex(one, "tap", NULL), &ignored))
             return false;
     }
     return is_list;
@@ -264,7 +266,9 @@ static const struct member {
     {"on_disk_loss", read_loss, "must be pause, run or stop", false},
     {"on_host_shutdown", read_host_shutdown, "must be " VM_HOST_SHUTDOWN_CHOICES, false},
     {"cards", read_cards,
-     "must be a list of at most 8 objects with tap and mac, such as 02:12:34:56:78:9a", false},
+     "must be a list of at most 8 objects with tap and mac, such as 02:12:34:56:78:9a, or with "
+     "other valid settings of --net",
+     false},
 };
 
 enum { MEMBERS = sizeof(members) / sizeof(members[0]) };

@@ -37,11 +37,30 @@ static struct files files_of(const struct vm *vm)
     return files;
 }
 
+// What stands for a NIC's bridge and VLAN in a grant; "" if it has no bridge.
+struct network {
+    char name[40];
+};
+
+static struct network network_of(const struct card_options *card)
+{
+    struct network network;
+    struct text text;
+    text_init(&text, network.name, sizeof(network.name));
+    if (card->tap == NULL)
+        card_add_network(&text, card);
+    return network;
+}
+
 static bool names(const struct vm *vm, const char *path)
 {
     struct files files = files_of(vm);
     for (unsigned i = 0; i < files.count; i++) {
         if (strcmp(files.each[i], path) == 0)
+            return true;
+    }
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        if (strcmp(network_of(&vm->machine.cards[i]).name, path) == 0)
             return true;
     }
     return false;
@@ -86,10 +105,8 @@ static bool add_grant(int directory, const char *path)
     return has_grant(directory, path) || fsetxattr(directory, name, path, strlen(path), 0) == 0;
 }
 
-bool vm_access_grant(const struct vm *vm, const char *path, struct text *why)
+static bool record_grant(const struct vm *vm, const char *path, struct text *why)
 {
-    if (is_trusted(vm) || !can_be_granted(vm, path))
-        return true;
     CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
     if (directory >= 0 && add_grant(directory, path))
         return true;
@@ -98,12 +115,28 @@ bool vm_access_grant(const struct vm *vm, const char *path, struct text *why)
     return false;
 }
 
+bool vm_access_grant(const struct vm *vm, const char *path, struct text *why)
+{
+    return is_trusted(vm) || !can_be_granted(vm, path) || record_grant(vm, path, why);
+}
+
+bool vm_access_grant_bridge(const struct vm *vm, const struct card_options *card, struct text *why)
+{
+    return is_trusted(vm) || card->tap != NULL || record_grant(vm, network_of(card).name, why);
+}
+
 bool vm_access_grant_new(const struct vm *vm, const struct vm *before, struct text *why)
 {
     struct files files = files_of(vm);
     for (unsigned i = 0; i < files.count; i++) {
         if ((before == NULL || !names(before, files.each[i])) &&
             !vm_access_grant(vm, files.each[i], why))
+            return false;
+    }
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        const struct card_options *card = &vm->machine.cards[i];
+        if ((before == NULL || !names(before, network_of(card).name)) &&
+            !vm_access_grant_bridge(vm, card, why))
             return false;
     }
     return true;
@@ -130,6 +163,10 @@ void vm_access_update(const struct vm *vm, int directory)
     for (unsigned i = 0; i < files.count && is_trusted(vm); i++) {
         if (can_be_granted(vm, files.each[i]))
             add_grant(directory, files.each[i]);
+    }
+    for (unsigned i = 0; i < vm->machine.card_count && is_trusted(vm); i++) {
+        if (vm->machine.cards[i].tap == NULL)
+            add_grant(directory, network_of(&vm->machine.cards[i]).name);
     }
 }
 
@@ -177,11 +214,29 @@ enum vm_access vm_access_check(const struct vm *vm, const char *path, struct tex
     return is_trusted(vm) ? VM_ACCESS_GRANTED : check_users_path(vm, path, why);
 }
 
+bool vm_access_check_bridge(const struct vm *vm, const struct card_options *card, struct text *why)
+{
+    if (is_trusted(vm) || card->tap != NULL)
+        return true;
+    CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    if (has_grant(directory, network_of(card).name))
+        return true;
+    text_add(why,
+             "%s: refused: a user other than root can change this VM; to allow this network, name "
+             "it with `lunvm attach` or `lunvm define`",
+             network_of(card).name);
+    return false;
+}
+
 bool vm_access_check_all(const struct vm *vm, struct text *why)
 {
     struct files files = files_of(vm);
     for (unsigned i = 0; i < files.count; i++) {
         if (vm_access_check(vm, files.each[i], why) == VM_ACCESS_DENIED)
+            return false;
+    }
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        if (!vm_access_check_bridge(vm, &vm->machine.cards[i], why))
             return false;
     }
     return true;

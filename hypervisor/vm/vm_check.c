@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 
 bool vm_check_tap_name(const char *name, struct text *why)
@@ -74,6 +75,10 @@ bool vm_check_hardware(const struct machine_options *machine, struct text *why)
         text_add(why, "a VM boots either with --uefi or directly into a --kernel, not both");
         return false;
     }
+    for (unsigned i = 0; i < machine->card_count; i++) {
+        if (!vm_nic_check_level(&machine->cards[i], &machine->hardware, why))
+            return false;
+    }
     return vm_settings_check_level(&machine->hardware, why);
 }
 
@@ -120,7 +125,8 @@ bool vm_check_devices(const struct vm *vm, struct text *why)
     for (unsigned i = 0; i < vm->disk_count && is_valid; i++)
         is_valid = check_disk(vm, i, why);
     for (unsigned i = 0; i < vm->machine.card_count && is_valid; i++)
-        is_valid = vm_check_tap_name(vm->machine.cards[i].tap, why);
+        is_valid =
+            vm->machine.cards[i].tap == NULL || vm_check_tap_name(vm->machine.cards[i].tap, why);
     return is_valid;
 }
 

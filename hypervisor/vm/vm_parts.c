@@ -11,6 +11,7 @@
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_nics.h"
 
 // --- disks ---------------------------------------------------------------------------------------
 
@@ -101,7 +102,7 @@ int vm_find_card(const struct vm *vm, const char *wish, struct text *why)
     bool is_mac = value_parse_mac(wish, mac, NULL); // and may still be the name of a tap device
     for (unsigned i = 0; i < machine->card_count; i++) {
         const struct card_options *card = &machine->cards[i];
-        if (strcmp(card->tap, wish) != 0 && (!is_mac || memcmp(card->mac, mac, sizeof(mac)) != 0))
+        if (!vm_nic_is_on(card, wish) && (!is_mac || memcmp(card->mac, mac, sizeof(mac)) != 0))
             continue;
         index = (int)i;
         count++;
@@ -122,17 +123,34 @@ bool vm_add_card(struct vm *vm, const struct card_options *card, struct text *wh
         text_add(why, "%s: a VM can have at most 8 NICs", vm->name);
         return false;
     }
-    if (!vm_check_tap_name(card->tap, why))
+    if ((card->tap != NULL && !vm_check_tap_name(card->tap, why)) ||
+        !vm_nic_check_level(card, &machine->hardware, why) ||
+        !vm_access_grant_bridge(vm, card, why))
         return false;
     machine->cards[machine->card_count] = *card;
-    machine->cards[machine->card_count++].tap = vm_keep(vm, card->tap);
+    machine->cards[machine->card_count++].tap = card->tap != NULL ? vm_keep(vm, card->tap) : NULL;
     return true;
+}
+
+int vm_set_link(struct vm *vm, const char *wish, bool is_up, struct text *why)
+{
+    int index = vm_find_card(vm, wish, why);
+    if (index < 0)
+        return -1;
+    struct card_options *card = &vm->machine.cards[index];
+    bool was_down = card->is_link_down;
+    card->is_link_down = !is_up;
+    if (vm_nic_check_level(card, &vm->machine.hardware, why) && vm_save(vm, vm->directory, why))
+        return index;
+    card->is_link_down = was_down;
+    return -1;
 }
 
 void vm_remove_card(struct vm *vm, unsigned index)
 {
     struct machine_options *machine = &vm->machine;
     vm_forget(vm, machine->cards[index].tap);
+    card_close(&machine->cards[index].held);
     machine->card_count--;
     memmove(machine->cards + index, machine->cards + index + 1,
             (machine->card_count - index) * sizeof(machine->cards[0]));

@@ -13,14 +13,16 @@ int vm_find_disk(const struct vm *vm, const char *wish);
 // a running or saved VM a guest's names differ from that order after a hot-plug, so there only a
 // single disk is "vda". -1 with a sentence in `why` that lists the disks.
 int vm_select_disk(const struct vm *vm, const char *wish, struct text *why);
-// Which of its cards, by its address or, if that is one card's alone, its tap device. -1 with one
-// sentence in `why`.
+// Which of its cards, by its address or, if that is one card's alone, its tap device or bridge. -1
+// with one sentence in `why`.
 int vm_find_card(const struct vm *vm, const char *wish, struct text *why);
 
 // The last of its disks, from now on: `wish` is the size of a new one, which is made, or a file
 // that is there. False with one sentence in `why`, and nothing has changed.
 bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why);
 bool vm_add_card(struct vm *vm, const struct card_options *card, struct text *why);
+// Saves the description too. Returns the card's index, or -1 as vm_find_card.
+int vm_set_link(struct vm *vm, const char *wish, bool is_up, struct text *why);
 // The disk's file stays.
 void vm_remove_disk(struct vm *vm, unsigned index);
 void vm_remove_card(struct vm *vm, unsigned index);

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 
 // What stands in the machine's directory is named without it, so that this can be renamed.
@@ -23,14 +24,8 @@ static struct json_object *name_of(const struct vm *vm, const char *path)
 static struct json_object *describe_cards(const struct machine_options *machine)
 {
     struct json_object *cards = json_object_new_array();
-    for (unsigned i = 0; i < machine->card_count; i++) {
-        struct json_object *card = json_object_new_object();
-        TEXT(mac, 20);
-        card_add_mac(&mac, machine->cards[i].mac);
-        json_object_object_add(card, "tap", json_object_new_string(machine->cards[i].tap));
-        json_object_object_add(card, "mac", json_object_new_string(mac.bytes));
-        json_object_array_add(cards, card);
-    }
+    for (unsigned i = 0; i < machine->card_count; i++)
+        json_object_array_add(cards, vm_nic_describe(&machine->cards[i]));
     return cards;
 }
 

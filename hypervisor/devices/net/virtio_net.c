@@ -1,195 +1,255 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/devices/net/virtio_net.h"
 
-#include <errno.h>
-#include <linux/if_tun.h>
+#include <linux/virtio_net.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#include "base/endian.h"
-#include "base/memory.h"
-#include "base/text.h"
+#include "hypervisor/devices/device_state.h"
+#include "hypervisor/devices/net/frame_port.h"
+#include "hypervisor/devices/net/vhost_net.h"
+#include "hypervisor/devices/net/virtio_net_control.h"
 
-enum { RECEIVE, TRANSMIT, QUEUES, HOST = QUEUES };
-enum { FRAME_AT = sizeof(struct virtio_net_hdr_v1), LENGTH_AT = FRAME_AT - sizeof(be32_t) };
+// An event of `news` is the number of a queue that was kicked, or HOST plus the number of a port.
+enum { RECEIVE, TRANSMIT, PAIR, HOST = VIRTIO_SERVED_QUEUES_MAX, EVENTS = HOST + CARD_QUEUES_MAX };
+enum { HEADER_BYTES = sizeof(struct virtio_net_hdr_v1) };
 
-// --- to the guest --------------------------------------------------------------------------------
+_Static_assert((int)HEADER_BYTES == FRAME_PORT_HEADER_BYTES, "the header is built in place");
+_Static_assert(PAIR *CARD_QUEUES_MAX < VIRTIO_SERVED_QUEUES_MAX, "room for the control queue");
 
-static void expect_frame(struct virtio_net_frame *in)
+#define BIT(feature) (UINT64_C(1) << (feature))
+
+static unsigned usable_pairs(const struct virtio_net *net)
 {
-    in->at = LENGTH_AT;
-    in->end = FRAME_AT;
+    return virtio_net_has(net, VIRTIO_NET_F_MQ) ? net->pair_count : 1;
 }
 
-// A length that makes no sense ends the stream: nobody knows where the next frame begins.
-static void take_length(struct virtio_net *net)
-{
-    be32_t length;
-    memcpy(&length, net->in->bytes + LENGTH_AT, sizeof(length));
-    if (be32_get(length) > 0 && be32_get(length) <= sizeof(net->in->bytes) - FRAME_AT) {
-        net->in->end += be32_get(length);
-        return;
-    }
-    card_close(&net->files);
-    expect_frame(net->in);
-}
-
-// True: a whole one is there.
-static bool read_frame(struct virtio_net *net)
-{
-    struct virtio_net_frame *in = net->in;
-    while (in->at < in->end) {
-        ssize_t got = net->is_stream ? read(net->files.tap, in->bytes + in->at, in->end - in->at)
-                                     : read(net->files.tap, in->bytes, sizeof(in->bytes));
-        if (got <= 0)
-            return false;
-        if (!net->is_stream)
-            in->at = in->end = (size_t)got;
-        else if ((in->at += (size_t)got) == FRAME_AT)
-            take_length(net);
-    }
-    return true;
-}
+// --- frames on the machine's thread --------------------------------------------------------------
 
 // False: there is none, or no room for it. One that does not fit its buffer is lost.
-static bool receive(struct virtio_net *net)
+static bool receive(struct virtio_net *net, unsigned pair)
 {
     const struct virtio_net_hdr_v1 header = {.num_buffers = 1};
+    struct frame_port *port = net->ports[pair];
     struct virtio_chain chain;
-    if (!read_frame(net) || !virtio_served_take(&net->served, RECEIVE, &chain))
+    size_t length;
+    uint8_t *frame = port != NULL ? frame_port_peek(port, &length) : NULL;
+    if (frame == NULL)
         return false;
-    memcpy(net->in->bytes, &header, sizeof(header));
-    size_t written = virtio_served_write(&chain, net->in->bytes, net->in->end);
-    virtio_served_finish(&net->served, RECEIVE, chain.head,
-                         written == net->in->end ? (uint32_t)written : 0);
-    expect_frame(net->in);
-    return true;
-}
-
-// --- from the guest ------------------------------------------------------------------------------
-
-// False: the host has no room. What it refuses is lost, as on a cable.
-static bool write_frame(struct virtio_net *net)
-{
-    struct virtio_net_frame *out = net->out;
-    while (out->at < out->end) {
-        struct iovec rest = {out->bytes + out->at, out->end - out->at};
-        struct msghdr message = {.msg_iov = &rest, .msg_iovlen = 1};
-        ssize_t put = net->is_stream ? sendmsg(net->files.tap, &message, MSG_NOSIGNAL)
-                                     : write(net->files.tap, rest.iov_base, rest.iov_len);
-        if (put < 0 && errno == EAGAIN)
+    if (!net->is_link_down && pair < net->active_pairs) {
+        if (!virtio_served_take(&net->served, PAIR * pair + RECEIVE, &chain))
             return false;
-        out->at = put > 0 ? out->at + (size_t)put : out->end;
+        memcpy(frame - HEADER_BYTES, &header, HEADER_BYTES);
+        size_t written = virtio_served_write(&chain, frame - HEADER_BYTES, HEADER_BYTES + length);
+        virtio_served_finish(&net->served, PAIR * pair + RECEIVE, chain.head,
+                             written == HEADER_BYTES + length ? (uint32_t)written : 0);
     }
+    frame_port_consume(port);
     return true;
 }
 
-static bool transmit(struct virtio_net *net)
+// All pairs share the one socket of passt.
+static bool transmit(struct virtio_net *net, unsigned pair)
 {
-    struct virtio_net_frame *out = net->out;
+    struct frame_port *port = net->ports[pair % net->files->count];
     struct virtio_chain chain;
-    if (!write_frame(net) || !virtio_served_take(&net->served, TRANSMIT, &chain))
+    uint8_t *frame = frame_port_reserve(port);
+    if (frame == NULL || !virtio_served_take(&net->served, PAIR * pair + TRANSMIT, &chain))
         return false;
-    size_t end = virtio_served_read(&chain, out->bytes, sizeof(out->bytes));
-    virtio_served_finish(&net->served, TRANSMIT, chain.head, 0);
-    if (end < FRAME_AT + ETH_HLEN)
-        return true;
-    be32_t length = be32_make(net->is_stream ? (uint32_t)(end - FRAME_AT) : 0);
-    memset(out->bytes, 0, LENGTH_AT);
-    memcpy(out->bytes + LENGTH_AT, &length, sizeof(length));
-    out->at = net->is_stream ? LENGTH_AT : 0;
-    out->end = end;
+    size_t length =
+        virtio_served_read(&chain, frame - HEADER_BYTES, HEADER_BYTES + FRAME_PORT_BYTES_MAX);
+    virtio_served_finish(&net->served, PAIR * pair + TRANSMIT, chain.head, 0);
+    if (length > HEADER_BYTES && !net->is_link_down)
+        frame_port_send(port, length - HEADER_BYTES);
     return true;
 }
-
-// --- work ----------------------------------------------------------------------------------------
 
 static void carry(void *context, unsigned queue)
 {
     struct virtio_net *net = context;
     for (unsigned i = 0; i < VIRTIO_QUEUE_SIZE_MAX; i++) {
-        if (!(queue == RECEIVE ? receive(net) : transmit(net)))
+        if (!(queue % PAIR == RECEIVE ? receive(net, queue / PAIR) : transmit(net, queue / PAIR)))
             return;
     }
     virtio_served_postpone(&net->served, queue);
 }
 
-void virtio_net_work(struct virtio_net *net)
+static int64_t on_command(void *context, unsigned queue, const struct virtio_chain *chain)
 {
-    struct epoll_event events[HOST + 1];
-    int count = epoll_wait(net->news, events, HOST + 1, 0);
-    for (int i = 0; i < count; i++) {
-        if (events[i].data.u32 != HOST) {
-            virtio_served_kicked(&net->served, events[i].data.u32);
-            continue;
-        }
-        carry(net, RECEIVE);
-        carry(net, TRANSMIT);
+    (void)queue;
+    return virtio_net_control(context, chain);
+}
+
+static void serve_port(struct virtio_net *net, unsigned port)
+{
+    for (unsigned pair = port; pair < usable_pairs(net); pair += net->files->count) {
+        carry(net, PAIR * pair + RECEIVE);
+        carry(net, PAIR * pair + TRANSMIT);
     }
 }
 
-// --- life ----------------------------------------------------------------------------------------
-
-static bool watch(const struct virtio_net *net, int file, uint32_t number, uint32_t events)
+void virtio_net_work(struct virtio_net *net)
 {
-    struct epoll_event event = {.events = events, .data.u32 = number};
-    return epoll_ctl(net->news, EPOLL_CTL_ADD, file, &event) == 0;
+    struct epoll_event events[EVENTS];
+    int count = epoll_wait(net->news, events, EVENTS, 0);
+    for (int i = 0; i < count; i++) {
+        if (events[i].data.u32 < HOST)
+            virtio_served_kicked(&net->served, events[i].data.u32);
+        else
+            serve_port(net, events[i].data.u32 - HOST);
+    }
 }
 
-static bool watch_all(const struct virtio_net *net)
+// --- starting and stopping -----------------------------------------------------------------------
+
+// Adds or removes the descriptors of all that vhost-net does not serve.
+static bool watch(const struct virtio_net *net, int operation)
 {
-    const struct virtio_queue *queues = net->served.pci.queues;
-    return watch(net, queues[RECEIVE].kick, RECEIVE, EPOLLIN) &&
-           watch(net, queues[TRANSMIT].kick, TRANSMIT, EPOLLIN) &&
-           watch(net, net->files.tap, HOST, EPOLLIN | EPOLLOUT | EPOLLET);
+    const struct virtio_served *served = &net->served;
+    bool is_good = true;
+    for (unsigned i = 0; i < served->pci.queue_count; i++) {
+        struct epoll_event event = {.events = EPOLLIN, .data.u32 = i};
+        if ((served->foreign >> i & 1) == 0)
+            is_good &= epoll_ctl(net->news, operation, served->pci.queues[i].kick, &event) == 0;
+    }
+    for (unsigned i = 0; i < net->files->count && served->foreign == 0; i++) {
+        struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.u32 = HOST + i};
+        is_good &= epoll_ctl(net->news, operation, net->files->taps[i], &event) == 0;
+    }
+    return is_good;
 }
 
-static void release(struct virtio_net *net)
+static bool on_starting(void *context)
 {
-    card_close(&net->files);
-    close(net->news);
-    free(net->in);
-    free(net->out);
+    struct virtio_net *net = context;
+    struct virtio_served *served = &net->served;
+    bool uses_vhost = net->files->vhosts[0] >= 0 && !net->is_link_down;
+    served->pulled = (1u << PAIR * usable_pairs(net)) - 1;
+    served->foreign = uses_vhost ? served->pulled : 0;
+    bool is_good = watch(net, EPOLL_CTL_ADD) && virtio_net_control_apply(net);
+    while (is_good && uses_vhost && net->vhost_count < usable_pairs(net)) {
+        unsigned pair = net->vhost_count++;
+        is_good = vhost_net_start(net->files, pair, served->features,
+                                  &served->pci.queues[(size_t)PAIR * pair], served->ram);
+    }
+    return is_good;
 }
 
-bool virtio_net_init(struct virtio_net *net, const struct card_files *files,
-                     const uint8_t mac[CARD_MAC_BYTES], const struct virtio_place *place,
-                     struct text *why)
+static void on_stopped(void *context)
 {
-    const struct virtio_kind kind = {
+    struct virtio_net *net = context;
+    for (unsigned pair = 0; pair < net->vhost_count; pair++)
+        vhost_net_stop(net->files, pair, &net->served.pci.queues[(size_t)PAIR * pair]);
+    net->vhost_count = 0;
+    watch(net, EPOLL_CTL_DEL);
+    if (!net->served.pci.is_resting) // the driver has reset it
+        virtio_net_control_reset(net);
+}
+
+// --- link, announcements and state ---------------------------------------------------------------
+
+static void tell_status(struct virtio_net *net, uint8_t bits, bool are_set)
+{
+    virtio_net_set_status(net, bits, are_set);
+    if (net->served.pci.is_started)
+        virtio_pci_set_config(&net->served.pci, 0, "", 0);
+}
+
+// The restart hands the queues from vhost-net to this thread, or back.
+void virtio_net_set_link(struct virtio_net *net, bool is_up)
+{
+    struct virtio_pci *pci = &net->served.pci;
+    bool was_resting = pci->is_resting;
+    virtio_pci_rest(pci);
+    net->is_link_down = !is_up;
+    if (!was_resting)
+        virtio_pci_wake(pci);
+    if (net->has_control)
+        tell_status(net, VIRTIO_NET_S_LINK_UP, is_up);
+}
+
+void virtio_net_announce(struct virtio_net *net)
+{
+    if (net->served.pci.is_started && virtio_net_has(net, VIRTIO_NET_F_GUEST_ANNOUNCE))
+        tell_status(net, VIRTIO_NET_S_ANNOUNCE, true);
+}
+
+const uint8_t *virtio_net_mac(const struct virtio_net *net)
+{
+    return net->served.pci.config;
+}
+
+void virtio_net_state(struct virtio_net *net, struct device_state *state)
+{
+    virtio_pci_state(&net->served.pci, state);
+    if (!net->has_control)
+        return;
+    device_state_u16(state, &net->active_pairs);
+    device_state_u64(state, &net->disabled_offloads);
+    if (net->active_pairs == 0 || net->active_pairs > net->pair_count) {
+        net->active_pairs = 1;
+        state->is_cut = true;
+    }
+    virtio_net_set_status(net, VIRTIO_NET_S_LINK_UP, !net->is_link_down);
+}
+
+// --- creation ------------------------------------------------------------------------------------
+
+static void add_level_2(const struct virtio_net *net, struct virtio_kind *kind,
+                        struct virtio_net_config *config)
+{
+    kind->queue_count++;
+    kind->features |= BIT(VIRTIO_NET_F_STATUS) | BIT(VIRTIO_NET_F_CTRL_VQ) |
+                      BIT(VIRTIO_NET_F_GUEST_ANNOUNCE) | BIT(VIRTIO_NET_F_CTRL_MAC_ADDR);
+    kind->features |= net->pair_count > 1 ? BIT(VIRTIO_NET_F_MQ) : 0;
+    kind->features |= net->files->mtu != 0 ? BIT(VIRTIO_NET_F_MTU) : 0;
+    kind->features |= net->files->vhosts[0] >= 0 ? BIT(VIRTIO_NET_F_CTRL_GUEST_OFFLOADS) : 0;
+    config->status = net->is_link_down ? 0 : VIRTIO_NET_S_LINK_UP;
+    config->max_virtqueue_pairs = (uint16_t)net->pair_count;
+    config->mtu = (uint16_t)net->files->mtu;
+}
+
+bool virtio_net_init(struct virtio_net *net, const struct card_options *card, bool has_control,
+                     const struct card_files *files, int news, const struct virtio_place *place)
+{
+    struct virtio_net_config config = {0};
+    struct virtio_kind kind = {
         .id = VIRTIO_ID_NET,
         .class_code = CARD_PCI_CLASS,
-        .features = UINT64_C(1) << VIRTIO_NET_F_MAC,
-        .queue_count = QUEUES,
-        .config = mac,
-        .config_bytes = CARD_MAC_BYTES,
+        .features = BIT(VIRTIO_NET_F_MAC),
+        .queue_count = PAIR * card_queue_pairs(card),
+        .config = (const uint8_t *)&config,
+        .config_bytes = sizeof(config),
     };
     *net = (struct virtio_net){
-        .served = {.pulled = 1 << RECEIVE | 1 << TRANSMIT, .refilled = carry, .context = net},
-        .files = *files,
-        .is_stream = !card_is_on_tap(files),
-        .news = epoll_create1(EPOLL_CLOEXEC),
-        .in = memory_new(sizeof(*net->in)),
-        .out = memory_new(sizeof(*net->out)),
+        .served = {.answer = on_command,
+                   .refilled = carry,
+                   .starting = on_starting,
+                   .stopped = on_stopped,
+                   .context = net},
+        .files = files,
+        .news = news,
+        .pair_count = card_queue_pairs(card),
+        .has_control = has_control,
+        .is_link_down = card->is_link_down,
+        .active_pairs = 1,
     };
-    expect_frame(net->in);
-    bool is_on_bus = (net->is_stream || ioctl(files->tap, TUNSETOFFLOAD, 0ul) == 0) &&
-                     virtio_served_init(&net->served, place, &kind);
-    if (is_on_bus && watch_all(net))
-        return true;
-    text_add(why, "cannot create a NIC: %s", strerror(errno));
-    if (is_on_bus)
-        virtio_served_deinit(&net->served);
-    release(net);
-    return false;
+    memcpy(net->mac, card->mac, sizeof(net->mac));
+    memcpy(config.mac, card->mac, sizeof(config.mac));
+    if (has_control)
+        add_level_2(net, &kind, &config);
+    if ((files->vhosts[0] >= 0 && !vhost_net_own(files, &kind.features)) ||
+        !virtio_served_init(&net->served, place, &kind))
+        return false;
+    for (unsigned i = 0; i < files->count; i++)
+        net->ports[i] = frame_port_new(files->taps[i], !card_is_on_tap(files));
+    return true;
 }
 
 void virtio_net_deinit(struct virtio_net *net)
 {
     virtio_served_deinit(&net->served);
-    release(net);
+    for (unsigned i = 0; i < CARD_QUEUES_MAX; i++)
+        free(net->ports[i]);
 }

@@ -1,35 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
-// A network card whose frames the machine's own thread carries: to passt, or to a tap device on a
-// host without vhost-net. One frame waits in either direction; the rest stays in the guest's ring
-// or the host's queue. No offloads.
+// A virtio NIC (virtio 1.2, 5.1). vhost-net carries its frames where it can. The machine's own
+// thread carries them, without offloads, for passt and on a host without vhost-net; it also serves
+// the control queue, and discards all frames while the link is down.
 //
-//   the guest, a tap device   │ header of virtio, 12 │ frame │
-//   passt                                │ length, 4 │ frame │   big-endian, in a stream
+//   hardware level 1   │ rx │ tx │
+//   hardware level 2   │ rx 0 │ tx 0 │ ... │ rx N-1 │ tx N-1 │ control │
+//
+// For a driver that does not accept VIRTIO_NET_F_MQ, the control queue follows the first pair.
+// All functions are called under the lock of the machine's devices.
 #pragma once
-
-#include <linux/virtio_net.h>
 
 #include "hypervisor/devices/net/card.h"
 #include "hypervisor/devices/virtio/virtio_served.h"
 
-struct virtio_net_frame {
-    size_t at, end; // of `bytes`: what is still to be read, or written
-    uint8_t bytes[sizeof(struct virtio_net_hdr_v1) + 65550];
-};
+struct frame_port;
 
 struct virtio_net {
     struct virtio_served served;
-    struct card_files files;
-    bool is_stream;
-    int news; // to be polled: virtio_net_work has something to do
-    struct virtio_net_frame *in, *out;
+    const struct card_files *files;
+    struct frame_port *ports[CARD_QUEUES_MAX]; // one for each of `files`
+    int news;                                  // an epoll descriptor, the caller's
+    uint8_t mac[CARD_MAC_BYTES];               // after a reset
+    unsigned pair_count;
+    bool has_control, is_link_down;
+    unsigned vhost_count; // pairs that vhost-net is working on
+
+    // Set through the control queue.
+    uint16_t active_pairs;
+    uint64_t disabled_offloads;
 };
 
-// Puts the card on the bus; the files are its own from now on. False with one sentence in `why`,
-// and nothing is left, nor open.
-bool virtio_net_init(struct virtio_net *net, const struct card_files *files,
-                     const uint8_t mac[CARD_MAC_BYTES], const struct virtio_place *place,
-                     struct text *why);
+// Puts the NIC on the bus, with the features of hardware level 2 if it `has_control`. `files`
+// outlast it. virtio_net_work is due when `news` is readable. False with errno.
+bool virtio_net_init(struct virtio_net *net, const struct card_options *card, bool has_control,
+                     const struct card_files *files, int news, const struct virtio_place *place);
 void virtio_net_deinit(struct virtio_net *net);
-// Under the lock of the machine's devices.
 void virtio_net_work(struct virtio_net *net);
+void virtio_net_set_link(struct virtio_net *net, bool is_up);
+// Asks the guest to announce all its addresses, if its driver can.
+void virtio_net_announce(struct virtio_net *net);
+// The address that the guest uses.
+const uint8_t *virtio_net_mac(const struct virtio_net *net);
+// The device rests. Its link is not part of the state, but of the VM's description.
+void virtio_net_state(struct virtio_net *net, struct device_state *state);

@@ -52,7 +52,13 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
     struct virtio_served *device = context;
     device->features = features;
     vhost_ring_view_memory(device->ram, &device->memory);
+    if (device->starting != NULL && !device->starting(device->context)) {
+        on_stop(device);
+        return false;
+    }
     for (unsigned i = 0; i < count; i++) {
+        if ((device->foreign >> i & 1) != 0)
+            continue;
         if (queues[i].is_enabled && !open_ring(device, i, &queues[i])) {
             on_stop(device);
             return false;

@@ -16,7 +16,7 @@
 
 struct guest_ram;
 
-enum { VIRTIO_SERVED_QUEUES_MAX = 8 };
+enum { VIRTIO_SERVED_QUEUES_MAX = 17 };
 
 struct virtio_served {
     struct virtio_pci pci;
@@ -32,6 +32,10 @@ struct virtio_served {
     // and virtio_served_take takes them when there is a use for them.
     uint32_t pulled;
     void (*refilled)(void *context, unsigned index);
+    // Runs before the rings are opened, and may set `pulled` and `foreign`. After false, `stopped`
+    // follows. May be NULL.
+    bool (*starting)(void *context);
+    uint32_t foreign;               // queues, a bit each, that the host's kernel serves
     void (*stopped)(void *context); // finishes what was kept; NULL: nothing ever is
     void (*configured)(
         void *context); // the driver has written to the configuration; NULL: it may not

@@ -23,6 +23,12 @@ FUZZ_device       := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/guest_me
                      $(addprefix hypervisor/devices/,device_state.c guest_ram.c interrupts.c pci/msix.c pci/pci.c) \
                      $(filter-out %/served_devices.c,$(wildcard hypervisor/devices/virtio/*.c))
 
+FUZZ_TARGETS      += e1000 virtio_net
+FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/devices/net/e1000*.c) \
+                     $(addprefix hypervisor/devices/,device_state.c pci/pci.c)
+FUZZ_virtio_net   := $(FUZZ_device) base/escape.c $(wildcard hypervisor/devices/net/*.c) \
+                     $(addprefix hypervisor/devices/,vhost/vhost_kernel.c vm_log.c)
+
 define fuzz_program
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
 tests/libfuzzer-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_libfuzzer.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))

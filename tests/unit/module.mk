@@ -608,6 +608,21 @@ tests/unit/test_keeper_devices_SOURCES   := tests/unit/hypervisor/test_keeper_de
 tests/unit/test_keeper_devices_LIBRARIES := hypervisor base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_e1000
+tests/unit/test_e1000_SOURCES   := tests/unit/hypervisor/net/test_e1000.c
+tests/unit/test_e1000_LIBRARIES := hypervisor base
+tests/unit/test_e1000_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_virtio_net
+tests/unit/test_virtio_net_SOURCES   := tests/unit/hypervisor/net/test_virtio_net.c tests/unit/hypervisor/guest_driver.c
+tests/unit/test_virtio_net_LIBRARIES := hypervisor base
+tests/unit/test_virtio_net_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_vm_nics
+tests/unit/test_vm_nics_SOURCES   := tests/unit/hypervisor/net/test_vm_nics.c
+tests/unit/test_vm_nics_LIBRARIES := hypervisor base
+tests/unit/test_vm_nics_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_machine_bounce
 tests/unit/test_machine_bounce_SOURCES   := tests/unit/hypervisor/test_machine_bounce.c tests/unit/hypervisor/guest_driver.c
 tests/unit/test_machine_bounce_LIBRARIES := hypervisor base

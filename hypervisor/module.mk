@@ -4,6 +4,8 @@ PURE += $(addprefix hypervisor/devices/,device_state.c power.c range_bus.c)
 PURE += $(addprefix hypervisor/devices/legacy/,pc_power.c pvpanic.c serial.c)
 PURE += $(addprefix hypervisor/devices/pci/,pc_bridges.c pci.c pci_slots.c watchdog.c)
 PURE += $(wildcard hypervisor/devices/net/e1000*.c)
+PURE += $(addprefix hypervisor/devices/ahci/,ahci.c ahci_command.c ahci_dma.c ahci_port.c ata.c \
+                                             ata_identify.c atapi.c atapi_replies.c)
 PURE += hypervisor/memory/shares.c
 PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
 

@@ -28,6 +28,10 @@ struct hardware {
     unsigned clock;                    // enum hardware_clock
     uint8_t uuid[HARDWARE_UUID_BYTES]; // in the order of its text
 
+    // Drives
+    unsigned ahci_disks; // a bit for each disk, by its index; the others are virtio disks
+    unsigned boots_cdrom_first;
+
     // Firmware
     unsigned uefi; // enum hardware_uefi
     unsigned has_tpm;
@@ -39,4 +43,9 @@ struct hardware {
 static inline bool hardware_has_level(const struct hardware *hardware, unsigned level)
 {
     return level <= 1 || hardware->level >= level;
+}
+
+static inline bool hardware_is_ahci_disk(const struct hardware *hardware, unsigned index)
+{
+    return (hardware->ahci_disks >> index & 1) != 0;
 }

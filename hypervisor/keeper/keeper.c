@@ -166,7 +166,7 @@ static void on_report(int channel, short what, void *context)
         else if (report.what == REPORT_PLUGGED || report.what == REPORT_REFUSED ||
                  report.what == REPORT_LEFT)
             keeper_devices_hear(keeper, report.what, report.index);
-        else
+        else if (!keeper_cdrom_hear(keeper, &report))
             take_state(keeper, report.what);
     }
 }
@@ -195,6 +195,7 @@ static void live(struct keeper *keeper)
         event_base_loop(keeper->base, EVLOOP_ONCE);
     on_report(keeper->channel, EV_READ, keeper); // what it said last
     keeper_clock_end(keeper);
+    keeper_cdrom_end_boot(keeper);
     keeper_move_end(keeper);
     keeper_devices_end(keeper);
     event_free(reports);
@@ -235,7 +236,7 @@ static bool prepare(struct keeper *keeper, struct text *why)
 {
     struct vm *vm = keeper->vm;
     const struct arrival *arrival = keeper->move.arrival;
-    if (!keeper_nvram_open(keeper, why))
+    if (!keeper_nvram_open(keeper, why) || !keeper_cdrom_begin(keeper, why))
         return false;
     if (arrival == NULL)
         return disk_exports_begin(&keeper->exports, vm, why);
@@ -267,6 +268,7 @@ static void keep(struct keeper *keeper)
     keeper_nvram_close(keeper);
     keeper_devices_release(keeper);
     disk_exports_end(&keeper->exports);
+    keeper_cdrom_end(keeper);
 }
 
 _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)

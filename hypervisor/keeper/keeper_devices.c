@@ -15,6 +15,7 @@
 #include "hypervisor/machine/nic_orders.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_parts.h"
 
@@ -186,13 +187,15 @@ static bool add_disk(struct keeper *keeper, struct json_object *arguments, struc
     }
     if (!vm_add_disk(vm, drive, is_new, why))
         return false;
-    unsigned index = vm->disk_count - 1;
+    unsigned index = vm->disk_count - 1, ahci_disks = vm->machine.hardware.ahci_disks;
     if (!disk_exports_add(&keeper->exports, why)) {
         if (*is_new)
             path_named_unlink(vm->disks[index]);
         vm_remove_disk(vm, index);
+        vm->machine.hardware.ahci_disks = ahci_disks;
         return false;
     }
+    vm_set_disk_bus(&vm->machine.hardware, index, false);
     keeper->change.slot = slot_of_disk(keeper, index);
     if (save(keeper, why) && send_plug(keeper, keeper->change.slot, NULL, NULL, why))
         return true;
@@ -350,6 +353,10 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
            "of its NICs";
     if (slot == 0)
         return -ENODEV;
+    *why = "an AHCI disk cannot be detached while the VM runs; stop the VM first";
+    if (is_disk(slot) &&
+        hardware_is_ahci_disk(&keeper->vm->machine.hardware, (unsigned)find_in_slot(keeper, slot)))
+        return -EBUSY;
     *why = "the VM is paused and cannot release the device; run `lunvm resume` first, or use "
            "`lunvm detach --force`";
     if (keeper->state == KEEPER_PAUSED && !is_forced)

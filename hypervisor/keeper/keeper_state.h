@@ -12,6 +12,7 @@
 #include "hypervisor/vm/disk_exports.h"
 
 #include "hypervisor/devices/virtio/virtio_mem.h"
+#include "hypervisor/keeper/keeper_cdrom.h"
 #include "hypervisor/keeper/keeper_move.h"
 #include "hypervisor/keeper/keeper_nvram.h"
 
@@ -33,6 +34,7 @@ struct keeper {
     struct control_socket *control;
     struct far_lines *far; // for other nodes; NULL: there are none
     struct disk_exports exports;
+    struct keeper_cdrom cdrom;
     int started; // whom to tell that the first life has begun; -1: done
     enum keeper_state state;
     pid_t life;                            // -1: it is over

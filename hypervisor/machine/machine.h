@@ -57,6 +57,17 @@ enum machine_file {
     MACHINE_FILES
 };
 
+enum { MACHINE_CDROM_SOCKETS = 2 };
+
+struct machine_cdrom {
+    bool is_present;
+    const char *file; // of its medium; NULL: the drive is empty
+    // Set by the supervisor:
+    uint64_t medium;                            // tells one medium from another; 0: there is none
+    const char *sockets[MACHINE_CDROM_SOCKETS]; // of vhost-user-blk
+    unsigned socket;                            // the one that has the medium
+};
+
 struct machine_options {
     uint64_t memory_bytes;     // machine_can_have_memory
     uint64_t memory_max_bytes; // that it may get while it runs; 0: no more than it has
@@ -70,6 +81,7 @@ struct machine_options {
     // Sockets of vhost-user-blk; those behind the first `disk_count` are for disks that come later.
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;
+    struct machine_cdrom cdrom;
     struct card_options cards[MACHINE_CARDS_MAX];
     unsigned card_count;
     uint32_t vsock_cid; // of the guest's sockets (hypervisor/devices/vhost/vhost_vsock.h); 0: it
@@ -88,6 +100,12 @@ enum machine_end {
     MACHINE_LEFT,   // Ctrl-] was typed
     MACHINE_FAILED, // `why` has one sentence
 };
+
+// An AHCI disk leaves its slot empty, and has only the socket of that.
+static inline unsigned machine_disk_slot(const struct machine_options *options, unsigned index)
+{
+    return options->arrives != NULL ? options->arrives->disks[index] : MACHINE_DISK_SLOT + index;
+}
 
 // Of what it may get while it runs.
 static inline uint64_t machine_spare_memory(const struct machine_options *options)

@@ -94,7 +94,8 @@ static bool freeze(struct machine *machine)
     if (!machine_runs(machine))
         return section_stream_fail(&move->mover, "the guest has just shut down or reset");
     rest(machine);
-    if (!virtio_devices_leave_disks(&machine->devices))
+    if (!virtio_devices_leave_disks(&machine->devices) ||
+        !machine_parts_leave_disks(&machine->parts))
         return section_stream_fail(&move->mover,
                                    "a disk has not completed all of the guest's requests");
     return section_say(&move->mover, "frozen");

@@ -15,7 +15,8 @@ void machine_report(const struct machine *machine, enum report what, unsigned in
 
 void machine_report_disks(struct machine *machine)
 {
-    bool is_gone = virtio_devices_lack_disk(&machine->devices);
+    bool is_gone =
+        virtio_devices_lack_disk(&machine->devices) || machine_parts_lack_disk(&machine->parts);
     if (machine->expects_loss)
         return;
     if (is_gone != machine->is_disk_gone)

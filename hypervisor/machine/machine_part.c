@@ -58,6 +58,25 @@ bool machine_parts_follow(const struct machine_parts *parts, const struct messag
     return false;
 }
 
+bool machine_parts_lack_disk(const struct machine_parts *parts)
+{
+    for (unsigned i = 0; i < parts->count; i++) {
+        if (parts->kinds[i]->lacks_disk != NULL && parts->kinds[i]->lacks_disk(parts->devices[i]))
+            return true;
+    }
+    return false;
+}
+
+bool machine_parts_leave_disks(const struct machine_parts *parts)
+{
+    for (unsigned i = 0; i < parts->count; i++) {
+        const struct machine_part *kind = parts->kinds[i];
+        if (kind->leave_disks != NULL && !kind->leave_disks(parts->devices[i]))
+            return false;
+    }
+    return true;
+}
+
 void machine_parts_rest(const struct machine_parts *parts)
 {
     for (unsigned i = 0; i < parts->count; i++) {

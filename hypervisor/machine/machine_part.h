@@ -29,11 +29,13 @@ struct machine_part {
     void (*work)(void *device);
     // True if the order was for this part, which then owns the files.
     bool (*follow)(void *device, const struct message *order, const int files[MESSAGE_FILES_MAX]);
+    bool (*lacks_disk)(const void *device); // as virtio_devices_lack_disk, without the lock
 
     // Between `rest` and `wake` the device must not write to guest memory. Its writes are marked in
     // machine->ram.log, which changes only in between. An arriving part rests before it is loaded.
     void (*rest)(void *device);
     void (*wake)(void *device);
+    bool (*leave_disks)(void *device); // as virtio_devices_leave_disks, until `stay`
     // Saves or loads the resting device, in sections that it begins with machine_next_section.
     void (*state)(void *device, struct machine_passing *passing);
     // The guest continues on this host, after a migration or restore (`has_arrived`) or after a
@@ -59,6 +61,8 @@ void machine_parts_work(const struct machine_parts *parts,
                         const struct pollfd files[MACHINE_PARTS_MAX]);
 bool machine_parts_follow(const struct machine_parts *parts, const struct message *order,
                           const int files[MESSAGE_FILES_MAX]);
+bool machine_parts_lack_disk(const struct machine_parts *parts);
+bool machine_parts_leave_disks(const struct machine_parts *parts);
 void machine_parts_rest(const struct machine_parts *parts);
 void machine_parts_wake(const struct machine_parts *parts);
 void machine_parts_state(const struct machine_parts *parts, struct machine_passing *passing);

@@ -24,6 +24,9 @@ enum order {
     ORDER_EJECT = 'e',    // ask the guest to let go of the device
     ORDER_KEEP = 'k',     // it may keep it after all
     ORDER_PULL = 'o',     // take the device away, whatever the guest does with it
+    // The CD-ROM drive gets the medium `number` at its socket `index` (struct machine_cdrom).
+    ORDER_MEDIUM = 'd',
+    ORDER_OPEN_TRAY = 'j', // ask the guest to unlock and open it
     // hypervisor/machine/machine_move.h. The mover's socket comes along, and dirty pages if it
     // leaves, or its base if a linked clone arrives.
     ORDER_MOVE = 'm',
@@ -43,10 +46,14 @@ enum report {
     REPORT_DISK_GONE = 'G', // nobody serves one of its disks, or it has no space: requests wait
     REPORT_DISKS_BACK = 'B',
     REPORT_NVRAM = 'N',   // the guest has changed the enum nvram_kind `index`
+    REPORT_MEDIUM = 'D',  // ORDER_MEDIUM is done
+    REPORT_TRAY = 'Y',    // `number`: TRAY_OPEN and TRAY_LOCKED
     REPORT_PLUGGED = 'I', // of the slot `index`
     REPORT_REFUSED = 'F', // the device cannot be made; standard error has said why
     REPORT_LEFT = 'O',    // the slot is empty: the guest has let go, or it was taken away
 };
+
+enum { TRAY_OPEN = 1, TRAY_LOCKED = 2 };
 
 struct message {
     uint8_t what; // an order, or a report

@@ -91,9 +91,9 @@ static bool add_all(struct virtio_devices *devices, const struct machine_options
 {
     struct card_files files;
     for (unsigned i = 0; i < options->disk_count; i++) {
-        unsigned slot =
-            options->arrives != NULL ? options->arrives->disks[i] : MACHINE_DISK_SLOT + i;
-        if (!virtio_devices_add_disk(devices, slot, options->disks[slot - MACHINE_DISK_SLOT], why))
+        unsigned slot = machine_disk_slot(options, i);
+        if (!hardware_is_ahci_disk(&options->hardware, i) &&
+            !virtio_devices_add_disk(devices, slot, options->disks[slot - MACHINE_DISK_SLOT], why))
             return false;
     }
     for (unsigned i = 0; i < options->card_count; i++) {

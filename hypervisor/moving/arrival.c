@@ -16,6 +16,7 @@
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/snapshot.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_drives.h"
 
 // --- before anything is made ---------------------------------------------------------------------
 
@@ -54,7 +55,8 @@ static bool has_disks(struct arrival *arrival, const struct vm *vm)
 static bool can_run(struct arrival *arrival, const struct vm *vm)
 {
     return manifest_fits(&arrival->manifest, vm, &arrival->why) && has_memory(arrival, vm) &&
-           vm_access_check_all(vm, &arrival->why) && has_disks(arrival, vm);
+           vm_access_check_all(vm, &arrival->why) && vm_medium_check_own(vm, &arrival->why) &&
+           has_disks(arrival, vm);
 }
 
 static void begin(struct arrival *arrival)

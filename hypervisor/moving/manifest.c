@@ -143,6 +143,10 @@ bool manifest_fits(const struct manifest *manifest, const struct vm *vm, struct 
     ignore_links(manifest->description);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && fits; i++)
         fits = is_unchanged(manifest, vm, now, names[i], why);
+    // Another medium is a media change for the guest.
+    if (json_object_object_get_ex(manifest->description, "cdrom", NULL) !=
+        vm->machine.cdrom.is_present)
+        fits = fits && is_unchanged(manifest, vm, now, "cdrom", why);
     for (const struct vm_setting *setting = vm_settings; setting->member != NULL && fits; setting++)
         fits = setting->is_free_to_change || is_unchanged(manifest, vm, now, setting->member, why);
     json_object_put(now);

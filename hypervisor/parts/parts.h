@@ -12,3 +12,4 @@ extern const struct machine_part *const parts_all[];
 extern const struct machine_part part_chipset;
 extern const struct machine_part part_rtc;
 extern const struct machine_part part_intx;
+extern const struct machine_part part_ahci;

@@ -36,6 +36,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_detach_command,
     &tool_link_command,
     &tool_resize_command,
+    &tool_cdrom_command,
 
     CLI_HEADING("Migrate VMs"),
     &tool_migrate_command,

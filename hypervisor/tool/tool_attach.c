@@ -16,8 +16,18 @@
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_parts.h"
+#include "hypervisor/vm/vm_settings.h"
+
+// The bus of the disks that are attached.
+static bool wants_ahci(const struct vm *vm, const struct tool_options *options)
+{
+    return tool_is_given(options, "disk-bus")
+               ? hardware_is_ahci_disk(&options->machine.hardware, 0)
+               : hardware_is_ahci_disk(&vm->machine.hardware, vm->disk_count);
+}
 
 static bool is_running(const struct vm *vm)
 {
@@ -40,7 +50,9 @@ static bool attach_all(struct vm *vm, const struct tool_options *options,
                        const char *made[MACHINE_DISKS_MAX], unsigned *made_count, struct text *why)
 {
     const struct machine_options *wanted = &options->machine;
-    bool is_done = true, is_new;
+    if (tool_is_given(options, "disk-bus"))
+        vm_set_disk_bus(&vm->machine.hardware, vm->disk_count, wants_ahci(vm, options));
+    bool is_done = vm_settings_check_level(&vm->machine.hardware, why), is_new;
     for (unsigned i = 0; i < options->disk_count && is_done; i++) {
         is_done = vm_add_disk(vm, options->disks[i], &is_new, why);
         if (is_done && is_new)
@@ -196,6 +208,13 @@ static bool detach_running(const struct vm *vm, const struct tool_options *optio
 static int attach(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, 2 * PATH_MAX + 300);
+    if (tool_is_given(options, "disk-bus") &&
+        (options->disk_count == 0 || strchr(cli_value(options->call, "disk-bus"), ',') != NULL))
+        return tool_refuse("--disk-bus is virtio or ahci here, and applies to the disks of --disk");
+    if (options->disk_count > 0 && wants_ahci(vm, options) && is_running(vm))
+        return tool_fail("%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
+                         "add --disk-bus virtio",
+                         vm->name);
     bool is_done =
         is_running(vm) ? attach_running(vm, options, &why) : attach_resting(vm, options, &why);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
@@ -221,6 +240,14 @@ static int run_detach(const struct cli_call *call)
 
 // --- command line --------------------------------------------------------------------------------
 
+static const struct cli_option attach_options[] = {
+    {.name = "disk-bus",
+     .value = "virtio|ahci",
+     .help =
+         "Bus of the disks; ahci needs a stopped VM (default: the last of the VM's --disk-bus)"},
+    {0},
+};
+
 const struct cli_command tool_attach_command = {
     .name = "attach",
     .operands = "NAME",
@@ -228,7 +255,7 @@ const struct cli_command tool_attach_command = {
     .notes = "A VM can have up to 16 disks and 8 NICs.",
     .examples = "lunvm attach web --disk 100G\n"
                 "lunvm attach web --net bridge=br0,vlan=20\n",
-    .options = {tool_new_disk_options, tool_nic_options, tool_outcome_options},
+    .options = {tool_new_disk_options, attach_options, tool_nic_options, tool_outcome_options},
     .run = run_attach,
 };
 

@@ -35,6 +35,8 @@ static bool alter_memory(struct vm *vm, const struct tool_options *options, stru
 static bool alter_hardware(struct vm *vm, const struct tool_options *options, struct text *why)
 {
     struct machine_options *machine = &vm->machine;
+    if (tool_is_given(options, "cdrom"))
+        machine->cdrom.is_present = options->machine.cdrom.is_present;
     if (tool_is_given(options, "vcpus"))
         machine->vcpu_count = options->machine.vcpu_count;
     if (tool_is_given(options, "kernel")) // for the check; alter_settings copies it
@@ -66,6 +68,8 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
         text_add(why, "%s: an initrd needs a kernel, and this VM has none", vm->name);
         return false;
     }
+    if (tool_is_given(options, "cdrom") && !tool_insert_medium(vm, wanted->cdrom.file, why))
+        return false;
     if (tool_is_given(options, "kernel")) {
         if (!machine_file_take_in(vm->directory, wanted->boot.kernel, "kernel", why))
             return false;

@@ -65,7 +65,8 @@ static bool make_private(const struct vm *clone, const char *name, struct text *
 static bool check_boot_files(const struct vm *original, const struct vm *clone, struct text *why)
 {
     const struct boot_options *boot = &clone->machine.boot;
-    const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware};
+    const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware,
+                                      clone->machine.cdrom.file};
     char path[VM_PATH_BYTES];
     for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++) {
         if (boot_files[i] != NULL &&

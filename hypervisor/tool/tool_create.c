@@ -14,6 +14,7 @@
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 struct making {
@@ -24,6 +25,7 @@ struct making {
     struct tool_cloud_init cloud_init;
     struct vm vm;
     char disk_names[MACHINE_DISKS_MAX][PATH_MAX];
+    char medium_name[PATH_MAX];
 };
 
 // So that every node has it; NULL stays so.
@@ -95,6 +97,14 @@ static bool grow_image(const struct making *making, const char *partial, struct 
     return size == NULL || tool_grow_file(path.bytes, size, why);
 }
 
+static bool add_medium(struct making *making, const char *partial, struct text *why)
+{
+    struct machine_cdrom *cdrom = &making->vm.machine.cdrom;
+    const char *wish = cdrom->file;
+    cdrom->file = wish != NULL ? making->medium_name : NULL;
+    return wish == NULL || vm_medium_take_in(partial, wish, making->medium_name, why);
+}
+
 static bool fill(void *context, const char *partial, struct text *why)
 {
     struct making *making = context;
@@ -110,7 +120,7 @@ static bool fill(void *context, const char *partial, struct text *why)
         return false;
     }
     if (!take_in(partial, &boot->kernel, "kernel", why) ||
-        !take_in(partial, &boot->initrd, "initrd", why))
+        !take_in(partial, &boot->initrd, "initrd", why) || !add_medium(making, partial, why))
         return false;
     const char *image = making->options.image;
     if (image != NULL &&

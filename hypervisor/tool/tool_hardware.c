@@ -26,6 +26,19 @@ const struct cli_option tool_setting_options[] = {
      .help = "Time of the RTC; Windows expects local time (default: utc)"},
     {.name = "uuid", .value = "UUID", .help = "The VM's UUID in SMBIOS (default: a random one)"},
 
+    // Drives
+    {.name = "disk-bus",
+     .value = "virtio|ahci[,...]",
+     .help = "Bus of each disk; the last one applies to all further disks (default: virtio)"},
+    {.name = "cdrom",
+     .value = "FILE|empty|none",
+     .id = TOOL_OPTION_CDROM,
+     .help = "A CD-ROM drive with this ISO image, which is copied unless it is on the VM's volume "
+             "(default: none)"},
+    {.name = "boot",
+     .value = "disk,cdrom|cdrom,disk",
+     .help = "Order in which the firmware tries to boot (default: disk,cdrom)"},
+
     // Firmware
     {.name = "uefi",
      .value = "on|off|secure",

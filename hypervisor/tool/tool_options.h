@@ -17,6 +17,7 @@ enum tool_option {
     TOOL_OPTION_VCPUS,
     TOOL_OPTION_VSOCK,
     TOOL_OPTION_DISK,
+    TOOL_OPTION_CDROM,
     TOOL_OPTION_NET,
     TOOL_OPTION_PORT,
     TOOL_OPTION_RESERVE,
@@ -41,6 +42,12 @@ enum tool_option {
 extern const struct cli_option tool_setting_options[]; // hypervisor/vm/vm_settings.h
 // Changes the settings that the call gives. False with one sentence in `why`.
 bool tool_apply_settings(const struct cli_call *call, struct hardware *hardware, struct text *why);
+
+// tool_cdrom.c
+void tool_take_cdrom(struct machine_cdrom *cdrom, const char *value); // of --cdrom
+// vm_medium_take_in and vm_medium_set; NULL empties the drive.
+bool tool_insert_medium(struct vm *vm, const char *wish, struct text *why);
+extern const struct cli_command tool_cdrom_command;
 
 // tool_option_sets.c
 extern const struct cli_option tool_hardware_options[];  // boot files, memory, vCPUs, vsock

@@ -44,6 +44,8 @@ static int run_run(const struct cli_call *call)
     TEXT(problem, VM_PATH_BYTES);
     if (!tool_firmware_prepare_run(&options.machine, &problem))
         return tool_fail("%s", problem.bytes);
+    if (options.machine.cdrom.file != NULL)
+        return tool_refuse("a CD image is served from a VM's volume; use `lunvm create --cdrom`");
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));
     options.machine.disk_count = options.disk_count;
     vm_uuid_complete(&options.machine.hardware);

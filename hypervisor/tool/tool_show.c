@@ -86,6 +86,8 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     print_start(&machine->boot);
     for (unsigned i = 0; i < vm->disk_count; i++)
         print_disk(vm->disks[i]);
+    if (machine->cdrom.is_present)
+        escape_printf("cdrom    %s\n", machine->cdrom.file != NULL ? machine->cdrom.file : "empty");
     if (vm->on_disk_loss != VM_LOSS_PAUSE)
         printf("on-disk-loss %s\n", vm_loss_names[vm->on_disk_loss]);
     for (unsigned i = 0; i < machine->card_count; i++) {

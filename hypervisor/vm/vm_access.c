@@ -17,7 +17,7 @@
 // Followed by a checksum of the path. The value is the path.
 #define GRANT "trusted.lunvm.grant."
 
-enum { GRANT_NAME_BYTES = sizeof(GRANT) + 8, FILES_MAX = MACHINE_DISKS_MAX + 3 };
+enum { GRANT_NAME_BYTES = sizeof(GRANT) + 8, FILES_MAX = MACHINE_DISKS_MAX + 4 };
 
 struct files {
     const char *each[FILES_MAX];
@@ -27,7 +27,8 @@ struct files {
 static struct files files_of(const struct vm *vm)
 {
     const struct boot_options *boot = &vm->machine.boot;
-    const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware};
+    const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware,
+                                      vm->machine.cdrom.file};
     struct files files = {.count = vm->disk_count};
     memcpy(files.each, vm->disks, vm->disk_count * sizeof(*files.each));
     for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++) {

@@ -24,7 +24,7 @@ enum vm_access {
 
 enum vm_access vm_access_check(const struct vm *vm, const char *path, struct text *why);
 bool vm_access_check_bridge(const struct vm *vm, const struct card_options *card, struct text *why);
-// Its disks, kernel, initrd, firmware and bridges.
+// Its disks, CD image, kernel, initrd, firmware and bridges.
 bool vm_access_check_all(const struct vm *vm, struct text *why);
 
 // Before vm_save writes a description with a path that the administrator has named.

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 
@@ -79,6 +80,10 @@ bool vm_check_hardware(const struct machine_options *machine, struct text *why)
         if (!vm_nic_check_level(&machine->cards[i], &machine->hardware, why))
             return false;
     }
+    if (machine->cdrom.is_present && !hardware_has_level(&machine->hardware, 2)) {
+        text_add(why, "a CD-ROM drive needs hardware level 2; add --hardware 2");
+        return false;
+    }
     return vm_settings_check_level(&machine->hardware, why);
 }
 
@@ -146,7 +151,8 @@ bool vm_check_description(const struct vm *vm, struct text *why)
         text_add(why, "the description has an initrd but no kernel");
         return false;
     }
-    if (boot->kernel == NULL && boot->firmware == NULL && vm->disk_count == 0) {
+    if (boot->kernel == NULL && boot->firmware == NULL && vm->disk_count == 0 &&
+        !vm->machine.cdrom.is_present) {
         text_add(why, "the description has nothing to boot: name a kernel, firmware or a disk");
         return false;
     }
@@ -155,5 +161,6 @@ bool vm_check_description(const struct vm *vm, struct text *why)
             return false;
     }
     return check_boot_file(boot->kernel, why) && check_boot_file(boot->initrd, why) &&
-           check_boot_file(boot->firmware, why) && vm_check_devices(vm, why);
+           check_boot_file(boot->firmware, why) && vm_medium_check_own(vm, why) &&
+           vm_check_devices(vm, why);
 }

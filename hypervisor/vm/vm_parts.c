@@ -11,6 +11,7 @@
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
 
 // --- disks ---------------------------------------------------------------------------------------
@@ -87,6 +88,7 @@ bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why
 void vm_remove_disk(struct vm *vm, unsigned index)
 {
     vm_forget(vm, vm->disks[index]);
+    vm_remove_disk_bus(&vm->machine.hardware, index);
     vm->disk_count--;
     memmove(vm->disks + index, vm->disks + index + 1,
             (vm->disk_count - index) * sizeof(vm->disks[0]));

@@ -99,6 +99,9 @@ struct json_object *vm_describe(const struct vm *vm)
     json_object_object_add(json, "command_line",
                            json_object_new_string(machine->boot.command_line));
     json_object_object_add(json, "disks", disks);
+    if (machine->cdrom.is_present)
+        json_object_object_add(json, "cdrom",
+                               name_of(vm, machine->cdrom.file != NULL ? machine->cdrom.file : ""));
     json_object_object_add(json, "on_disk_loss",
                            json_object_new_string(vm_loss_names[vm->on_disk_loss]));
     if (vm->on_host_shutdown != VM_HOST_SHUTDOWN_MIGRATE)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The settings. Their options are in hypervisor/tool/tool_hardware.c.
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_settings.h"
 
 #include "hypervisor/vm/vm_uuid.h"
@@ -22,6 +23,12 @@ const struct vm_setting vm_settings[] = {
     {"clock", "clock", VM_SETTING_CHOICE, AT(clock), CHOICES("utc", "local"), .level = 2},
     {"uuid", "uuid", VM_SETTING_TEXT, AT(uuid), .parse = vm_uuid_parse, .format = vm_uuid_format,
      .level = 2},
+
+    // Drives
+    {"disk_bus", "disk-bus", VM_SETTING_TEXT, .parse = vm_parse_disk_bus,
+     .format = vm_format_disk_bus, .level = 2},
+    {"boot", "boot", VM_SETTING_TEXT, .parse = vm_parse_boot_order, .format = vm_format_boot_order,
+     .level = 2, .is_free_to_change = true},
 
     // Firmware
     {"uefi", "uefi", VM_SETTING_CHOICE, AT(uefi), CHOICES("off", "on", "secure"), .level = 2},

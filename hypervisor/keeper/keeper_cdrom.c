@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_cdrom.h"
+
+#include <errno.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/program.h"
+#include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_drives.h"
+
+#define DRIVE_NAME "cdrom"
+
+// --- exports -------------------------------------------------------------------------------------
+
+static void end_export(const struct keeper *keeper, unsigned index)
+{
+    const char *socket = keeper->cdrom.sockets[index];
+    const char *const arguments[] = {"lunfs",    "export", "delete", keeper->vm->directory,
+                                     "--socket", socket,   NULL};
+    TEXT(ignored, 1); // it also ends by itself when the VM's run directory is unlocked
+    if (access(socket, F_OK) == 0)
+        program_run_quietly(arguments, &ignored);
+}
+
+static bool check_volume(const struct vm *vm, const char *file, struct text *why)
+{
+    struct stat image, directory;
+    if (stat(file, &image) == 0 && stat(vm->directory, &directory) == 0 &&
+        image.st_dev == directory.st_dev)
+        return true;
+    text_add(why, "%s: the CD image is not on the VM's volume; `lunvm cdrom` copies it there",
+             file);
+    return false;
+}
+
+static bool export_medium(const struct keeper *keeper, const char *file, unsigned index,
+                          struct text *why)
+{
+    char folder[VM_RUN_PATH_BYTES];
+    const char *const arguments[] = {
+        "lunfs",    "export", "create",      file,       "--socket", keeper->cdrom.sockets[index],
+        "--format", "raw",    "--read-only", "--queues", "1",        "--while-locked",
+        folder,     NULL};
+    vm_run_path(keeper->vm, "", folder);
+    end_export(keeper, index);
+    return vm_access_check(keeper->vm, file, why) != VM_ACCESS_DENIED &&
+           check_volume(keeper->vm, file, why) && program_run_quietly(arguments, why);
+}
+
+bool keeper_cdrom_begin(struct keeper *keeper, struct text *why)
+{
+    static const char *const names[MACHINE_CDROM_SOCKETS] = {"cdrom0", "cdrom1"};
+    struct machine_cdrom *drive = &keeper->vm->machine.cdrom;
+    for (unsigned i = 0; i < MACHINE_CDROM_SOCKETS; i++) {
+        vm_run_path(keeper->vm, names[i], keeper->cdrom.sockets[i]);
+        drive->sockets[i] = keeper->cdrom.sockets[i];
+    }
+    drive->medium = vm_medium_identify(keeper->vm);
+    return drive->file == NULL || (vm_medium_check_own(keeper->vm, why) &&
+                                   export_medium(keeper, drive->file, drive->socket, why));
+}
+
+void keeper_cdrom_end(struct keeper *keeper)
+{
+    for (unsigned i = 0; i < MACHINE_CDROM_SOCKETS; i++)
+        end_export(keeper, i);
+}
+
+// --- changes -------------------------------------------------------------------------------------
+
+static unsigned other_socket(const struct keeper *keeper)
+{
+    return (keeper->vm->machine.cdrom.socket + 1) % MACHINE_CDROM_SOCKETS;
+}
+
+// `file` is exported at the other socket, or is NULL. After a failure nothing has changed.
+static bool record(struct keeper *keeper, const char *file, struct text *why)
+{
+    struct vm *vm = keeper->vm;
+    struct machine_cdrom *drive = &vm->machine.cdrom;
+    const char *before = drive->file;
+    drive->file = file != NULL ? vm_keep(vm, file) : NULL;
+    if (!vm_save(vm, vm->directory, why)) {
+        vm_forget(vm, drive->file);
+        drive->file = before;
+        return false;
+    }
+    vm_forget(vm, before);
+    drive->medium = vm_medium_identify(vm);
+    drive->socket = other_socket(keeper);
+    return true;
+}
+
+static void finish_change(struct keeper *keeper)
+{
+    keeper->cdrom.is_changing = false;
+    end_export(keeper, other_socket(keeper));
+    control_socket_settle(keeper->control, REPORT_MEDIUM, NULL);
+}
+
+static void note_tray(struct keeper *keeper, uint64_t tray)
+{
+    bool has_moved = ((keeper->cdrom.tray ^ tray) & TRAY_OPEN) != 0;
+    keeper->cdrom.tray = tray;
+    if (!has_moved)
+        return;
+    struct json_object *data = json_object_new_object();
+    json_object_object_add(data, "device", json_object_new_string(DRIVE_NAME));
+    json_object_object_add(data, "tray-open", json_object_new_boolean((tray & TRAY_OPEN) != 0));
+    control_socket_announce(keeper->control, "DEVICE_TRAY_MOVED", data);
+}
+
+bool keeper_cdrom_hear(struct keeper *keeper, const struct message *report)
+{
+    if (report->what == REPORT_TRAY)
+        note_tray(keeper, report->number);
+    if (report->what == REPORT_MEDIUM && keeper->cdrom.is_changing)
+        finish_change(keeper);
+    return report->what == REPORT_TRAY || report->what == REPORT_MEDIUM;
+}
+
+// Until now the guest could have closed the tray again. A VM that was migrated or saved still can.
+void keeper_cdrom_end_boot(struct keeper *keeper)
+{
+    bool is_ejected = (keeper->cdrom.tray & TRAY_OPEN) != 0 && !keeper->cdrom.is_changing;
+    TEXT(why, PATH_MAX + 200);
+    keeper->cdrom.tray = 0;
+    if (keeper->cdrom.is_changing)
+        finish_change(keeper);
+    if (!is_ejected || keeper->vm->machine.cdrom.file == NULL || keeper->move.has_left ||
+        keeper_move_is_under_way(&keeper->move))
+        return;
+    if (!record(keeper, NULL, &why)) {
+        vm_log("the CD that the guest has ejected stays in the drive: %s", why.bytes);
+        return;
+    }
+    end_export(keeper, other_socket(keeper));
+    vm_log("the guest has ejected its CD; the drive is empty from now on");
+}
+
+// --- commands ------------------------------------------------------------------------------------
+
+// NULL if the medium can be changed now.
+static const char *find_hindrance(const struct keeper *keeper, struct json_object *arguments)
+{
+    struct json_object *id = json_object_object_get(arguments, "id");
+    const char *name =
+        json_object_get_string(id != NULL ? id : json_object_object_get(arguments, "device"));
+    struct json_object *force = json_object_object_get(arguments, "force");
+    if (!keeper->vm->machine.cdrom.is_present)
+        return "the VM has no CD-ROM drive; stop it, and add one with `lunvm set --cdrom`";
+    if (name != NULL && strcmp(name, DRIVE_NAME) != 0)
+        return "no such device: the CD-ROM drive is named " DRIVE_NAME;
+    if (force != NULL && !json_object_is_type(force, json_type_boolean))
+        return "force must be true or false";
+    if (keeper->state == KEEPER_STARTS || keeper->cdrom.is_changing)
+        return "the VM is still starting or changing its CD; try again shortly";
+    if (keeper->cdrom.tray != TRAY_LOCKED || json_object_get_boolean(force))
+        return NULL;
+    keeper_order(keeper, ORDER_OPEN_TRAY, 0);
+    return "the guest has locked the tray, and was asked to open it; unmount the CD in the guest, "
+           "or use --force";
+}
+
+static int change(struct keeper *keeper, const char *file, const char **why)
+{
+    const struct machine_cdrom *drive = &keeper->vm->machine.cdrom;
+    struct text text;
+    text_init(&text, keeper->why, sizeof(keeper->why));
+    *why = keeper->why;
+    if (file != NULL &&
+        (!vm_medium_check(file, &text) || !vm_access_grant(keeper->vm, file, &text) ||
+         !export_medium(keeper, file, other_socket(keeper), &text)))
+        return -EINVAL;
+    if (!record(keeper, file, &text)) {
+        end_export(keeper, other_socket(keeper));
+        return -EIO;
+    }
+    *why = "the VM process does not respond; the change takes effect when the VM is reset";
+    const struct message order = {ORDER_MEDIUM, (uint8_t)drive->socket, drive->medium};
+    keeper->cdrom.is_changing = true;
+    return message_send(keeper->channel, &order) ? REPORT_MEDIUM : -EIO;
+}
+
+int keeper_cdrom_eject(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    *why = find_hindrance(keeper, arguments);
+    return *why != NULL ? -EBUSY : change(keeper, NULL, why);
+}
+
+int keeper_cdrom_change(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const char *file = json_object_get_string(json_object_object_get(arguments, "filename"));
+    *why = file == NULL || *file != '/' || strlen(file) >= PATH_MAX
+               ? "expected the argument filename (the absolute path of a CD image)"
+               : find_hindrance(keeper, arguments);
+    return *why != NULL ? -EBUSY : change(keeper, file, why);
+}
+
+int keeper_cdrom_query(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    const struct machine_cdrom *drive = &keeper->vm->machine.cdrom;
+    uint64_t tray = keeper->cdrom.tray;
+    (void)why;
+    *result = json_object_new_array();
+    if (!drive->is_present)
+        return 0;
+    struct json_object *row = json_object_new_object();
+    json_object_array_add(*result, row);
+    json_object_object_add(row, "device", json_object_new_string(DRIVE_NAME));
+    json_object_object_add(row, "removable", json_object_new_boolean(true));
+    json_object_object_add(row, "locked", json_object_new_boolean((tray & TRAY_LOCKED) != 0));
+    json_object_object_add(row, "tray_open", json_object_new_boolean((tray & TRAY_OPEN) != 0));
+    if (drive->file != NULL) {
+        struct json_object *inserted = json_object_new_object();
+        json_object_object_add(inserted, "file", json_object_new_string(drive->file));
+        json_object_object_add(inserted, "ro", json_object_new_boolean(true));
+        json_object_object_add(row, "inserted", inserted);
+    }
+    return 0;
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+// The option --cdrom, and `lunvm cdrom`, which also changes the medium of a running VM.
+#include <json-c/json.h>
+#include <poll.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_drives.h"
+
+// Linux looks for an eject request every 2 s.
+enum { UNLOCK_POLL_MS = 100, UNLOCK_PATIENCE_MS = 5000 };
+
+void tool_take_cdrom(struct machine_cdrom *cdrom, const char *value)
+{
+    cdrom->is_present = strcasecmp(value, "none") != 0;
+    cdrom->file = cdrom->is_present && strcasecmp(value, "empty") != 0 ? value : NULL;
+}
+
+bool tool_insert_medium(struct vm *vm, const char *wish, struct text *why)
+{
+    char name[PATH_MAX];
+    return (wish == NULL || vm_medium_take_in(vm->directory, wish, name, why)) &&
+           vm_medium_set(vm, wish != NULL ? name : NULL, why);
+}
+
+// --- a running VM --------------------------------------------------------------------------------
+
+static bool ask_for_change(const struct vm *vm, bool is_forced, struct text *why)
+{
+    const char *file = vm->machine.cdrom.file;
+    struct json_object *arguments = json_object_new_object();
+    json_object_object_add(arguments, "force", json_object_new_boolean(is_forced));
+    if (file != NULL)
+        json_object_object_add(arguments, "filename", json_object_new_string(file));
+    int socket = vm_connect(vm, "control", why);
+    bool is_done =
+        socket >= 0 && control_call(socket, file != NULL ? "blockdev-change-medium" : "eject",
+                                    arguments, NULL, why);
+    json_object_put(arguments);
+    return is_done;
+}
+
+static bool is_locked(const struct vm *vm)
+{
+    struct json_object *drives = tool_ask(vm, "query-block");
+    struct json_object *drive =
+        json_object_is_type(drives, json_type_array) ? json_object_array_get_idx(drives, 0) : NULL;
+    bool is = json_object_get_boolean(json_object_object_get(drive, "locked"));
+    json_object_put(drives);
+    return is;
+}
+
+// A refused change asks the guest to open the tray. udev, which locks it for any medium, does so.
+static bool change_running(const struct vm *vm, bool is_forced, struct text *why)
+{
+    bool was_locked = !is_forced && is_locked(vm);
+    if (ask_for_change(vm, is_forced, why))
+        return true;
+    for (int ms = 0; was_locked && ms < UNLOCK_PATIENCE_MS; ms += UNLOCK_POLL_MS) {
+        if (!is_locked(vm)) {
+            text_init(why, why->bytes, why->capacity);
+            return ask_for_change(vm, false, why);
+        }
+        poll(NULL, 0, UNLOCK_POLL_MS);
+    }
+    return false;
+}
+
+// --- the subcommand ------------------------------------------------------------------------------
+
+static int change(struct vm *vm, const struct tool_options *options)
+{
+    struct vm_runner runner;
+    TEXT(why, 2 * PATH_MAX + 300);
+    if ((options->second != NULL) == tool_is_given(options, "eject"))
+        return tool_refuse("give either a CD image or --eject");
+    vm_find_runner(vm, &runner);
+    if (!runner.is_running && !vm_take(vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (!vm->machine.cdrom.is_present)
+        return tool_fail("%s: the VM has no CD-ROM drive; while it is off, add one with `lunvm set "
+                         "%s --cdrom FILE`",
+                         vm->name, vm->name);
+    bool is_done = tool_insert_medium(vm, options->second, &why) &&
+                   (runner.is_running ? change_running(vm, options->is_forced, &why)
+                                      : vm_save(vm, vm->directory, &why));
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+static int run_cdrom(const struct cli_call *call)
+{
+    return tool_on_vm(call, change);
+}
+
+static const struct cli_option cdrom_options[] = {
+    {.name = "eject", .help = "Leave the drive empty"},
+    {.name = "force", .help = "Change the medium even if the guest has locked the tray"},
+    {0},
+};
+
+const struct cli_command tool_cdrom_command = {
+    .name = "cdrom",
+    .operands = "NAME [FILE]",
+    .summary = "Insert or eject a CD image, also while the VM runs",
+    .notes = "An image that is not on the VM's volume is copied into the VM's directory. A guest "
+             "that has locked the tray is asked to open it, and has 5 seconds for that.",
+    .examples = "lunvm cdrom web /vm/iso/debian-12.iso\n"
+                "lunvm cdrom web --eject\n",
+    .options = {cdrom_options, tool_outcome_options},
+    .run = run_cdrom,
+};

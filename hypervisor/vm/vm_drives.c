@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/vm_drives.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/crc32c.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
+#include "hypervisor/devices/ahci/atapi.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_access.h"
+
+enum { ALL_DISKS = (1 << MACHINE_DISKS_MAX) - 1, COPIES_MAX = 1000 };
+
+// --- settings ------------------------------------------------------------------------------------
+
+// Takes the next item of a list: its index in `words`, or -1. `*list` is NULL after the last.
+static int take_item(const char **list, const char *const *words)
+{
+    const char *item = *list + strspn(*list, " \t"), *comma = strchr(item, ',');
+    size_t length = strcspn(item, ",");
+    while (length > 0 && (item[length - 1] == ' ' || item[length - 1] == '\t'))
+        length--;
+    *list = comma != NULL ? comma + 1 : NULL;
+    for (int i = 0; words[i] != NULL; i++) {
+        if (strlen(words[i]) == length && strncasecmp(words[i], item, length) == 0)
+            return i;
+    }
+    return -1;
+}
+
+void vm_set_disk_bus(struct hardware *hardware, unsigned index, bool is_ahci)
+{
+    unsigned before = (1u << index) - 1;
+    hardware->ahci_disks = (hardware->ahci_disks & before) | (is_ahci ? ALL_DISKS & ~before : 0);
+}
+
+void vm_remove_disk_bus(struct hardware *hardware, unsigned index)
+{
+    unsigned disks = hardware->ahci_disks, before = (1u << index) - 1;
+    unsigned last = disks & 1u << (MACHINE_DISKS_MAX - 1);
+    hardware->ahci_disks = (disks & before) | (disks >> 1 & ~before) | last;
+}
+
+bool vm_parse_disk_bus(struct hardware *hardware, const char *value, struct text *why)
+{
+    static const char *const buses[] = {"virtio", "ahci", "sata", NULL};
+    for (unsigned i = 0; value != NULL; i++) {
+        int bus = take_item(&value, buses);
+        if (bus < 0 || i == MACHINE_DISKS_MAX) {
+            text_add(why, "use virtio or ahci, or one of them for each of up to 16 disks (example: "
+                          "ahci,virtio)");
+            return false;
+        }
+        vm_set_disk_bus(hardware, i, bus != 0);
+    }
+    return true;
+}
+
+void vm_format_disk_bus(const struct hardware *hardware, struct text *value)
+{
+    unsigned count = MACHINE_DISKS_MAX;
+    while (count > 1 &&
+           hardware_is_ahci_disk(hardware, count - 1) == hardware_is_ahci_disk(hardware, count - 2))
+        count--;
+    for (unsigned i = 0; i < count && hardware->ahci_disks != 0; i++)
+        text_add(value, "%s%s", i > 0 ? "," : "",
+                 hardware_is_ahci_disk(hardware, i) ? "ahci" : "virtio");
+}
+
+bool vm_parse_boot_order(struct hardware *hardware, const char *value, struct text *why)
+{
+    static const char *const devices[] = {"disk", "cdrom", "hd", "cd", "hdd", "dvd", NULL};
+    int first = take_item(&value, devices);
+    int second = value != NULL ? take_item(&value, devices) : first + 1;
+    if (first < 0 || second < 0 || first % 2 == second % 2 || value != NULL) {
+        text_add(why, "use disk,cdrom or cdrom,disk; a VM cannot boot from the network");
+        return false;
+    }
+    hardware->boots_cdrom_first = (unsigned)first % 2;
+    return true;
+}
+
+void vm_format_boot_order(const struct hardware *hardware, struct text *value)
+{
+    if (hardware->boots_cdrom_first)
+        text_add(value, "cdrom,disk");
+}
+
+// --- images --------------------------------------------------------------------------------------
+
+// ISO 9660 and UDF leave the first 32 KiB to other uses, so those say nothing about such an image.
+static bool has_file_system(int file)
+{
+    char name[5];
+    return pread(file, name, sizeof(name), 0x8001) == sizeof(name) &&
+           (memcmp(name, "CD001", sizeof(name)) == 0 || memcmp(name, "BEA01", sizeof(name)) == 0);
+}
+
+// NULL if it is not compressed.
+static const char *find_compression(int file)
+{
+    static const struct {
+        const char *magic, *name;
+    } formats[] = {
+        {"\x1f\x8b\x08", "gzip"},     {"\3757zXZ", "xz"},    {"BZh", "bzip2"},
+        {"\x28\xb5\x2f\xfd", "zstd"}, {"PK\x03\x04", "zip"}, {"7z\xbc\xaf", "7-Zip"},
+    };
+    char head[8] = "";
+    if (has_file_system(file) || pread(file, head, sizeof(head), 0) < 0)
+        return NULL;
+    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+        if (memcmp(head, formats[i].magic, strlen(formats[i].magic)) == 0)
+            return formats[i].name;
+    }
+    return NULL;
+}
+
+bool vm_medium_check(const char *path, struct text *why)
+{
+    struct stat found;
+    CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
+    bool is_open = file >= 0 && fstat(file, &found) == 0;
+    int error = is_open ? 0 : errno;
+    const char *compression = is_open ? find_compression(file) : NULL;
+    if (error == ENXIO || error == EISDIR || (is_open && !S_ISREG(found.st_mode)))
+        text_add(why, "%s: a CD image must be a regular file", path);
+    else if (!is_open)
+        text_add(why, "%s: %s", path, path_beneath_error_text(-error));
+    else if (found.st_size == 0)
+        text_add(why, "%s: the CD image is empty", path);
+    else if (compression != NULL)
+        text_add(why, "%s: the file is compressed with %s; unpack the CD image first", path,
+                 compression);
+    else if (found.st_size % ATAPI_BLOCK_BYTES != 0)
+        text_add(why,
+                 "%s: not a CD image, or an incomplete one: its size (%" PRIu64 " bytes) is not a "
+                 "multiple of 2048; if it is complete, pad it with `truncate -s %%2048`",
+                 path, (uint64_t)found.st_size);
+    else
+        return true;
+    return false;
+}
+
+bool vm_medium_check_own(const struct vm *vm, struct text *why)
+{
+    const char *file = vm->machine.cdrom.file;
+    if (file == NULL || vm_medium_check(file, why))
+        return true;
+    text_add(why, "; this is the VM's CD, which `lunvm cdrom %s --eject` removes", vm->name);
+    return false;
+}
+
+static bool are_equal(const char *one, const char *other)
+{
+    char bytes[2][1 << 16];
+    CLEANUP_CLOSE int first = path_named_open(one, O_RDONLY, 0);
+    CLEANUP_CLOSE int second = path_named_open(other, O_RDONLY | O_NOFOLLOW, 0);
+    ssize_t count;
+    do {
+        count = read(first, bytes[0], sizeof(bytes[0]));
+        if (count < 0 || read(second, bytes[1], sizeof(bytes[1])) != count ||
+            memcmp(bytes[0], bytes[1], (size_t)count) != 0)
+            return false;
+    } while (count > 0);
+    return true;
+}
+
+// The ending keeps it apart from lunvm's own files.
+static void name_copy(const char *source, unsigned number, char name[PATH_MAX])
+{
+    const char *stem = strrchr(source, '/') + 1;
+    stem += strspn(stem, ".");
+    size_t length = strlen(stem);
+    if (length >= strlen(".iso") && strcasecmp(stem + length - strlen(".iso"), ".iso") == 0)
+        length -= strlen(".iso");
+    if (length == 0 || length > NAME_MAX - 16) {
+        stem = "cdrom";
+        length = strlen(stem);
+    }
+    if (number == 1)
+        snprintf(name, PATH_MAX, "%.*s.iso", (int)length, stem);
+    else
+        snprintf(name, PATH_MAX, "%.*s-%u.iso", (int)length, stem, number);
+}
+
+static bool copy_in(const char *directory, const char *source, char name[PATH_MAX],
+                    struct text *why)
+{
+    for (unsigned number = 1; number <= COPIES_MAX; number++) {
+        struct stat found;
+        TEXT(path, 2 * PATH_MAX);
+        name_copy(source, number, name);
+        text_add(&path, "%s/%s", directory, name);
+        if (lstat(path.bytes, &found) != 0)
+            return machine_file_take_in(directory, source, name, why);
+        if (are_equal(source, path.bytes))
+            return true;
+    }
+    text_add(why, "%s: too many CD images with the name of %s; remove some", directory, source);
+    return false;
+}
+
+// A bare name may be that of an image in the VM's directory.
+static bool find_image(const char *directory, const char *wish, char path[PATH_MAX])
+{
+    TEXT(inside, 2 * PATH_MAX);
+    text_add(&inside, "%s/%s", directory, wish);
+    return path_named_resolve(wish, R_OK, path) == 0 ||
+           (errno == ENOENT && *wish != '\0' && strchr(wish, '/') == NULL &&
+            path_named_resolve(inside.bytes, R_OK, path) == 0);
+}
+
+bool vm_medium_take_in(const char *directory, const char *wish, char name[PATH_MAX],
+                       struct text *why)
+{
+    char path[PATH_MAX];
+    struct stat image, folder;
+    if (!find_image(directory, wish, path) || stat(path, &image) != 0 ||
+        stat(directory, &folder) != 0) {
+        text_add(why, "CD image '%s': %s", wish, path_beneath_error_text(-errno));
+        return false;
+    }
+    if (!vm_medium_check(path, why))
+        return false;
+    if (image.st_dev != folder.st_dev)
+        return copy_in(directory, path, name, why);
+    text_copy(name, PATH_MAX, path);
+    return true;
+}
+
+bool vm_medium_set(struct vm *vm, const char *name, struct text *why)
+{
+    struct machine_cdrom *cdrom = &vm->machine.cdrom;
+    if (name != NULL && !vm_access_grant(vm, name, why))
+        return false;
+    const char *file = name != NULL ? vm_keep_path(vm, name) : NULL;
+    vm_forget(vm, cdrom->file);
+    cdrom->file = file;
+    return true;
+}
+
+// By its name in the description, which stays when the VM is renamed or cloned.
+uint64_t vm_medium_identify(const struct vm *vm)
+{
+    const char *file = vm->machine.cdrom.file;
+    if (file == NULL)
+        return 0;
+    const char *name = vm_inside(vm, file) != NULL ? vm_inside(vm, file) : file;
+    return (uint64_t)strlen(name) << 32 | crc32c(0, name, strlen(name));
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// The drives in a VM's description: the bus of each disk, the boot order, and the CD-ROM's medium.
+// What returns false has put one sentence into `why`.
+#pragma once
+
+#include "hypervisor/vm/vm.h"
+
+// For hypervisor/vm/vm_settings.h. The last bus of a list applies to all further disks.
+bool vm_parse_disk_bus(struct hardware *hardware, const char *value, struct text *why);
+void vm_format_disk_bus(const struct hardware *hardware, struct text *value);
+bool vm_parse_boot_order(struct hardware *hardware, const char *value, struct text *why);
+void vm_format_boot_order(const struct hardware *hardware, struct text *value);
+
+// For the disk `index` and all after it.
+void vm_set_disk_bus(struct hardware *hardware, unsigned index, bool is_ahci);
+// The disks after it keep their buses.
+void vm_remove_disk_bus(struct hardware *hardware, unsigned index);
+
+// Whether a drive can take this file.
+bool vm_medium_check(const char *path, struct text *why);
+// The same for the VM's own medium, if it has one, with advice.
+bool vm_medium_check_own(const struct vm *vm, struct text *why);
+// Checks the file `wish`, and gives its name for the description of a VM in `directory`. A file
+// that is not on that volume is copied into the directory, unless an equal copy is there.
+bool vm_medium_take_in(const char *directory, const char *wish, char name[PATH_MAX],
+                       struct text *why);
+// `name` is from vm_medium_take_in, or NULL for no medium. vm_save makes it last.
+bool vm_medium_set(struct vm *vm, const char *name, struct text *why);
+// For machine_cdrom.medium.
+uint64_t vm_medium_identify(const struct vm *vm);

@@ -120,12 +120,14 @@ void export_core_tell_space(const struct export_request *request)
 }
 
 // To find no space costs the locks of all groups: a request that was refused before is tried when
-// there is more than then, and now and then, for a quota shows nowhere.
+// there is more than then, and now and then, for a quota shows nowhere. The step after one that has
+// succeeded is always tried: that result would count for it too.
 static void run_with_space(struct export_core *core, struct export_request *request)
 {
     struct statvfs space = {0};
     uint64_t now_ns = environment_boot_ns(core->volume->environment);
-    if (request->is_waiting && operation_statfs(core->volume, &space) == 0 &&
+    if (request->is_waiting && export_space_is_missing(request->result) &&
+        operation_statfs(core->volume, &space) == 0 &&
         space.f_bavail <= request->refused_free_blocks && now_ns < request->refused_until_ns &&
         atomic_load(&request->disk->space.is_waited_for))
         return;

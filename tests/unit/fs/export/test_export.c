@@ -659,6 +659,34 @@ static void requests_wait_for_space(void **state)
     run(client_waits_for_space);
 }
 
+// The core writes it in three steps, and only the first has to wait.
+static void client_waits_with_a_long_write(void)
+{
+    enum { LENGTH = 3 << 20 };
+    static uint8_t found[LENGTH];
+    struct front *front = front_open(&(struct front_options){
+        .path = world.socket, .queues = 1, .slots = 2, .buffer_bytes = LENGTH});
+    front_start(front);
+    uint8_t *buffer = front_buffer(&front->queues[0], 0);
+    fill(buffer, LENGTH, 1);
+    atomic_store(&world.signs->is_full, true);
+    submit(front, VIRTIO_BLK_T_OUT, 1, LENGTH);
+    expect_waiting(1);
+    atomic_store(&world.signs->is_full, false);
+    expect_answers(front, 1, VIRTIO_BLK_S_OK);
+    EXPECT(pread(world.backing, found, LENGTH, 512) == LENGTH);
+    EXPECT(memcmp(found, buffer, LENGTH) == 0);
+    front_stop(front);
+    front_close(front);
+}
+
+static void a_long_write_is_complete_after_waiting(void **state)
+{
+    (void)state;
+    world.fake.device.sector_bytes = BLOCK;
+    run(client_waits_with_a_long_write);
+}
+
 // As a hypervisor that pauses its machine: the rings stop, and go on where they were.
 static void client_is_paused(void)
 {
@@ -866,6 +894,7 @@ int main(void)
         TEST(vanished_memory_hurts_its_owner_alone),
         TEST(limits_are_kept),
         TEST(requests_wait_for_space),
+        TEST(a_long_write_is_complete_after_waiting),
         TEST(waiting_requests_outlive_a_pause),
         TEST(rings_may_be_larger_than_announced),
         TEST(an_older_inflight_region_is_accepted),

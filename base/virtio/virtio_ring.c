@@ -200,7 +200,7 @@ static struct vring_desc read_descriptor(const struct vring_desc *place)
                                READ_ONCE(place->flags), READ_ONCE(place->next)};
 }
 
-// A table is at most two pages long and allocated in one piece: it crosses no regions.
+// A table is a few pages long at most, and allocated in one piece: it crosses no regions.
 static bool enter_table(struct walk *walk, const struct vring_desc *descriptor)
 {
     uint64_t run;

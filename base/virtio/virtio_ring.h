@@ -23,7 +23,9 @@
 
 enum {
     VIRTIO_RING_SIZE_MAX = 1024,
-    VIRTIO_SEGMENTS_MAX = 128, // of one chain, its header and status included
+    // Of one chain, its header and status included. Some versions of Windows's viostor send up to
+    // this many, whatever the device offers.
+    VIRTIO_SEGMENTS_MAX = 515,
     // A segment that crosses regions takes several vectors.
     VIRTIO_VECTORS_MAX = VIRTIO_SEGMENTS_MAX + 4,
 };

@@ -38,9 +38,11 @@ static struct export_request *first_unused(struct export_queue *queue, unsigned 
     // Their pages are touched when they are needed: most queues are shallow, and a guest that moves
     // waits for their start.
     if (queue->unused == NULL && queue->in_flight < depth) {
-        queue->unused = &queue->requests[queue->in_flight];
-        *queue->unused = (struct export_request){
-            .queue = queue, .disk = queue->disk, .wait = wait_record(queue, queue->in_flight)};
+        struct export_request *request = queue->unused = &queue->requests[queue->in_flight];
+        memset(request, 0, offsetof(struct export_request, chain.vectors));
+        request->queue = queue;
+        request->disk = queue->disk;
+        request->wait = wait_record(queue, queue->in_flight);
     }
     return queue->unused;
 }
@@ -173,12 +175,14 @@ static bool start_step(void *argument)
 }
 
 const char *export_queue_start(struct export_queue *queue, const struct guest_memory *memory,
-                               const struct virtio_ring_place *place, int kick, int call)
+                               const struct virtio_ring_place *place, int kick, int call,
+                               bool writes_through)
 {
     CHECK(!queue->is_started);
     if (!virtio_ring_open(&queue->ring, memory, place))
         return queue->ring.problem;
     queue->memory = memory;
+    queue->writes_through = writes_through;
     queue->kick = kick;
     queue->call = call;
     if (queue->waits == NULL)

@@ -57,7 +57,6 @@ struct export_request {
     struct export_disk *disk; // the queue's
     struct export_request *next_unused;
     struct lane_wait *wait; // the queue's
-    struct virtio_chain chain;
     struct virtio_block_request block;
     struct export_transfer transfer; // the one of most requests
     uint64_t volume_offset;          // where that one goes
@@ -79,6 +78,8 @@ struct export_request {
     bool is_waiting;
     TAILQ_ENTRY(export_request) waiting;
     uint64_t refused_free_blocks, refused_until_ns; // the core's: when to try again
+
+    struct virtio_chain chain; // last: it is large, and most requests touch only its beginning
 };
 
 // The core's thread: `request->result` is set.
@@ -92,9 +93,11 @@ void export_queue_free(struct export_queue *queue);
 // From any thread but the lane's and the core's; each waits for the lane.
 
 // Serves the ring from now on. NULL, or why not. `kick` and `call` stay the caller's, and open;
-// `call` may be -1.
+// `call` may be -1. `writes_through`: the driver cannot flush, so a write is answered only when it
+// is durable (virtio 1.2, 5.2.6.2).
 const char *export_queue_start(struct export_queue *queue, const struct guest_memory *memory,
-                               const struct virtio_ring_place *place, int kick, int call);
+                               const struct virtio_ring_place *place, int kick, int call,
+                               bool writes_through);
 enum export_stop {
     EXPORT_STOP_PAUSED,   // the front end that is there lets it go on at once
     EXPORT_STOP_RETURNED, // it takes the ring back; perhaps the guest moves

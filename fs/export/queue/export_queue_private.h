@@ -29,6 +29,7 @@ struct export_queue {
     struct guest_memory const *memory;
     int kick, call;
     bool is_started, is_stopping;
+    bool writes_through;
     bool is_catching_up;             // it stops once the requests of an earlier worker are taken
     unsigned in_flight;              // taken and not given back
     struct export_request *requests; // as many as the ring has entries

@@ -76,11 +76,29 @@ void export_request_put_back(struct export_request *request)
     queue->in_flight--;
 }
 
+static void forward(struct export_request *request);
+
+// A write that is done becomes a flush, whose result is its answer.
+static bool flush_instead(struct export_request *request, uint8_t status)
+{
+    const struct export_queue *queue = request->queue;
+    enum virtio_block_kind kind = request->block.kind;
+    if (!queue->writes_through || status != VIRTIO_BLK_S_OK || queue->ring.problem != NULL ||
+        (kind != VIRTIO_BLOCK_WRITE && kind != VIRTIO_BLOCK_ZERO))
+        return false;
+    export_space_leave(request);
+    request->block.kind = VIRTIO_BLOCK_FLUSH;
+    forward(request);
+    return true;
+}
+
 // A node that may not touch the LUN any more answers nothing: others may have taken the disk over
 // by now, and whoever runs the guest decides what becomes of it (rule 36).
 void export_request_answer(struct export_request *request, uint8_t status, uint32_t written)
 {
     struct export_queue *queue = request->queue;
+    if (flush_instead(request, status))
+        return;
     export_request_put_back(request);
     if (queue->front != NULL) {
         int error = export_space_is_missing(request->result) ? -ENOSPC : -EIO;

@@ -7,6 +7,7 @@
 #include "base/block/block_device.h"
 
 enum { DISCARD_SECTORS_MAX = 1 << 22 }; // 2 GiB at once: the core does it in one go
+enum { SEGMENTS_OFFERED = 126 };        // with header and status they fit a ring of 128 entries
 
 // --- the ends of a chain -----------------------------------------------------------------------
 
@@ -201,10 +202,10 @@ void virtio_block_config(const struct virtio_block_disk *disk,
         disk->sector_bytes != 0 ? disk->sector_bytes : VIRTIO_BLOCK_SECTOR_BYTES;
     struct virtio_blk_config all = {
         .capacity = disk->size_bytes / VIRTIO_BLOCK_SECTOR_BYTES,
-        .seg_max = VIRTIO_SEGMENTS_MAX - 2,
+        .seg_max = SEGMENTS_OFFERED,
         .blk_size = sector_bytes,
         .physical_block_exp = (uint8_t)__builtin_ctz(BLOCK_BYTES / sector_bytes),
-        .min_io_size = BLOCK_BYTES / VIRTIO_BLOCK_SECTOR_BYTES,
+        .min_io_size = (uint16_t)(BLOCK_BYTES / sector_bytes),
         .num_queues = disk->queue_count,
         .max_discard_sectors = DISCARD_SECTORS_MAX,
         .max_discard_seg = 1,

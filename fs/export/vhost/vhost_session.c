@@ -3,6 +3,7 @@
 // vhost_messages.c.
 #include "fs/export/vhost/vhost_session.h"
 
+#include <linux/virtio_blk.h>
 #include <linux/virtio_config.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -85,8 +86,9 @@ const char *vhost_session_resume(struct vhost_session *session, unsigned index)
         return "a ring is larger than its inflight region";
     if (session->queues[index] == NULL)
         session->disk->make_queue(session->disk, index);
+    bool writes_through = (session->features & VHOST_BIT(VIRTIO_BLK_F_FLUSH)) == 0;
     const char *why = export_queue_start(session->queues[index], &session->memory.guest, &place,
-                                         ring->kick, ring->call);
+                                         ring->kick, ring->call, writes_through);
     if (why == NULL)
         vhost_call_guest(ring->call);
     return why;

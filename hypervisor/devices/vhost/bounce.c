@@ -28,7 +28,7 @@ struct bounce_request {
     bool is_under_way;
     size_t question_bytes, answer_bytes;
     size_t first_page, page_count;
-    struct virtio_chain chain;
+    struct virtio_chain chain; // last: only the vectors in use are touched
 };
 
 struct bounce_queue {
@@ -110,7 +110,11 @@ static struct bounce_request *take(struct bounce *bounce, unsigned index)
     while (queue->ring.problem == NULL) {
         if (virtio_ring_take(&queue->ring, &chain)) {
             struct bounce_request *request = &queue->requests[chain.head];
-            *request = (struct bounce_request){.queue = index, .chain = chain};
+            size_t count = (size_t)chain.readable_count + chain.writable_count;
+            memset(request, 0, offsetof(struct bounce_request, chain));
+            memcpy(&request->chain, &chain,
+                   offsetof(struct virtio_chain, vectors) + count * sizeof(chain.vectors[0]));
+            request->queue = index;
             if (measure(request))
                 return request;
             queue->ring.problem = "a request has no header, no status, or too much data";

@@ -54,7 +54,9 @@ static int set_up(void **state)
     guest_driver_init(&driver);
     guest_ram_add_spare(&driver.ram);
     return !virtio_pci_init(&device, &driver.place,
-                            &(struct virtio_kind){.id = VIRTIO_ID_BLOCK, .queue_count = QUEUES},
+                            &(struct virtio_kind){.id = VIRTIO_ID_BLOCK,
+                                                  .features = 1 << VIRTIO_RING_F_INDIRECT_DESC,
+                                                  .queue_count = QUEUES},
                             &work) ||
            !guest_driver_start(&driver, 0, QUEUES);
 }
@@ -128,6 +130,27 @@ static void test_a_large_request_goes_alone_and_in_its_turn(void **state)
     assert_int_equal(driver.ram.bytes[driver.ram.length - 1], 'a');
 }
 
+// As viostor sends it: a header, 511 pages and the status, in one indirect table.
+static void test_a_chain_of_513_descriptors_is_copied(void **state)
+{
+    enum { COUNT = 513, TABLE = BUFFER + PAGE, DESCRIPTORS = 0x10000 };
+    struct vring_desc *table = (struct vring_desc *)(driver.ram.bytes + TABLE);
+    (void)state;
+    table[0] = (struct vring_desc){BUFFER, HEADER, VRING_DESC_F_NEXT, 1};
+    for (unsigned i = 1; i < COUNT; i++)
+        table[i] = (struct vring_desc){GUEST_RAM_HIGH_BEGIN + 2 * PAGE * i, PAGE,
+                                       VRING_DESC_F_NEXT | VRING_DESC_F_WRITE, (uint16_t)(i + 1)};
+    table[COUNT - 1] = (struct vring_desc){2 * BUFFER, 1, VRING_DESC_F_WRITE, 0};
+    assert_true(guest_driver_start(&driver, 1 << VIRTIO_RING_F_INDIRECT_DESC, QUEUES));
+    guest_driver_send(&driver, 0, &(struct guest_buffer){TABLE, COUNT * sizeof(*table), false}, 1);
+    ((struct vring_desc *)(driver.ram.bytes + DESCRIPTORS))->flags = VRING_DESC_F_INDIRECT;
+    bounce_work(bounce);
+    assert_true(answer(0));
+    assert_int_equal(guest_driver_take(&driver, 0), 511 * PAGE + 1);
+    assert_memory_equal(guest_ram_at(&driver.ram, table[511].addr + PAGE - 1, 2), "a", 2);
+    assert_int_equal(driver.ram.bytes[2 * BUFFER], 'a');
+}
+
 static void test_what_was_not_taken_comes_again_after_a_rest(void **state)
 {
     (void)state;
@@ -164,6 +187,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_both_ways_are_copied_and_logged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_large_request_goes_alone_and_in_its_turn, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_a_chain_of_513_descriptors_is_copied, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_what_was_not_taken_comes_again_after_a_rest, set_up,
                                         tear_down),

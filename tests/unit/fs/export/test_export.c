@@ -27,6 +27,7 @@
 #include "base/runtime/environment_event.h"
 #include "base/virtio/vhost_user.h"
 #include "fs/export/export.h"
+#include "fs/export/queue/virtio_block.h"
 #include "fs/protocol/run_lock.h"
 #include "tests/unit/fs/fake_volume.h"
 #include "tests/vhost/front.h"
@@ -325,6 +326,94 @@ static void every_kind_is_answered(void **state)
     run(client_asks_for_all_kinds);
     assert_int_equal(world.fake.syncs, 1);
     assert_int_equal(world.status.core_requests, 3); // the flush, the discard, the zeros
+}
+
+// Cuts the data of the request in slot 0 into `count` - 2 segments, as viostor does with its pages.
+static void transfer_in_segments(struct front *front, uint32_t type, unsigned count, size_t bytes)
+{
+    struct front_queue *queue = &front->queues[0];
+    struct vring_desc *table = front_buffer(queue, 1);
+    uint8_t status;
+    EXPECT(front_take_slot(queue) == 0);
+    front_submit(queue, 0, &(struct front_request){type, 0, (count - 2) * bytes});
+    const struct vring_desc *three =
+        (const void *)(front->memory +
+                       (queue->descriptors[0].addr - front_guest_address(front, front->memory)));
+    table[0] = three[0];
+    for (unsigned i = 1; i < count - 1; i++)
+        table[i] = (struct vring_desc){three[1].addr + (i - 1) * bytes, (uint32_t)bytes,
+                                       three[1].flags, (uint16_t)(i + 1)};
+    table[count - 1] = three[2];
+    queue->descriptors[0].addr = front_guest_address(front, table);
+    queue->descriptors[0].len = count * sizeof(*table);
+    front_kick(queue);
+    while (front_reap(queue, &status) < 0)
+        EXPECT(front_wait(queue, 60000));
+    EXPECT(status == VIRTIO_BLK_S_OK);
+}
+
+static void client_sends_long_chains(void)
+{
+    enum { COUNT = 515, LENGTH = (COUNT - 2) * 1024 };
+    static uint8_t wanted[LENGTH], found[LENGTH];
+    struct front *front = connect_with(1, false);
+    uint8_t *buffer = front_buffer(&front->queues[0], 0);
+    EXPECT(front->config.seg_max == 126); // guests have sized their queues by it
+    fill(wanted, LENGTH, 1);
+    memcpy(buffer, wanted, LENGTH);
+    transfer_in_segments(front, VIRTIO_BLK_T_OUT, COUNT, 1024);
+    EXPECT(pread(world.backing, found, LENGTH, 0) == LENGTH && memcmp(found, wanted, LENGTH) == 0);
+    memset(buffer, 0, LENGTH);
+    transfer_in_segments(front, VIRTIO_BLK_T_IN, COUNT, 1024);
+    EXPECT(memcmp(buffer, wanted, LENGTH) == 0);
+    front_stop(front);
+    front_close(front);
+}
+
+static void long_chains_take_the_lanes(void **state)
+{
+    (void)state;
+    run(client_sends_long_chains);
+    assert_int_equal(world.status.core_requests, 0);
+}
+
+static void client_cannot_flush(void)
+{
+    struct front *front = front_open(&(struct front_options){.path = world.socket,
+                                                             .queues = 1,
+                                                             .slots = 4,
+                                                             .buffer_bytes = BLOCK,
+                                                             .features = 1 << VIRTIO_BLK_F_FLUSH});
+    front_start(front);
+    struct virtio_blk_discard_write_zeroes *range = front_buffer(&front->queues[0], 0);
+    EXPECT(transfer(front, VIRTIO_BLK_T_OUT, 0, BLOCK) == VIRTIO_BLK_S_OK);
+    EXPECT(transfer(front, VIRTIO_BLK_T_IN, 0, BLOCK) == VIRTIO_BLK_S_OK);
+    EXPECT(transfer(front, VIRTIO_BLK_T_OUT, LUN_BYTES, BLOCK) == VIRTIO_BLK_S_IOERR);
+    *range = (struct virtio_blk_discard_write_zeroes){.sector = 8, .num_sectors = 8};
+    EXPECT(transfer(front, VIRTIO_BLK_T_WRITE_ZEROES, 0, sizeof(*range)) == VIRTIO_BLK_S_OK);
+    front_stop(front);
+    front_close(front);
+}
+
+static void writes_are_flushed_for_a_driver_that_cannot(void **state)
+{
+    (void)state;
+    run(client_cannot_flush);
+    assert_int_equal(world.fake.syncs, 2);
+}
+
+static void both_sector_sizes_have_the_same_physical_block(void **state)
+{
+    (void)state;
+    for (uint32_t bytes = 512; bytes <= BLOCK; bytes *= 8) {
+        struct virtio_blk_config config;
+        virtio_block_config(&(struct virtio_block_disk){LUN_BYTES, .sector_bytes = bytes},
+                            (uint8_t *)&config);
+        assert_int_equal(config.capacity, LUN_BYTES / 512);
+        assert_int_equal(config.blk_size, bytes);
+        assert_int_equal(bytes << config.physical_block_exp, BLOCK);
+        assert_int_equal(bytes * config.min_io_size, BLOCK);
+    }
 }
 
 // --- a device of its own -------------------------------------------------------------------------
@@ -886,6 +975,9 @@ int main(void)
         TEST(guests_writes_are_noted),
         TEST(old_drivers_are_served),
         TEST(every_kind_is_answered),
+        TEST(long_chains_take_the_lanes),
+        TEST(writes_are_flushed_for_a_driver_that_cannot),
+        TEST(both_sector_sizes_have_the_same_physical_block),
         TEST(a_device_is_served),
         TEST(read_only_is_read_only),
         TEST(queues_are_served_together),

@@ -17,20 +17,19 @@ enum {
     LOCK_IS_LOCKED = 1 << 0,
     LOCK_IS_ON = 1 << 1,
 
-    CLOCK_HZ = 33000000, // of the bus
-    SLOW_SHIFT = 15,     // ticks are that much longer
+    CLOCK_MHZ = 33,  // of the bus
+    SLOW_SHIFT = 15, // ticks are that much longer
     FAST_SHIFT = 5,
 };
 
 static void begin(struct watchdog *watchdog, uint8_t stage)
 {
-    const uint64_t second_ns = 1000000000;
     bool is_fast = (watchdog->pci.config[CONFIG_AT] & CONFIG_IS_FAST) != 0;
     uint64_t ns = 0;
     if (stage > 0) {
-        uint64_t clocks = (uint64_t)watchdog->preload[stage - 1]
+        uint64_t clocks = ((uint64_t)watchdog->preload[stage - 1] + 1) // zero is counted too
                           << (is_fast ? FAST_SHIFT : SLOW_SHIFT);
-        ns = clocks * second_ns / CLOCK_HZ + 1;
+        ns = clocks * 1000 / CLOCK_MHZ;
     }
     watchdog->stage = stage;
     watchdog->wires.wait(watchdog->wires.context, ns);
@@ -116,7 +115,6 @@ void watchdog_state(struct watchdog *watchdog, struct device_state *state)
     device_state_u8(state, &watchdog->pci.config[LOCK_AT]);
     if (!state->loads)
         return;
-    watchdog->unlocked = 0;
     on_configured(watchdog);
     if (watchdog->stage > 0)
         begin(watchdog, watchdog->stage == 1 ? 1 : 2);

@@ -120,9 +120,13 @@ static void enable_interrupts(struct serial *serial, uint8_t value)
 
 static void set_fifo(struct serial *serial, uint8_t value)
 {
+    bool was_full = serial_room(serial) == 0;
     serial->fifo_control = value;
-    if ((value & UART_FCR_CLEAR_RCVR) != 0)
-        serial->received_count = 0;
+    if ((value & UART_FCR_CLEAR_RCVR) == 0)
+        return;
+    serial->received_count = 0;
+    if (was_full)
+        serial->wires->has_room(serial->wires->context);
 }
 
 void serial_write(void *device, uint16_t port, uint8_t value)

@@ -13,6 +13,9 @@ enum { LENT, TAKEN_BACK, STATISTICS, FREE_PAGES, QUEUES = FREE_PAGES + 2 };
 
 enum { CLASS_OTHER = 0x00ff00, PAGE_SHIFT = 12, PAGES_MAX = 1024 };
 
+// Newer drivers send statistics that we do not know, and send them before those that we need.
+enum { STATISTICS_MAX = 128 };
+
 #define BIT(feature) (UINT64_C(1) << (feature))
 
 // --- pages ---------------------------------------------------------------------------------------
@@ -35,7 +38,7 @@ static void release_pages(const struct guest_ram *ram, const uint32_t *pages, si
 
 static void pass_statistics(const struct virtio_balloon *balloon, const struct virtio_chain *chain)
 {
-    struct virtio_balloon_stat told[VIRTIO_BALLOON_S_NR];
+    struct virtio_balloon_stat told[STATISTICS_MAX];
     size_t count = virtio_served_read(chain, told, sizeof(told)) / sizeof(told[0]);
     for (size_t i = 0; i < count; i++) {
         if (told[i].tag < VIRTIO_BALLOON_S_NR)
@@ -47,7 +50,8 @@ static int64_t on_request(void *context, unsigned index, const struct virtio_cha
 {
     struct virtio_balloon *balloon = context;
     uint32_t pages[PAGES_MAX];
-    switch (index) {
+    bool has_statistics = (balloon->served.features & BIT(VIRTIO_BALLOON_F_STATS_VQ)) != 0;
+    switch (index == STATISTICS && !has_statistics ? FREE_PAGES : index) {
     case LENT:
         release_pages(balloon->served.ram, pages,
                       virtio_served_read(chain, pages, sizeof(pages)) / sizeof(pages[0]));

@@ -571,6 +571,26 @@ tests/unit/test_machine_devices_SOURCES   := tests/unit/hypervisor/test_machine_
 tests/unit/test_machine_devices_LIBRARIES := hypervisor base
 tests/unit/test_machine_devices_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_board_rtc
+tests/unit/test_board_rtc_SOURCES   := tests/unit/hypervisor/board/test_rtc.c
+tests/unit/test_board_rtc_LIBRARIES := hypervisor base
+tests/unit/test_board_rtc_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_board_chipset
+tests/unit/test_board_chipset_SOURCES   := tests/unit/hypervisor/board/test_chipset.c tests/unit/hypervisor/guest_driver.c
+tests/unit/test_board_chipset_LIBRARIES := hypervisor base
+tests/unit/test_board_chipset_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_board_smbios
+tests/unit/test_board_smbios_SOURCES   := tests/unit/hypervisor/board/test_smbios.c
+tests/unit/test_board_smbios_LIBRARIES := hypervisor base
+tests/unit/test_board_smbios_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_board_extremes
+tests/unit/test_board_extremes_SOURCES   := tests/unit/hypervisor/board/test_extremes.c tests/unit/hypervisor/guest_driver.c
+tests/unit/test_board_extremes_LIBRARIES := hypervisor base
+tests/unit/test_board_extremes_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_machine_boot
 tests/unit/test_machine_boot_SOURCES   := tests/unit/hypervisor/test_machine_boot.c
 tests/unit/test_machine_boot_LIBRARIES := hypervisor base

@@ -139,6 +139,13 @@ bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)
     return snapshot_find(vm, name, why) && ask_lunfs(vm, "delete", name, why);
 }
 
+// A revert keeps the files that the snapshot does not have, but an RTC offset is part of its state.
+static bool remove_leftovers(const struct vm *vm, const char *name)
+{
+    return vm_remove_file(vm, VM_STATE) && vm_remove_file(vm, SNAPSHOT_STATE) &&
+           (snapshot_has(vm, name, VM_CLOCK) || vm_remove_file(vm, VM_CLOCK));
+}
+
 // The file that we have locked must not be replaced. A state that a crash leaves is refused: the
 // disks are other files now.
 static bool revert_files(struct vm *vm, const char *name, struct text *why)
@@ -146,9 +153,7 @@ static bool revert_files(struct vm *vm, const char *name, struct text *why)
     char lock[VM_PATH_BYTES];
     snapshot_path(vm, name, VM_LOCK, lock);
     return (machine_file_remove(lock) || fail(vm, why)) && ask_lunfs(vm, "revert", name, why) &&
-           ((vm_remove_file(vm, VM_STATE) && vm_remove_file(vm, SNAPSHOT_STATE)) ||
-            fail(vm, why)) &&
-           vm_reload(vm, why);
+           (remove_leftovers(vm, name) || fail(vm, why)) && vm_reload(vm, why);
 }
 
 // The snapshot may be older than the VM's record of serial numbers.

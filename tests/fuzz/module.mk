@@ -29,6 +29,10 @@ FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervis
 FUZZ_virtio_net   := $(FUZZ_device) base/escape.c $(wildcard hypervisor/devices/net/*.c) \
                      $(addprefix hypervisor/devices/,vhost/vhost_kernel.c vm_log.c)
 
+FUZZ_TARGETS      += board
+FUZZ_board        := $(FUZZ_device) $(addprefix hypervisor/devices/,port_bus.c legacy/pc_power.c legacy/rtc.c \
+                     legacy/serial.c pci/pc_bridges.c pci/watchdog.c)
+
 define fuzz_program
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
 tests/libfuzzer-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_libfuzzer.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))

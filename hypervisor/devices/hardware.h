@@ -31,6 +31,7 @@ struct hardware {
     // Drives
     unsigned ahci_disks; // a bit for each disk, by its index; the others are virtio disks
     unsigned boots_cdrom_first;
+    unsigned has_small_sectors; // a disk's physical sector is its logical one, not 4096 bytes
 
     // Firmware
     unsigned uefi; // enum hardware_uefi

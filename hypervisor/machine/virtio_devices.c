@@ -45,6 +45,8 @@ bool virtio_devices_add_disk(struct virtio_devices *devices, unsigned slot, cons
     const struct virtio_place place = place_in(devices, slot);
     bool is_added = vhost_user_disk_init(&devices->disks[slot - MACHINE_DISK_SLOT], socket,
                                          devices->lacks_disks, &place, why);
+    if (is_added && devices->has_small_sectors)
+        vhost_user_disk_use_small_sectors(&devices->disks[slot - MACHINE_DISK_SLOT]);
     devices->slots |= (uint32_t)is_added << slot;
     return is_added;
 }
@@ -133,6 +135,7 @@ bool virtio_devices_init(struct virtio_devices *devices, const struct machine_op
 {
     devices->place = *place;
     devices->is_level_2 = hardware_has_level(&options->hardware, 2);
+    devices->has_small_sectors = options->hardware.has_small_sectors;
     devices->lacks_disks = options->arrives != NULL;
     if (!add_all(devices, options, why))
         return false;

@@ -17,7 +17,7 @@ struct virtio_devices {
     struct virtio_place place;
     struct vhost_user_disk disks[MACHINE_DISKS_MAX];
     struct nic *cards[MACHINE_CARDS_MAX]; // NULL: the slot is empty
-    bool is_level_2;
+    bool is_level_2, has_small_sectors;
     unsigned announcements_left;
     uint64_t announce_at_ns; // of CLOCK_MONOTONIC
     uint32_t slots;          // of the PCI bus that have one of these, a bit each

@@ -253,6 +253,7 @@ static bool add_drive(struct part *part, const char *socket, bool is_cdrom)
     } else {
         ata_init_disk(&ata, driver->capacity_bytes, driver->sector_bytes,
                       vhost_user_driver_can_discard(driver));
+        ata.has_small_sectors = part->machine->options->hardware.has_small_sectors;
     }
     const struct block_storage storage = vhost_user_driver_storage(driver);
     ahci_add_drive(&part->ahci, &ata, &storage);

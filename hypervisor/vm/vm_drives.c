@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/value.h"
 #include "base/crc32c.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
@@ -74,6 +75,23 @@ void vm_format_disk_bus(const struct hardware *hardware, struct text *value)
     for (unsigned i = 0; i < count && hardware->ahci_disks != 0; i++)
         text_add(value, "%s%s", i > 0 ? "," : "",
                  hardware_is_ahci_disk(hardware, i) ? "ahci" : "virtio");
+}
+
+bool vm_parse_physical_sector(struct hardware *hardware, const char *value, struct text *why)
+{
+    uint64_t bytes;
+    if (!value_parse_size(value, NULL, &bytes, NULL) || (bytes != 512 && bytes != 4096)) {
+        text_add(why, "use 4096 or 512");
+        return false;
+    }
+    hardware->has_small_sectors = bytes == 512;
+    return true;
+}
+
+void vm_format_physical_sector(const struct hardware *hardware, struct text *value)
+{
+    if (hardware->has_small_sectors)
+        text_add(value, "512");
 }
 
 bool vm_parse_boot_order(struct hardware *hardware, const char *value, struct text *why)

@@ -8,6 +8,8 @@
 // For hypervisor/vm/vm_settings.h. The last bus of a list applies to all further disks.
 bool vm_parse_disk_bus(struct hardware *hardware, const char *value, struct text *why);
 void vm_format_disk_bus(const struct hardware *hardware, struct text *value);
+bool vm_parse_physical_sector(struct hardware *hardware, const char *value, struct text *why);
+void vm_format_physical_sector(const struct hardware *hardware, struct text *value);
 bool vm_parse_boot_order(struct hardware *hardware, const char *value, struct text *why);
 void vm_format_boot_order(const struct hardware *hardware, struct text *value);
 

@@ -40,6 +40,7 @@ struct ata_drive {
     uint64_t sectors;
     uint32_t sector_bytes; // 512 or 4096
     bool can_trim;
+    bool has_small_sectors; // a physical sector is a logical one; from the VM's description
 
     bool has_write_cache;
     uint8_t dma_mode;                 // as SET FEATURES selects it

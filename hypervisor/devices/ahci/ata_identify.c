@@ -52,7 +52,8 @@ static void put_capacity(const struct ata_drive *drive, uint8_t *data)
     put_words(data, 60, 2, drive->sectors < SECTORS_28_MAX ? drive->sectors : SECTORS_28_MAX);
     put_words(data, 100, 4, drive->sectors);
     if (drive->sector_bytes == ATA_BLOCK_BYTES) {
-        put(data, 106, VALID | 0x2003); // 8 sectors in a physical one, which is a volume's block
+        // 8 sectors in a physical one, which is a volume's block
+        put(data, 106, VALID | (drive->has_small_sectors ? 0 : 0x2003));
     } else {
         put(data, 106, VALID | 0x1000);
         put_words(data, 117, 2, drive->sector_bytes / 2);

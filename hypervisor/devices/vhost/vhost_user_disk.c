@@ -325,12 +325,28 @@ static bool negotiate(struct vhost_user_disk *disk, struct offer *offer)
            offer_news(disk) && ask_config(disk, &offer->config);
 }
 
+static void make_sectors_small(uint8_t *config)
+{
+    const uint16_t min_io_size = 1;
+    config[offsetof(struct virtio_blk_config, physical_block_exp)] = 0;
+    memcpy(config + offsetof(struct virtio_blk_config, min_io_size), &min_io_size,
+           sizeof(min_io_size));
+}
+
+void vhost_user_disk_use_small_sectors(struct vhost_user_disk *disk)
+{
+    disk->has_small_sectors = true;
+    make_sectors_small(disk->pci.config);
+}
+
 // As the guest is told: it keeps the queues that it was promised.
 static void take_config(struct vhost_user_disk *disk, const struct vhost_user_config *told)
 {
     struct virtio_blk_config config;
     memcpy(&config, told->bytes, CONFIG_BYTES);
     config.num_queues = (uint16_t)disk->pci.queue_count;
+    if (disk->has_small_sectors)
+        make_sectors_small((uint8_t *)&config);
     disk->waits_for_space = told->bytes[VHOST_USER_LUNFS_WAITS_AT] != 0;
     memset(config.unused1, 0, sizeof(config.unused1));
     if (memcmp(disk->pci.config, &config, CONFIG_BYTES) != 0)

@@ -25,6 +25,7 @@ struct vhost_user_disk {
     uint64_t backend_features, protocol_features;
     uint64_t features; // of the guest's driver, if it has started the device
     bool is_started;
+    bool has_small_sectors;
     bool waits_for_space;
     bool has_unanswered; // when its rings were stopped
     int inflight;        // the region's descriptor; -1: none
@@ -36,6 +37,9 @@ struct vhost_user_disk {
 // export`.
 bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool is_absent,
                           const struct virtio_place *place, struct text *why);
+// Before the guest sees the disk: its physical sector is its logical one, whatever the back end
+// says.
+void vhost_user_disk_use_small_sectors(struct vhost_user_disk *disk);
 // The other process has hung up, or has been gone for a while: goes on with the one that is there
 // now; if there is none yet `socket` is -1. Standard error is told of both.
 void vhost_user_disk_resume(struct vhost_user_disk *disk);

@@ -59,6 +59,8 @@ static void spellings_are_accepted(void **state)
     assert_int_equal(parse("uefi", "true").uefi, HARDWARE_UEFI_ON);
     assert_int_equal(parse("clock", "Local").clock, HARDWARE_CLOCK_LOCAL);
     assert_int_equal(parse("hardware", " 2 ").level, 2);
+    assert_int_equal(parse("physical-sector", "512 B").has_small_sectors, 1);
+    assert_int_equal(parse("physical-sector", "4k").has_small_sectors, 0);
 }
 
 static void a_refusal_says_what_is_expected(void **state)
@@ -66,6 +68,7 @@ static void a_refusal_says_what_is_expected(void **state)
     (void)state;
     expect_refusal("tpm", "", "use off or on");
     expect_refusal("clock", "on", "use utc or local");
+    expect_refusal("physical-sector", "1024", "use 4096 or 512");
     expect_refusal("hardware", "0", "use a number from 1 to 2");
     expect_refusal("hardware", "4294967298", "use a number from 1 to 2");
 }

@@ -6,6 +6,8 @@ PURE += $(addprefix hypervisor/devices/pci/,pc_bridges.c pci.c pci_slots.c watch
 PURE += $(wildcard hypervisor/devices/net/e1000*.c)
 PURE += $(addprefix hypervisor/devices/ahci/,ahci.c ahci_command.c ahci_dma.c ahci_port.c ata.c \
                                              ata_identify.c atapi.c atapi_replies.c)
+PURE += $(wildcard hypervisor/devices/display/*.c hypervisor/devices/input/*.c)
+PURE += hypervisor/screen/screen_render.c hypervisor/screen/screen_frame.c
 PURE += hypervisor/memory/shares.c
 PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
 
@@ -13,3 +15,8 @@ PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm)
 lunvm_SOURCES   := hypervisor/tool/lunvm.c
 lunvm_LIBRARIES := hypervisor fs/protocol vhd base
+
+PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-vnc)
+lunvm-vnc_SOURCES   := hypervisor/vnc/lunvm_vnc.c
+lunvm-vnc_LIBRARIES := hypervisor/vnc hypervisor/screen hypervisor/devices/display base
+lunvm-vnc_LDLIBS    := -lvncserver -lpng

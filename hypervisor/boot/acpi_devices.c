@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "hypervisor/boot/acpi_pc.h"
 #include "hypervisor/boot/aml.h"
+#include "hypervisor/devices/input/i8042.h"
 #include "hypervisor/devices/legacy/pc_power.h"
 #include "hypervisor/devices/legacy/pvpanic.h"
 #include "hypervisor/devices/pci/pci.h"
@@ -20,6 +21,26 @@ static void describe_device(struct aml *aml, const char *name, const char *id, u
     size_t resources = aml_begin_resources(aml);
     aml_add_ports(aml, port, port_count);
     aml_add_interrupt(aml, interrupt);
+    aml_end_resources(aml, resources);
+    aml_end(aml, device);
+}
+
+// The mouse shares the keyboard's ports.
+static void describe_keyboard_and_mouse(struct aml *aml)
+{
+    size_t device = aml_begin_device(aml, "KBD0");
+    aml_name_id(aml, "_HID", "PNP0303");
+    size_t resources = aml_begin_resources(aml);
+    aml_add_ports(aml, I8042_DATA_PORT, 1);
+    aml_add_ports(aml, I8042_COMMAND_PORT, 1);
+    aml_add_interrupt(aml, I8042_KEYBOARD_INTERRUPT);
+    aml_end_resources(aml, resources);
+    aml_end(aml, device);
+
+    device = aml_begin_device(aml, "MOU0");
+    aml_name_id(aml, "_HID", "PNP0F13");
+    resources = aml_begin_resources(aml);
+    aml_add_interrupt(aml, I8042_MOUSE_INTERRUPT);
     aml_end_resources(aml, resources);
     aml_end(aml, device);
 }
@@ -93,16 +114,18 @@ static void describe_panic(struct aml *aml)
     aml_end(aml, device);
 }
 
-static void describe_isa_devices(struct aml *aml)
+static void describe_isa_devices(struct aml *aml, const struct acpi_machine *machine)
 {
     describe_device(aml, "COM1", "PNP0501", 0x3f8, 8, 4);
     describe_device(aml, "RTC0", "PNP0B00", 0x70, 2, 8);
+    if (machine->hardware.display != HARDWARE_DISPLAY_NONE)
+        describe_keyboard_and_mouse(aml);
 }
 
-static void describe_isa(struct aml *aml)
+static void describe_isa(struct aml *aml, const struct acpi_machine *machine)
 {
     size_t bridge = acpi_pc_begin_isa(aml);
-    describe_isa_devices(aml);
+    describe_isa_devices(aml, machine);
     describe_panic(aml);
     aml_end(aml, bridge);
 }
@@ -133,7 +156,7 @@ static void describe_pci(struct aml *aml, const struct acpi_machine *machine)
     if (hardware_has_level(&machine->hardware, 2))
         acpi_pc_describe_routes(aml, machine);
     if (acpi_has_sci(machine))
-        describe_isa(aml);
+        describe_isa(aml, machine);
     describe_slots(aml);
     aml_end(aml, device);
     if (!machine->is_pc)
@@ -232,7 +255,7 @@ static size_t describe_with_sci(struct aml *aml, const struct acpi_machine *mach
 static size_t describe_with_ged(struct aml *aml, const struct acpi_machine *machine)
 {
     size_t scope = aml_begin_scope(aml, "_SB_");
-    describe_isa_devices(aml);
+    describe_isa_devices(aml, machine);
     describe_pci(aml, machine);
     describe_events(aml);
     describe_panic(aml);

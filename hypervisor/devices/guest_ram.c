@@ -105,6 +105,12 @@ int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
     return 0;
 }
 
+void guest_ram_set_video(struct guest_ram *ram, uint64_t bytes)
+{
+    uint64_t offset = ram->length - bytes;
+    ram->video = (struct guest_ram_region){0, bytes, ram->bytes + offset, offset};
+}
+
 void guest_ram_add_spare(struct guest_ram *ram)
 {
     const uint64_t alignment = UINT64_C(2) << 30; // of what Linux adds at a time, at most
@@ -112,7 +118,7 @@ void guest_ram_add_spare(struct guest_ram *ram)
     uint64_t end = last->address + last->length;
     uint64_t address = end < GUEST_RAM_HIGH_BEGIN ? GUEST_RAM_HIGH_BEGIN
                                                   : (end + alignment - 1) / alignment * alignment;
-    add_region(ram, address, last->offset + last->length, ram->length);
+    add_region(ram, address, last->offset + last->length, ram->length - ram->video.length);
 }
 
 void guest_ram_deinit(struct guest_ram *ram)

@@ -14,6 +14,8 @@
 
 enum { GUEST_RAM_REGIONS_MAX = 3, GUEST_RAM_PAGE_BYTES = 4096 };
 
+enum { GUEST_RAM_VIDEO_BYTES = 16 << 20 };
+
 #define GUEST_RAM_LOW_END    UINT64_C(0xc0000000)
 #define GUEST_RAM_HIGH_BEGIN UINT64_C(0x100000000)
 
@@ -50,11 +52,17 @@ struct guest_ram {
     enum guest_pages pages;
     struct guest_ram_region regions[GUEST_RAM_REGIONS_MAX];
     unsigned region_count;
+    // Video memory is the end of the memfd, so that it moves as RAM does, but it is no region: it
+    // is where the guest has put it, and nowhere at address 0. Length 0: the VM has no VGA.
+    struct guest_ram_region video;
+    uint64_t *video_written; // a bit for each page that the VGA has written; a harvest clears it
 };
 
 // Both sizes are multiples of the pages'. 0 or a negative errno, with nothing left behind.
 int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
                    enum guest_pages pages);
+// The last `bytes` of the spare ones are video memory. Before guest_ram_add_spare.
+void guest_ram_set_video(struct guest_ram *ram, uint64_t bytes);
 // The spare bytes, if there are any, become one more region behind the others.
 void guest_ram_add_spare(struct guest_ram *ram);
 void guest_ram_deinit(struct guest_ram *ram);

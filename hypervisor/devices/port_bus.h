@@ -18,12 +18,20 @@ struct port_device {
     void (*write)(void *device, uint16_t port, uint8_t value);
 };
 
+// A port whose 32-bit `in` is a call, with arguments and results in EAX, EBX, ECX and EDX.
+struct call_port {
+    uint16_t port;
+    void *device;
+    void (*call)(void *device, uint32_t registers[4]); // NULL: there is no such port
+};
+
 struct port_bus {
     pthread_mutex_t mutex;
     struct port_device devices[PORT_DEVICES_MAX];
     unsigned count;
     struct range_bus wide_ports; // asked first
     struct range_bus memory;     // devices outside of the PCI bus
+    struct call_port call_port;
 };
 
 void port_bus_init(struct port_bus *bus);

@@ -18,6 +18,7 @@
 #include "hypervisor/keeper/far_line.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/machine/life.h"
 #include "hypervisor/machine/orders.h"
@@ -290,8 +291,10 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     const struct control_socket_config config = {keeper.base, control, keeper_command, &keeper};
     watch(&keeper, take_signals(), on_signal);
     if (report_socket(console, console_line_open(&keeper.line, keeper.base, console))) {
-        if (report_socket(control, control_socket_open(&config, &keeper.control)))
+        if (report_socket(control, control_socket_open(&config, &keeper.control)) &&
+            keeper_screen_open(&keeper))
             keep(&keeper);
+        keeper_screen_close(&keeper);
         far_lines_free(keeper.far);
         control_socket_close(keeper.control);
         console_line_close(&keeper.line, console);

@@ -32,7 +32,8 @@ struct keeper {
     struct event_base *base;
     struct console_line line;
     struct control_socket *control;
-    struct far_lines *far; // for other nodes; NULL: there are none
+    struct far_lines *far;        // for other nodes; NULL: there are none
+    struct keeper_screen *screen; // NULL: the VM has none
     struct disk_exports exports;
     struct keeper_cdrom cdrom;
     int started; // whom to tell that the first life has begun; -1: done

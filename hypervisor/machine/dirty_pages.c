@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "hypervisor/machine/kvm_machine.h"
 
 enum { WORD_BITS = 64, WORD_COVERS = WORD_BITS * GUEST_RAM_PAGE_BYTES };
 
@@ -53,15 +54,21 @@ void dirty_pages_unmap(struct dirty_pages *pages)
 bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct guest_ram *ram)
 {
     CLEANUP_FREE uint64_t *of_kvm = memory_resize(NULL, pages->word_count, sizeof(uint64_t));
-    for (unsigned slot = 0; slot < ram->region_count; slot++) {
-        const struct guest_ram_region *region = &ram->regions[slot];
+    struct kvm_machine_slot slots[KVM_MACHINE_SLOTS_MAX];
+    unsigned count = kvm_machine_list_slots(ram, slots);
+    for (const struct kvm_machine_slot *slot = slots; slot < slots + count; slot++) {
+        const struct guest_ram_region *region = &slot->memory;
         uint64_t *logged = (uint64_t *)(void *)pages->log.bits + region->address / WORD_COVERS;
         uint64_t *dirty = pages->words + region->offset / WORD_COVERS;
-        struct kvm_dirty_log wish = {.slot = slot, .dirty_bitmap = of_kvm};
+        struct kvm_dirty_log wish = {.slot = slot->number, .dirty_bitmap = of_kvm};
         if (ioctl(machine, KVM_GET_DIRTY_LOG, &wish) != 0)
             return false;
-        for (uint64_t i = 0; i < region->length / WORD_COVERS; i++)
+        for (uint64_t i = 0; i * WORD_COVERS < region->length; i++)
             dirty[i] |= of_kvm[i] | __atomic_exchange_n(&logged[i], 0, __ATOMIC_SEQ_CST);
+    }
+    for (uint64_t i = 0; i < ram->video.length / WORD_COVERS; i++) {
+        pages->words[ram->video.offset / WORD_COVERS + i] |= ram->video_written[i];
+        ram->video_written[i] = 0;
     }
     return true;
 }

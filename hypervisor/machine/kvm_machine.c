@@ -34,20 +34,66 @@ static int set_hidden_pages(int machine)
     return result != 0 ? result : ioctl(machine, KVM_SET_TSS_ADDR, 0xfeffd000);
 }
 
+enum { SLOT_BELOW_VGA = 16, SLOT_VIDEO, VGA_WINDOW = 0xa0000, VGA_WINDOW_END = 0xc0000 };
+
+static struct guest_ram_region part_of(const struct guest_ram_region *region, uint64_t first,
+                                       uint64_t end)
+{
+    return (struct guest_ram_region){region->address + first, end - first, region->bytes + first,
+                                     region->offset + first};
+}
+
+// A VGA's window must be a gap between slots, for accesses to reach the device.
+unsigned kvm_machine_list_slots(const struct guest_ram *ram,
+                                struct kvm_machine_slot slots[KVM_MACHINE_SLOTS_MAX])
+{
+    const struct guest_ram_region *low = &ram->regions[0];
+    unsigned count = 0;
+    for (; count < ram->region_count; count++)
+        slots[count] = (struct kvm_machine_slot){count, ram->regions[count]};
+    if (ram->video.length == 0)
+        return count;
+    slots[0].memory = part_of(low, VGA_WINDOW_END, low->length);
+    slots[count++] = (struct kvm_machine_slot){SLOT_BELOW_VGA, part_of(low, 0, VGA_WINDOW)};
+    if (ram->video.address != 0)
+        slots[count++] = (struct kvm_machine_slot){SLOT_VIDEO, ram->video};
+    return count;
+}
+
+static int set_slot(int machine, const struct guest_ram *ram, const struct kvm_machine_slot *slot)
+{
+    struct kvm_userspace_memory_region region = {
+        .slot = slot->number,
+        .flags = ram->log.bits != NULL ? KVM_MEM_LOG_DIRTY_PAGES : 0,
+        .guest_phys_addr = slot->memory.address,
+        .memory_size = slot->memory.length,
+        .userspace_addr = (uint64_t)(uintptr_t)slot->memory.bytes,
+    };
+    return ioctl(machine, KVM_SET_USER_MEMORY_REGION, &region);
+}
+
 int kvm_machine_set_memory(int machine, const struct guest_ram *ram)
 {
+    struct kvm_machine_slot slots[KVM_MACHINE_SLOTS_MAX];
+    unsigned count = kvm_machine_list_slots(ram, slots);
     int result = 0;
-    for (unsigned i = 0; i < ram->region_count && result == 0; i++) {
-        struct kvm_userspace_memory_region slot = {
-            .slot = i,
-            .flags = ram->log.bits != NULL ? KVM_MEM_LOG_DIRTY_PAGES : 0,
-            .guest_phys_addr = ram->regions[i].address,
-            .memory_size = ram->regions[i].length,
-            .userspace_addr = (uint64_t)(uintptr_t)ram->regions[i].bytes,
-        };
-        result = ioctl(machine, KVM_SET_USER_MEMORY_REGION, &slot);
-    }
+    for (unsigned i = 0; i < count && result == 0; i++)
+        result = set_slot(machine, ram, &slots[i]);
     return result;
+}
+
+bool kvm_machine_place_video(int machine, struct guest_ram *ram, uint64_t address)
+{
+    bool was_placed = ram->video.address != 0;
+    if (address == ram->video.address)
+        return false;
+    if (was_placed)
+        set_slot(machine, ram, &(struct kvm_machine_slot){.number = SLOT_VIDEO});
+    ram->video.address = address;
+    if (address != 0 &&
+        set_slot(machine, ram, &(struct kvm_machine_slot){SLOT_VIDEO, ram->video}) != 0)
+        ram->video.address = 0;
+    return was_placed && ram->log.bits != NULL;
 }
 
 static int add_memory(int machine, const struct kvm_machine_options *options)

@@ -5,7 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct guest_ram;
+#include "hypervisor/devices/guest_ram.h"
+
 struct text;
 
 struct kvm_machine_options {
@@ -15,6 +16,16 @@ struct kvm_machine_options {
     bool has_timer; // of a PC, which firmware waits with
 };
 
+// The slots of the guest's memory: one for each region, and two more with a VGA.
+enum { KVM_MACHINE_SLOTS_MAX = GUEST_RAM_REGIONS_MAX + 2 };
+struct kvm_machine_slot {
+    uint32_t number;
+    struct guest_ram_region memory; // begins at a multiple of 64 pages
+};
+// Returns how many there are now.
+unsigned kvm_machine_list_slots(const struct guest_ram *ram,
+                                struct kvm_machine_slot slots[KVM_MACHINE_SLOTS_MAX]);
+
 // /dev/kvm. -1 with one sentence in `why`.
 int kvm_machine_open(struct text *why);
 // The machine's descriptor; -1 and errno. `system` is /dev/kvm.
@@ -22,6 +33,9 @@ int kvm_machine_make(int system, const struct kvm_machine_options *options);
 // A slot a region. Once more when the log of `ram` has begun or ended: KVM keeps its own so long.
 // 0, or -1 and errno.
 int kvm_machine_set_memory(int machine, const struct guest_ram *ram);
+// Moves the video memory to `address`; to nowhere if that is 0 or taken. Returns true if KVM has
+// thereby forgotten which of its pages are dirty.
+bool kvm_machine_place_video(int machine, struct guest_ram *ram, uint64_t address);
 // The line of the interrupt controllers rises, or falls.
 void kvm_machine_interrupt(int machine, uint32_t line, bool is_high);
 // The same for lines whose rising edge counts.

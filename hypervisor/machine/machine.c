@@ -211,8 +211,10 @@ static bool build(struct machine *machine)
     machine->system = kvm_machine_open(machine->why);
     if (machine->system < 0)
         return false;
+    uint64_t video_bytes = machine_video_memory(machine->options);
     int result = guest_ram_init(&machine->ram, machine->options->memory_bytes,
-                                machine_spare_memory(machine->options), machine->options->pages);
+                                machine_spare_memory(machine->options) + video_bytes,
+                                machine->options->pages);
     if (result != 0) {
         errno = -result;
         return fail(machine, machine->options->pages == GUEST_PAGES_HUGETLB
@@ -222,6 +224,7 @@ static bool build(struct machine *machine)
     }
     if (!load(machine, &entry))
         return false;
+    guest_ram_set_video(&machine->ram, video_bytes);
     guest_ram_add_spare(&machine->ram); // behind what the kernel was told of
     if (machine->options->arrives != NULL && machine->options->is_lazy)
         guest_ram_await_pages(&machine->ram);

@@ -115,9 +115,14 @@ static inline uint64_t machine_spare_memory(const struct machine_options *option
                : 0;
 }
 
+static inline uint64_t machine_video_memory(const struct machine_options *options)
+{
+    return options->hardware.display == HARDWARE_DISPLAY_VGA ? GUEST_RAM_VIDEO_BYTES : 0;
+}
+
 static inline uint64_t machine_all_memory(const struct machine_options *options)
 {
-    return options->memory_bytes + machine_spare_memory(options);
+    return options->memory_bytes + machine_spare_memory(options) + machine_video_memory(options);
 }
 
 // Creates the tap devices that are missing on bridges, so that they outlast the VM process. The

@@ -106,12 +106,35 @@ static bool answer_wide_port(const struct vcpu *vcpu, uint8_t *bytes)
     return is_answered;
 }
 
+// False if the access is no call. EAX is passed both ways: KVM completes an `in` from the data, but
+// its instruction emulator drops that result after KVM_SET_REGS.
+static bool answer_call(const struct vcpu *vcpu, uint8_t *bytes)
+{
+    const struct call_port *port = &vcpu->ports->call_port;
+    const struct kvm_run *run = vcpu->run;
+    struct kvm_regs all;
+    if (port->call == NULL || run->io.port != port->port || run->io.direction != KVM_EXIT_IO_IN ||
+        run->io.size != 4 || run->io.count != 1 || ioctl(vcpu->file, KVM_GET_REGS, &all) != 0)
+        return false;
+    uint32_t registers[] = {(uint32_t)all.rax, (uint32_t)all.rbx, (uint32_t)all.rcx,
+                            (uint32_t)all.rdx};
+    port_bus_lock(vcpu->ports);
+    port->call(port->device, registers);
+    port_bus_unlock(vcpu->ports);
+    memcpy(bytes, &registers[0], sizeof(registers[0]));
+    all.rax = registers[0];
+    all.rbx = registers[1];
+    all.rcx = registers[2];
+    all.rdx = registers[3];
+    return ioctl(vcpu->file, KVM_SET_REGS, &all) == 0;
+}
+
 static void answer_port(const struct vcpu *vcpu)
 {
     struct kvm_run *run = vcpu->run;
     uint8_t *bytes = (uint8_t *)run + run->io.data_offset;
     for (uint32_t i = 0; i < run->io.count; i++, bytes += run->io.size) {
-        if (answer_wide_port(vcpu, bytes))
+        if (answer_call(vcpu, bytes) || answer_wide_port(vcpu, bytes))
             continue;
         if (run->io.direction == KVM_EXIT_IO_OUT)
             port_bus_write(vcpu->ports, run->io.port, bytes, run->io.size);

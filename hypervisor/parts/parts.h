@@ -13,3 +13,4 @@ extern const struct machine_part part_chipset;
 extern const struct machine_part part_rtc;
 extern const struct machine_part part_intx;
 extern const struct machine_part part_ahci;
+extern const struct machine_part part_screen;

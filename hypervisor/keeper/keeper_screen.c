@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_screen.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/host/local_socket.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/devices/vhost/socket_files.h"
+#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/moving/nodes.h"
+#include "hypervisor/screen/screen_files.h"
+#include "hypervisor/screen/screen_keys.h"
+
+enum { HOLD_MS = 100, HOLD_MS_MAX = 10000 };
+
+// A socket, or a user of the screen. The event owns its descriptor.
+struct entry {
+    struct keeper_screen *screen;
+    struct event *event; // NULL: unused
+    bool is_vnc;         // then a viewer's descriptor is the pidfd of its lunvm-vnc
+};
+
+struct keeper_screen {
+    struct event_base *base;
+    struct screen_files files;
+    struct entry listeners[2], viewers[KEEPER_SCREEN_VIEWERS_MAX];
+    unsigned viewer_count;
+    struct screen_chord held; // by send-key
+    struct event *hold_timer;
+};
+
+static const char *socket_name(bool is_vnc)
+{
+    return is_vnc ? "vnc" : "screen";
+}
+
+static void watch(struct entry *entry, int file, event_callback_fn call)
+{
+    entry->event = event_new(entry->screen->base, file, EV_READ | EV_PERSIST, call, entry);
+    CHECK(entry->event != NULL && event_add(entry->event, NULL) == 0);
+}
+
+static int unwatch(struct entry *entry)
+{
+    int file = event_get_fd(entry->event);
+    event_free(entry->event);
+    entry->event = NULL;
+    return file;
+}
+
+// The supervisor never waits for the VM process.
+static bool send_input(const struct keeper_screen *screen, uint8_t kind, uint8_t key)
+{
+    const struct screen_input input = {.kind = kind, .key = key};
+    return send(screen->files.sent_inputs, &input, sizeof(input), MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
+}
+
+// --- viewers -------------------------------------------------------------------------------------
+
+static void drop(struct entry *viewer)
+{
+    int file = unwatch(viewer);
+    if (viewer->is_vnc)
+        screen_helper_stop(file);
+    else
+        close(file);
+}
+
+static void on_viewer_gone(int file, short what, void *context)
+{
+    struct entry *viewer = context;
+    struct keeper_screen *screen = viewer->screen;
+    (void)file, (void)what;
+    drop(viewer);
+    if (--screen->viewer_count > 0 && !viewer->is_vnc)
+        return; // a screenshot must not release the keys of a viewer
+    send_input(screen, SCREEN_RELEASE, 0);
+    if (screen->viewer_count == 0)
+        screen_files_trim(&screen->files);
+}
+
+// These two take the connection, and return what is readable at the viewer's end, or -1.
+static int serve_vnc(const struct keeper_screen *screen, int connection)
+{
+    TEXT(why, PATH_MAX + 100);
+    int helper = screen_helper_start(&screen->files, SCREEN_JOB_VNC, connection, NULL, &why);
+    close(connection);
+    if (helper < 0)
+        vm_log("%s", why.bytes);
+    return helper;
+}
+
+static int share_files(const struct keeper_screen *screen, int connection)
+{
+    const int files[] = {screen->files.shown_frame, screen->files.sent_inputs};
+    if (socket_files_send(connection, &(struct iovec){(void *)"", 1}, 1, files, 2, MSG_DONTWAIT))
+        return connection;
+    close(connection);
+    return -1;
+}
+
+static void on_connection(int socket, short what, void *context)
+{
+    const struct entry *listener = context;
+    struct keeper_screen *screen = listener->screen;
+    int connection = accept4(socket, NULL, NULL, SOCK_CLOEXEC);
+    (void)what;
+    if (connection < 0)
+        return;
+    if (screen->viewer_count == KEEPER_SCREEN_VIEWERS_MAX) {
+        close(connection);
+        return;
+    }
+    int file = listener->is_vnc ? serve_vnc(screen, connection) : share_files(screen, connection);
+    if (file < 0)
+        return;
+    struct entry *viewer = screen->viewers;
+    while (viewer->event != NULL)
+        viewer++;
+    *viewer = (struct entry){.screen = screen, .is_vnc = listener->is_vnc};
+    watch(viewer, file, on_viewer_gone);
+    screen->viewer_count++;
+}
+
+// --- QMP -----------------------------------------------------------------------------------------
+
+static void add_text(struct json_object *object, const char *member, const char *text)
+{
+    json_object_object_add(object, member, json_object_new_string(text));
+}
+
+int keeper_screen_query(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    char path[VM_RUN_PATH_BYTES];
+    struct nodes nodes;
+    TEXT(ignored, 1);
+    (void)why;
+    *result = json_object_new_object();
+    json_object_object_add(*result, "enabled", json_object_new_boolean(keeper->screen != NULL));
+    if (keeper->screen == NULL)
+        return 0;
+    vm_run_path(keeper->vm, socket_name(true), path);
+    add_text(*result, "family", "unix");
+    add_text(*result, "host", path);
+    add_text(*result, "auth", "none");
+    if (nodes_read(&nodes, &ignored))
+        add_text(*result, "node", nodes.each[nodes.own].name);
+    return 0;
+}
+
+static void release_held(int none, short what, void *context)
+{
+    struct keeper_screen *screen = context;
+    (void)none, (void)what;
+    while (screen->held.count > 0)
+        send_input(screen, SCREEN_KEY_UP, screen->held.keys[--screen->held.count]);
+}
+
+// {"type": "qcode", "data": a name} or {"type": "number", "data": a key}; 0 if it is neither.
+static uint8_t read_key(struct json_object *key)
+{
+    const char *type = json_object_get_string(json_object_object_get(key, "type"));
+    struct json_object *data = json_object_object_get(key, "data");
+    if (type != NULL && strcmp(type, "qcode") == 0 && json_object_is_type(data, json_type_string))
+        return screen_key_of_name(json_object_get_string(data));
+    int64_t number = json_object_is_type(data, json_type_int) ? json_object_get_int64(data) : 0;
+    bool is_number = type != NULL && strcmp(type, "number") == 0;
+    return is_number && number > 0 && number <= UINT8_MAX ? (uint8_t)number : 0;
+}
+
+static bool read_chord(struct json_object *keys, struct screen_chord *chord)
+{
+    size_t count = json_object_is_type(keys, json_type_array) ? json_object_array_length(keys) : 0;
+    if (count > SCREEN_CHORD_KEYS_MAX)
+        return false;
+    for (chord->count = 0; chord->count < count; chord->count++) {
+        chord->keys[chord->count] = read_key(json_object_array_get_idx(keys, chord->count));
+        if (chord->keys[chord->count] == 0)
+            return false;
+    }
+    return count > 0;
+}
+
+int keeper_screen_send_key(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct keeper_screen *screen = keeper->screen;
+    struct json_object *hold = json_object_object_get(arguments, "hold-time");
+    int64_t ms = hold == NULL                               ? HOLD_MS
+                 : json_object_is_type(hold, json_type_int) ? json_object_get_int64(hold)
+                                                            : -1;
+    struct screen_chord chord;
+    *why = screen == NULL
+               ? "the VM has no keyboard; add one with `lunvm set --display vga`"
+               : "expected the arguments keys (1 to 8 objects such as {\"type\": "
+                 "\"qcode\", \"data\": \"ret\"}) and optionally hold-time (0 to 10000 ms)";
+    if (screen == NULL || ms < 0 || ms > HOLD_MS_MAX ||
+        !read_chord(json_object_object_get(arguments, "keys"), &chord))
+        return -EINVAL;
+    release_held(-1, 0, screen);
+    screen->held = chord;
+    CHECK(event_add(screen->hold_timer, &(struct timeval){ms / 1000, ms % 1000 * 1000}) == 0);
+    *why = "the VM process does not respond";
+    for (unsigned i = 0; i < chord.count; i++) {
+        if (!send_input(screen, SCREEN_KEY_DOWN, chord.keys[i]))
+            return -EIO;
+    }
+    return 0;
+}
+
+// --- life ----------------------------------------------------------------------------------------
+
+static bool listen_at(struct keeper *keeper, bool is_vnc)
+{
+    struct entry *listener = &keeper->screen->listeners[is_vnc];
+    char path[VM_RUN_PATH_BYTES];
+    vm_run_path(keeper->vm, socket_name(is_vnc), path);
+    int socket = local_socket_listen(path, KEEPER_SCREEN_VIEWERS_MAX);
+    if (socket < 0) {
+        vm_log("%s: %s", path, strerror(-socket));
+        return false;
+    }
+    *listener = (struct entry){.screen = keeper->screen, .is_vnc = is_vnc};
+    watch(listener, socket, on_connection);
+    return true;
+}
+
+bool keeper_screen_open(struct keeper *keeper)
+{
+    struct machine_options *machine = &keeper->vm->machine;
+    TEXT(why, 200);
+    if (machine->hardware.display == HARDWARE_DISPLAY_NONE)
+        return true;
+    struct keeper_screen *screen = keeper->screen = memory_new(sizeof(*screen));
+    screen->base = keeper->base;
+    screen->hold_timer = evtimer_new(keeper->base, release_held, screen);
+    CHECK(screen->hold_timer != NULL);
+    if (!screen_files_open(&screen->files, &why)) {
+        vm_log("%s", why.bytes);
+        return false;
+    }
+    machine->files[MACHINE_FILE_SCREEN] = screen->files.frame;
+    machine->files[MACHINE_FILE_INPUT] = screen->files.inputs;
+    return listen_at(keeper, false) && listen_at(keeper, true);
+}
+
+static void stop_listening(const struct vm *vm, struct entry *listener)
+{
+    char path[VM_RUN_PATH_BYTES];
+    if (listener->event == NULL)
+        return;
+    vm_run_path(vm, socket_name(listener->is_vnc), path);
+    unlink(path);
+    close(unwatch(listener));
+}
+
+void keeper_screen_close(struct keeper *keeper)
+{
+    struct keeper_screen *screen = keeper->screen;
+    if (screen == NULL)
+        return;
+    stop_listening(keeper->vm, &screen->listeners[false]);
+    stop_listening(keeper->vm, &screen->listeners[true]);
+    for (unsigned i = 0; i < KEEPER_SCREEN_VIEWERS_MAX; i++) {
+        if (screen->viewers[i].event != NULL)
+            drop(&screen->viewers[i]);
+    }
+    event_free(screen->hold_timer);
+    screen_files_close(&screen->files);
+    free(screen);
+    keeper->screen = NULL;
+}

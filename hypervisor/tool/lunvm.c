@@ -22,6 +22,9 @@ static const struct cli_command *const subcommands[] = {
     &tool_save_command,
     &tool_restore_command,
     &tool_console_command,
+    &tool_view_command,
+    &tool_screenshot_command,
+    &tool_sendkey_command,
     &tool_run_command,
 
     CLI_HEADING("Inspect VMs"),

@@ -5,7 +5,6 @@
 //   [DIRECTORY]   may be left out              DISK...   disks; the machine is called as the first
 #include <string.h>
 
-#include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm_names.h"
@@ -54,8 +53,8 @@ int tool_take_arguments(const struct cli_call *call, struct tool_options *option
     if (takes_disks && count > 1)
         return tool_refuse("with --disk, give only the name of the VM: unexpected '%s'",
                            call->operands[1]);
-    CHECK(count + left_out <= (int)(sizeof(places) / sizeof(places[0])));
-    for (int i = 0; i < count; i++)
+    // A subcommand with a list of operands reads the rest from the call.
+    for (int i = 0; i < count && i + left_out < (int)(sizeof(places) / sizeof(places[0])); i++)
         *places[i + left_out] = call->operands[i];
     if (takes_disks || begins_with(words, "NEW"))
         return resolve(&options->target, takes_disks ? options->disks[0] : ".",

@@ -14,6 +14,7 @@
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/viewing/screen_relay.h"
 
 enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // strangers among them
 
@@ -35,6 +36,11 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
     bool is_known = arrival_accept(&arrival, socket, peer);
     if (is_known && section_is(&arrival.from, "stream")) {
         streams_serve(&arrival.from);
+        arrival_end(&arrival);
+        return TOOL_EXIT_OK;
+    }
+    if (is_known && section_is(&arrival.from, "screen")) {
+        screen_relay_serve(&arrival.from);
         arrival_end(&arrival);
         return TOOL_EXIT_OK;
     }
@@ -97,7 +103,8 @@ static int run_listen(const struct cli_call *call)
 const struct cli_command tool_listen_command = {
     .name = "listen",
     .summary = "Accept incoming live migrations",
-    .notes = "Runs until it is stopped. Migrated VMs keep running without it.",
+    .notes = "Also lets other nodes see the screens of this node's VMs. Runs until it is stopped. "
+             "Migrated VMs keep running without it.",
     .examples = "systemctl enable --now lunvm-listen\n",
     .run = run_listen,
 };

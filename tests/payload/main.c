@@ -190,6 +190,11 @@ static const struct order {
     {"cpuid", inventory_processor},
     {"bus", inventory_bus},
     {"firmware", inventory_firmware},
+    {"screen", screen_start},
+    {"paint", screen_paint},
+    {"move", screen_move},
+    {"keys", screen_tell_keys},
+    {"pointer", screen_tell_pointer},
     {"end", end},
 };
 

@@ -92,3 +92,15 @@ extern struct patterns patterns;
 
 // A little more of both.
 void patterns_step(void);
+
+// --- screen.c ------------------------------------------------------------------------------------
+
+// 640 x 480 pixels of 32 bits, and an absolute pointer.
+void screen_start(uint64_t ignored);
+// The first pixels of the top line through the VGA's window, and of the bottom line directly.
+void screen_paint(uint64_t color);
+// Moves the frame buffer to the address with this top byte.
+void screen_move(uint64_t top_byte);
+// What has come since the last time: scan codes; buttons,x,y.
+void screen_tell_keys(uint64_t ignored);
+void screen_tell_pointer(uint64_t ignored);

@@ -33,6 +33,11 @@ FUZZ_TARGETS      += board
 FUZZ_board        := $(FUZZ_device) $(addprefix hypervisor/devices/,port_bus.c legacy/pc_power.c legacy/rtc.c \
                      legacy/serial.c pci/pc_bridges.c pci/watchdog.c)
 
+FUZZ_TARGETS      += vga input
+FUZZ_vga          := $(FUZZ_BASE) $(wildcard hypervisor/devices/display/*.c) hypervisor/screen/screen_render.c \
+                     $(addprefix hypervisor/devices/,device_state.c pci/pci.c)
+FUZZ_input        := $(FUZZ_BASE) $(wildcard hypervisor/devices/input/*.c) hypervisor/devices/device_state.c
+
 define fuzz_program
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
 tests/libfuzzer-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_libfuzzer.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))

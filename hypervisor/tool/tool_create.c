@@ -158,6 +158,23 @@ static bool check_image_size(const struct tool_options *options, struct text *wh
            (options->image != NULL && value_parse_new_size(size, &rule, 0, &bytes, why));
 }
 
+// Installers, UEFI's menus and the guests of other hypervisors may say nothing on a serial port.
+static void choose_display(struct tool_options *options, bool imports)
+{
+    struct hardware *hardware = &options->machine.hardware;
+    if (!tool_is_given(options, "display") && hardware_has_level(hardware, 2) &&
+        (imports || options->machine.cdrom.is_present || hardware->uefi != HARDWARE_UEFI_OFF))
+        hardware->display = HARDWARE_DISPLAY_VGA;
+}
+
+// With the usual default, Debian's installer begins with a warning and drops its translations.
+static void choose_memory(struct tool_options *options)
+{
+    if (options->machine.cdrom.is_present && !tool_is_given(options, "memory") &&
+        !tool_is_given(options, "memory-max"))
+        options->machine.memory_bytes = UINT64_C(2) << 30;
+}
+
 static int make(const struct cli_call *call, bool imports, const char *advice)
 {
     static struct making making;
@@ -167,6 +184,8 @@ static int make(const struct cli_call *call, bool imports, const char *advice)
     int status = tool_parse(call, &making.options);
     if (status >= 0)
         return status;
+    choose_display(&making.options, imports);
+    choose_memory(&making.options);
     if ((status = tool_check_start(&making.options)) != 0)
         return status;
     TEXT(why, PATH_MAX + VALUE_WHY_BYTES);

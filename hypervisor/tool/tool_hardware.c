@@ -52,7 +52,8 @@ const struct cli_option tool_setting_options[] = {
     // Screen, keyboard and pointer
     {.name = "display",
      .value = "vga|none",
-     .help = "A screen with keyboard and pointer (default: none)"},
+     .help = "A screen with keyboard and pointer (default: vga for a VM that is imported or "
+             "created with --cdrom or --uefi, else none)"},
 
     {0},
 };

@@ -8,6 +8,7 @@ PURE += $(addprefix hypervisor/devices/ahci/,ahci.c ahci_command.c ahci_dma.c ah
                                              ata_identify.c atapi.c atapi_replies.c)
 PURE += $(wildcard hypervisor/devices/display/*.c hypervisor/devices/input/*.c)
 PURE += hypervisor/screen/screen_render.c hypervisor/screen/screen_frame.c
+PURE += hypervisor/devices/nvram/tpm_crb.c hypervisor/nvram/variable_store.c
 PURE += hypervisor/memory/shares.c
 PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
 

@@ -8,6 +8,7 @@
 #include "hypervisor/boot/acpi_devices.h"
 #include "hypervisor/boot/aml.h"
 #include "hypervisor/devices/legacy/pc_power.h"
+#include "hypervisor/devices/nvram/tpm_crb.h"
 #include "hypervisor/devices/pci/pci.h"
 
 // --- the structures, as the standard numbers their bytes ---------------------------------------
@@ -111,6 +112,17 @@ struct mcfg { // PCI Firmware 3.2, 4.1.2
     uint8_t first_bus, last_bus;
     uint8_t unused[4];
 } __attribute__((packed));
+
+struct tpm2 { // TCG ACPI Specification, "TPM2 table"
+    struct header header;
+    le16_t platform_class, reserved;
+    le64_t control_area;
+    le32_t start_method;
+    uint8_t parameters[12];
+    le32_t log_bytes; // these two are optional
+    le64_t log;
+} __attribute__((packed));
+_Static_assert(sizeof(struct tpm2) == 76, "TPM2 table of revision 4");
 
 enum {
     SPACE_PORTS = 1,
@@ -324,6 +336,20 @@ static void *build_mcfg(struct acpi_tables *tables)
     return finish(tables, &mcfg->header, "MCFG", 1, sizeof(*mcfg));
 }
 
+// Without firmware nothing is measured, so there is no event log.
+static void *build_tpm2(struct acpi_tables *tables, bool has_log)
+{
+    enum { START_BY_CRB = 7 };
+    struct tpm2 *tpm2 = take(tables, sizeof(*tpm2));
+    tpm2->control_area = le64_make(TPM_CRB_ADDRESS + TPM_CRB_CONTROL_AREA);
+    tpm2->start_method = le32_make(START_BY_CRB);
+    if (!has_log)
+        return finish(tables, &tpm2->header, "TPM2", 4, offsetof(struct tpm2, log_bytes));
+    tpm2->log_bytes = le32_make(ACPI_TPM_LOG_BYTES);
+    tables->tpm_log_at = offset_of(tables, &tpm2->log);
+    return finish(tables, &tpm2->header, "TPM2", 4, sizeof(*tpm2));
+}
+
 // Windows reads the PM timer three times, unless it is told that once is enough.
 static void *build_waet(struct acpi_tables *tables)
 {
@@ -355,6 +381,8 @@ void acpi_build(struct acpi_tables *tables, const struct acpi_machine *machine)
         others[count++] = build_mcfg(tables);
     if (acpi_has_sci(machine))
         others[count++] = build_waet(tables);
+    if (machine->hardware.has_tpm)
+        others[count++] = build_tpm2(tables, machine->is_pc);
     memcpy(root->signature, "RSD PTR ", sizeof(root->signature));
     memcpy(root->oem, "LUNFS ", sizeof(root->oem));
     root->revision = 2;

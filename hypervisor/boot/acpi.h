@@ -47,9 +47,10 @@ struct acpi_tables {
     struct acpi_link links[ACPI_LINKS_MAX];
     struct acpi_sum sums[ACPI_LINKS_MAX]; // in the order in which they are made
     unsigned link_count, sum_count;
+    uint32_t tpm_log_at; // where firmware puts the 8 bytes of its event log's address; 0: nowhere
 };
 
-enum { ACPI_GENERATION_BYTES = 16 };
+enum { ACPI_GENERATION_BYTES = 16, ACPI_TPM_LOG_BYTES = 0x10000 };
 
 struct acpi_machine {
     // A number that no other life of any machine has ("Virtual Machine Generation ID", Microsoft

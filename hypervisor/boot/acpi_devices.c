@@ -7,6 +7,7 @@
 #include "hypervisor/devices/input/i8042.h"
 #include "hypervisor/devices/legacy/pc_power.h"
 #include "hypervisor/devices/legacy/pvpanic.h"
+#include "hypervisor/devices/nvram/tpm_crb.h"
 #include "hypervisor/devices/pci/pci.h"
 
 // What the kernel is told of a device (ACPI 6.4, 5.6.6).
@@ -265,10 +266,24 @@ static size_t describe_with_ged(struct aml *aml, const struct acpi_machine *mach
     return address;
 }
 
+static void describe_tpm(struct aml *aml)
+{
+    size_t scope = aml_begin_scope(aml, "_SB_");
+    size_t device = aml_begin_device(aml, "TPM0");
+    aml_name_text(aml, "_HID", "MSFT0101");
+    size_t resources = aml_begin_resources(aml);
+    aml_add_memory(aml, TPM_CRB_ADDRESS, TPM_CRB_BYTES);
+    aml_end_resources(aml, resources);
+    aml_end(aml, device);
+    aml_end(aml, scope);
+}
+
 size_t acpi_describe_devices(struct aml *aml, const struct acpi_machine *machine)
 {
     static const uint8_t off[] = {ACPI_SLEEP_OFF, ACPI_SLEEP_OFF, 0, 0};
     aml_name_package(aml, "_S5_", off, sizeof(off));
+    if (machine->hardware.has_tpm)
+        describe_tpm(aml);
     return acpi_has_sci(machine) ? describe_with_sci(aml, machine)
                                  : describe_with_ged(aml, machine);
 }

@@ -127,12 +127,28 @@ static void place_file(struct firmware *firmware, const char *name, uint8_t zone
     step->place.zone = zone;
 }
 
+enum { LINK = 2, SUM = 3, ANYWHERE = 1, BELOW_1_MIB = 2 };
+
+// SeaBIOS writes its measurements there. OVMF has a log of its own.
+static void tell_tpm_log(struct firmware *firmware)
+{
+    static const char name[] = "etc/tpm/log";
+    place_file(firmware, name, ANYWHERE);
+    struct firmware_step *step = add_step(firmware, LINK);
+    text_copy(step->link.file, sizeof(step->link.file), tables_name);
+    text_copy(step->link.target, sizeof(step->link.target), name);
+    step->link.at = offset_in_file(firmware->tables.tpm_log_at);
+    step->link.size = sizeof(uint64_t);
+    fw_cfg_add_file(&firmware->fw_cfg, name, NULL, ACPI_TPM_LOG_BYTES);
+}
+
 static void tell_tables(struct firmware *firmware)
 {
-    enum { LINK = 2, SUM = 3, ANYWHERE = 1, BELOW_1_MIB = 2 };
     const struct acpi_tables *tables = &firmware->tables;
     place_file(firmware, root_name, BELOW_1_MIB);
     place_file(firmware, tables_name, ANYWHERE);
+    if (tables->tpm_log_at != 0)
+        tell_tpm_log(firmware);
     for (unsigned i = 0; i < tables->link_count; i++) {
         struct firmware_step *step = add_step(firmware, LINK);
         text_copy(step->link.file, sizeof(step->link.file), file_of(tables->links[i].at));

@@ -23,7 +23,7 @@ struct rtc;
 struct text;
 
 enum {
-    FIRMWARE_STEPS_MAX = 2 + 2 * ACPI_LINKS_MAX,
+    FIRMWARE_STEPS_MAX = 4 + 2 * ACPI_LINKS_MAX,
     FIRMWARE_BYTES_MIN = 64 << 10,
     FIRMWARE_BYTES_MAX = 8 << 20
 };

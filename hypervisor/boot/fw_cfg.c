@@ -45,7 +45,7 @@ uint8_t fw_cfg_read(void *device, uint16_t port)
         if (item->number != config->selected || offset >= item->length)
             continue;
         config->offset++;
-        return item->bytes[offset];
+        return item->bytes != NULL ? item->bytes[offset] : 0;
     }
     return 0;
 }

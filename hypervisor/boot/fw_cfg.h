@@ -48,7 +48,7 @@ struct fw_cfg {
 };
 
 void fw_cfg_init(struct fw_cfg *config);
-// What the guest may read. `bytes` outlive the device.
+// What the guest may read. `bytes` outlive the device; NULL stands for zeros.
 void fw_cfg_add(struct fw_cfg *config, uint16_t number, const void *bytes, uint32_t length);
 void fw_cfg_add_file(struct fw_cfg *config, const char *name, const void *bytes, uint32_t length);
 uint8_t fw_cfg_read(void *config, uint16_t port);

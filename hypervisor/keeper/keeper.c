@@ -160,6 +160,8 @@ static void on_report(int channel, short what, void *context)
             keeper_nvram_hear_change(keeper);
         else if (report.what == REPORT_CLOCK)
             keeper_clock_hear(keeper);
+        else if (report.what == REPORT_TPM_LOST)
+            keeper_tpm_hear_loss(keeper);
         else if (report.what == REPORT_DISK_GONE)
             on_disk_gone(keeper);
         else if (report.what == REPORT_DISKS_BACK)
@@ -186,6 +188,7 @@ static void live(struct keeper *keeper)
     keeper_devices_begin(keeper);
     keeper_nvram_hear_change(keeper);
     keeper_clock_begin(keeper);
+    keeper_tpm_renew(keeper);
     keeper->life = life_begin(&keeper->vm->machine, &files);
     close(pair[1]);
     keeper->vm->machine.arrives = NULL; // the next one boots
@@ -199,6 +202,7 @@ static void live(struct keeper *keeper)
     keeper_cdrom_end_boot(keeper);
     keeper_move_end(keeper);
     keeper_devices_end(keeper);
+    keeper_tpm_end(keeper);
     event_free(reports);
     close(keeper->channel);
 }
@@ -237,7 +241,8 @@ static bool prepare(struct keeper *keeper, struct text *why)
 {
     struct vm *vm = keeper->vm;
     const struct arrival *arrival = keeper->move.arrival;
-    if (!keeper_nvram_open(keeper, why) || !keeper_cdrom_begin(keeper, why))
+    if (!keeper_nvram_open(keeper, why) || !keeper_cdrom_begin(keeper, why) ||
+        !keeper_tpm_begin(keeper, why))
         return false;
     if (arrival == NULL)
         return disk_exports_begin(&keeper->exports, vm, why);
@@ -266,6 +271,7 @@ static void keep(struct keeper *keeper)
         vm_log("%s", why.bytes);
     }
     event_free(again);
+    keeper_tpm_end(keeper);
     keeper_nvram_close(keeper);
     keeper_devices_release(keeper);
     disk_exports_end(&keeper->exports);

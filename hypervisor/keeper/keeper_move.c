@@ -304,7 +304,7 @@ static int depart(struct keeper *keeper, const struct departure_wish *wish, cons
 {
     *why = keeper->is_held ? "the VM is paused because a disk is unavailable or out of space"
                            : keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
+    if (*why != NULL || (*why = keeper_nvram_find_hindrance(keeper)) != NULL)
         return -EBUSY;
     struct departure *departure =
         mmap(NULL, sizeof(*departure), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

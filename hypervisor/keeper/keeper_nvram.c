@@ -64,9 +64,14 @@ static bool is_unsaved(const struct keeper_nvram *nvram)
     return nvram->memory != NULL && !nvram_is_saved(nvram->memory);
 }
 
-static bool is_all_saved(const struct keeper *keeper)
+static bool is_flushed(const struct keeper *keeper)
 {
-    return !is_unsaved(&keeper->nvram[NVRAM_UEFI]) && !is_unsaved(&keeper->nvram[NVRAM_TPM]);
+    for (unsigned kind = 0; kind < NVRAM_KINDS; kind++) {
+        const struct keeper_nvram *nvram = &keeper->nvram[kind];
+        if (nvram->memory != NULL && nvram->memory->saved_version < nvram->flushed_version)
+            return false;
+    }
+    return true;
 }
 
 static void report_success(struct keeper_nvram *nvram)
@@ -76,7 +81,7 @@ static void report_success(struct keeper_nvram *nvram)
         announce(nvram, NULL);
     }
     nvram->error = 0;
-    if (is_all_saved(nvram->keeper))
+    if (is_flushed(nvram->keeper))
         control_socket_settle(nvram->keeper->control, KEEPER_NVRAM_ANSWER, NULL);
 }
 
@@ -175,8 +180,27 @@ void keeper_nvram_hear_child(struct keeper *keeper)
 int keeper_nvram_flush(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result, (void)why;
+    for (unsigned kind = 0; kind < NVRAM_KINDS; kind++) {
+        struct keeper_nvram *nvram = &keeper->nvram[kind];
+        nvram->flushed_version = nvram->memory != NULL ? nvram->memory->version : 0;
+    }
     keeper_nvram_hear_change(keeper);
-    return is_all_saved(keeper) ? 0 : KEEPER_NVRAM_ANSWER;
+    return is_flushed(keeper) ? 0 : KEEPER_NVRAM_ANSWER;
+}
+
+// A guest that never stops writing does so when it is frozen.
+const char *keeper_nvram_find_hindrance(struct keeper *keeper)
+{
+    struct text why;
+    for (unsigned kind = 0; kind < NVRAM_KINDS; kind++) {
+        const struct keeper_nvram *nvram = &keeper->nvram[kind];
+        if (nvram->error == 0 || nvram->error == EAGAIN)
+            continue;
+        text_init(&why, keeper->why, sizeof(keeper->why));
+        describe_error(nvram, &why);
+        return keeper->why;
+    }
+    return NULL;
 }
 
 // --- the start -----------------------------------------------------------------------------------

@@ -27,6 +27,7 @@ struct keeper_nvram {
     struct event *timer;
     pid_t writer;             // 0: none
     uint64_t written_version; // that the writer saves at least
+    uint64_t flushed_version; // that the last nvram-flush waits for
     int error;                // errno of the last attempt, or 0
 };
 
@@ -38,6 +39,9 @@ void keeper_nvram_close(struct keeper *keeper);
 // Begins to save what is unsaved: at REPORT_NVRAM, and when a VM process begins.
 void keeper_nvram_hear_change(struct keeper *keeper);
 void keeper_nvram_hear_child(struct keeper *keeper); // SIGCHLD
+
+// NULL, or why a migration, save or snapshot would only freeze the guest in vain.
+const char *keeper_nvram_find_hindrance(struct keeper *keeper);
 
 // The command nvram-flush.
 int keeper_nvram_flush(struct keeper *keeper, struct json_object **result, const char **why);

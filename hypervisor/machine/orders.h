@@ -31,6 +31,7 @@ enum order {
     // leaves, or its base if a linked clone arrives.
     ORDER_MOVE = 'm',
     ORDER_STAY = 's',
+    ORDER_TPM = 'z',      // the two sockets of a new swtpm come along, or none: there will be none
     ORDER_COMPLETE = 'c', // the last of its memory has come
 };
 
@@ -51,6 +52,8 @@ enum report {
     REPORT_PLUGGED = 'I', // of the slot `index`
     REPORT_REFUSED = 'F', // the device cannot be made; standard error has said why
     REPORT_LEFT = 'O',    // the slot is empty: the guest has let go, or it was taken away
+
+    REPORT_TPM_LOST = 'Z', // its swtpm has failed; ORDER_TPM is the answer
 };
 
 enum { TRAY_OPEN = 1, TRAY_LOCKED = 2 };

@@ -74,7 +74,7 @@ static bool put_manifest(struct mover *mover)
 // The guest is frozen afterwards.
 static bool put_memory(struct mover *mover)
 {
-    if (!nvram_files_await(mover->copy.vm, &mover->why) || !precopy_converge(&mover->copy))
+    if (!precopy_converge(&mover->copy))
         return false;
     move_step_reach(MOVE_copied);
     mover->frozen_ns = host_clock_ns(CLOCK_MONOTONIC);

@@ -4,5 +4,5 @@
 #include <stddef.h>
 
 const struct machine_part *const parts_all[] = {
-    &part_flash, &part_chipset, &part_rtc, &part_intx, &part_ahci, &part_screen, NULL,
+    &part_flash, &part_chipset, &part_rtc, &part_intx, &part_ahci, &part_screen, &part_tpm, NULL,
 };

@@ -4,7 +4,7 @@
 
 #include "hypervisor/machine/machine_part.h"
 
-extern const struct machine_part part_flash;
+extern const struct machine_part part_flash, part_tpm;
 
 // For machine_options.parts. Ends with NULL. The order is that of their sections in a saved state.
 extern const struct machine_part *const parts_all[];

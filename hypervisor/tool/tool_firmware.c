@@ -12,6 +12,7 @@
 #include "hypervisor/nvram/nvram_file.h"
 #include "hypervisor/nvram/uefi_files.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/program.h"
 
 const struct cli_option tool_firmware_reset_options[] = {
     {.name = "reset-uefi", .help = "Discard the UEFI variables, including the boot entries"},
@@ -75,19 +76,26 @@ bool tool_firmware_prepare_run(struct machine_options *machine, struct text *why
     return machine->boot.uefi_code != NULL && load_default_variables(machine, why);
 }
 
+// In a child, because a process has only one line to another node, and ending it takes a moment.
+static bool ask_for_flush(const struct vm *vm)
+{
+    TEXT(why, VM_PATH_BYTES);
+    pid_t child = fork();
+    if (child != 0)
+        return program_wait(child) == 0;
+    int socket = vm_connect(vm, "control", &why);
+    _exit(socket >= 0 && control_call(socket, "nvram-flush", NULL, NULL, &why) ? 0 : 1);
+}
+
 void tool_firmware_flush(const struct vm *vm)
 {
     const struct hardware *hardware = &vm->machine.hardware;
     struct vm_runner runner;
-    TEXT(why, VM_PATH_BYTES);
     if (hardware->uefi == HARDWARE_UEFI_OFF && !hardware->has_tpm)
         return;
     vm_find_runner(vm, &runner);
-    if (!runner.is_running)
-        return;
-    int socket = vm_connect(vm, "control", &why);
-    if (socket < 0 || !control_call(socket, "nvram-flush", NULL, NULL, &why))
+    if (runner.is_running && !ask_for_flush(vm))
         tool_say("%s: warning: the guest's latest changes to its UEFI variables or TPM may be "
-                 "missing: %s",
-                 vm->name, why.bytes);
+                 "missing; see the VM's log in /run/lunvm on %s",
+                 vm->name, runner.node);
 }

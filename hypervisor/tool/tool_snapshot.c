@@ -38,7 +38,6 @@ static int create_frozen(const struct vm *vm, const char *name)
     json_object_put(status);
     if (freezes)
         is_frozen = tell_agent(agent, "guest-fsfreeze-freeze", NULL, &of_agent);
-    tool_firmware_flush(vm);
     bool is_made = snapshot_create(vm, name, &why);
     if (!is_made)
         tool_fail("%s", why.bytes);
@@ -62,6 +61,7 @@ static int create(struct vm *vm, const struct tool_options *options)
         return tool_fail("%s", why.bytes);
     if (tool_is_given(options, "memory"))
         return tool_move_to(vm, TOOL_TO_SNAPSHOT, options->second, options, &stop);
+    tool_firmware_flush(vm);
     vm_find_runner(vm, &runner);
     if (runner.is_running)
         return create_frozen(vm, options->second);

@@ -90,8 +90,9 @@ static void report_success(struct keeper_nvram *nvram)
 static bool may_write(const struct keeper *keeper)
 {
     const struct keeper_move *move = &keeper->move;
+    const struct departure *departure = move->departure;
     return keeper->started < 0 && !move->has_left &&
-           (move->departure == NULL || !move->departure->may_be_offered);
+           (departure == NULL || !(departure->leaves_nvram || departure->may_be_offered));
 }
 
 // 0 or an errno.
@@ -123,14 +124,8 @@ static void schedule(struct keeper_nvram *nvram, long delay_us)
         CHECK(evtimer_add(nvram->timer, &(struct timeval){.tv_usec = delay_us}) == 0);
 }
 
-static void on_timer(int none, short what, void *context)
+static void start_writer(struct keeper_nvram *nvram)
 {
-    struct keeper_nvram *nvram = context;
-    (void)none, (void)what;
-    if (!may_write(nvram->keeper)) {
-        schedule(nvram, SETTLE_US);
-        return;
-    }
     nvram->memory->is_reported = false;
     nvram->written_version = nvram->memory->version;
     if (!is_unsaved(nvram))
@@ -146,6 +141,19 @@ static void on_timer(int none, short what, void *context)
     schedule(nvram, RETRY_US);
 }
 
+// A mover sets leaves_nvram and then reads is_being_saved, so one of both sees the other's flag.
+static void on_timer(int none, short what, void *context)
+{
+    struct keeper_nvram *nvram = context;
+    (void)none, (void)what;
+    nvram->memory->is_being_saved = true;
+    if (may_write(nvram->keeper))
+        start_writer(nvram);
+    else
+        schedule(nvram, SETTLE_US);
+    nvram->memory->is_being_saved = nvram->writer != 0;
+}
+
 static void reap_writer(struct keeper_nvram *nvram, int flags)
 {
     int waited;
@@ -159,6 +167,7 @@ static void reap_writer(struct keeper_nvram *nvram, int flags)
     } else {
         report_failure(nvram, error);
     }
+    nvram->memory->is_being_saved = false;
     if (is_unsaved(nvram))
         schedule(nvram, error == 0 ? SETTLE_US : RETRY_US);
 }

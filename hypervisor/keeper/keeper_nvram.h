@@ -6,7 +6,7 @@
 //                                                             ▲─── 1 s ◄─ failed ┘
 //
 // A child does the writing, so that a stalled volume does not stop the supervisor. Nothing is
-// written before the guest runs on this host, or once it has been offered to another.
+// written before the guest runs on this host, or once a migration is about to freeze it.
 #pragma once
 
 #include <sys/types.h>

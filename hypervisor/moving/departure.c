@@ -71,17 +71,26 @@ static bool put_manifest(struct mover *mover)
     return manifest_put(manifest, mover->copy.vm, &mover->to);
 }
 
+// A write of this host that is still under way could replace a later one of the destination.
+static bool leave_nvram(struct mover *mover)
+{
+    mover->departure->leaves_nvram = true;
+    return nvram_files_await_idle(mover->copy.vm, &mover->why);
+}
+
 // The guest is frozen afterwards.
 static bool put_memory(struct mover *mover)
 {
-    if (!precopy_converge(&mover->copy))
+    bool is_live = mover->departure->wish.kind == DEPARTURE_MIGRATES;
+    if (!precopy_converge(&mover->copy) || (is_live && !leave_nvram(mover)))
         return false;
     move_step_reach(MOVE_copied);
     mover->frozen_ns = host_clock_ns(CLOCK_MONOTONIC);
     if (!section_say(&mover->machine, "freeze") || !section_expect(&mover->machine, "frozen"))
         return false;
     move_step_reach(MOVE_frozen);
-    return nvram_files_await(mover->copy.vm, &mover->why) && precopy_finish(&mover->copy);
+    return precopy_finish(&mover->copy) &&
+           (is_live || nvram_files_await_saved(mover->copy.vm, &mover->why));
 }
 
 // It comes behind the last pages: KVM writes to the guest's memory when it is given one.

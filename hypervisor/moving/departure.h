@@ -42,6 +42,7 @@ struct departure {
     _Atomic uint64_t copied_bytes, left_bytes, bytes_per_s, dirty_bytes_per_s;
     _Atomic uint64_t round_count, further_streams, throttle_percent;
     _Atomic uint64_t downtime_us, hand_over_us; // until the other side has said that it runs
+    atomic_bool leaves_nvram; // the destination saves what the guest changes from now on
     // For when the mover has ended.
     atomic_bool may_be_offered, may_have_gone, is_done;
     char why[PATH_MAX + 300];

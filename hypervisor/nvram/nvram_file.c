@@ -94,25 +94,45 @@ int nvram_file_save(const struct vm *vm, const struct vm_runner *runner, enum nv
     return nvram_file_write(directory, kinds[kind].name, bytes, length);
 }
 
-static bool await_saved(int file)
+typedef bool condition(const struct nvram *nvram);
+
+static bool await_one(int file, condition *holds)
 {
     struct nvram *nvram = nvram_map(file);
-    for (int i = 0; i < AWAIT_TRIES && nvram != NULL && !nvram_is_saved(nvram); i++)
-        usleep(AWAIT_REST_US);
-    bool is_saved = nvram != NULL && nvram_is_saved(nvram);
+    bool does_hold = false;
+    for (int i = 0; i < AWAIT_TRIES && nvram != NULL && !does_hold; i++) {
+        does_hold = holds(nvram);
+        if (!does_hold)
+            usleep(AWAIT_REST_US);
+    }
     nvram_unmap(nvram);
-    return is_saved;
+    return does_hold;
 }
 
-bool nvram_files_await(const struct vm *vm, struct text *why)
+static bool await_all(const struct vm *vm, condition *holds, struct text *why)
 {
     for (unsigned kind = 0; kind < NVRAM_KINDS; kind++) {
         int file = vm->machine.files[kinds[kind].slot];
-        if (file == 0 || await_saved(file))
+        if (file == 0 || await_one(file, holds))
             continue;
         text_add(why, "cannot save %s to %s/%s; see the VM's log in /run/lunvm on its host",
                  kinds[kind].title, vm->directory, kinds[kind].name);
         return false;
     }
     return true;
+}
+
+bool nvram_files_await_saved(const struct vm *vm, struct text *why)
+{
+    return await_all(vm, nvram_is_saved, why);
+}
+
+static bool is_idle(const struct nvram *nvram)
+{
+    return !nvram->is_being_saved;
+}
+
+bool nvram_files_await_idle(const struct vm *vm, struct text *why)
+{
+    return await_all(vm, is_idle, why);
 }

@@ -21,6 +21,7 @@ int nvram_file_write(int directory, const char *name, const uint8_t *bytes, uint
 int nvram_file_save(const struct vm *vm, const struct vm_runner *runner, enum nvram_kind kind,
                     const uint8_t *bytes, uint32_t length);
 
-// For a mover whose guest is frozen: waits up to 3 s until the supervisor has saved all. False with
-// one sentence in `why`.
-bool nvram_files_await(const struct vm *vm, struct text *why);
+// For a mover: each waits up to 3 s, until the supervisor has saved all, or is not writing. False
+// with one sentence in `why`.
+bool nvram_files_await_saved(const struct vm *vm, struct text *why);
+bool nvram_files_await_idle(const struct vm *vm, struct text *why);

@@ -93,7 +93,6 @@ void flash_forget_changes(struct flash *flash)
     memset(flash->changed_blocks, 0, sizeof(flash->changed_blocks));
 }
 
-// Loading is no change to be saved: the file was complete before the state was taken.
 void flash_state(struct flash *flash, struct device_state *state)
 {
     bool shows_status = flash->shows_status;
@@ -109,4 +108,6 @@ void flash_state(struct flash *flash, struct device_state *state)
     uint32_t checksum = crc32c(0, flash->bytes, flash->length), expected = checksum;
     device_state_u32(state, &expected);
     state->is_cut |= checksum != expected;
+    if (nvram_state(flash->nvram, state))
+        flash->wires.changed(flash->wires.context);
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "hypervisor/devices/device_state.h"
 
 // Sealed, so that a VM process cannot make its supervisor fault.
 int nvram_create(void)
@@ -72,6 +73,16 @@ bool nvram_replace(struct nvram *nvram, const uint8_t *bytes, uint32_t length)
     memcpy(nvram->copies[next], bytes, length);
     nvram->lengths[next] = length;
     nvram->current = next;
+    return nvram_end_change(nvram);
+}
+
+bool nvram_state(struct nvram *nvram, struct device_state *state)
+{
+    bool is_saved = nvram_is_saved(nvram);
+    device_state_flag(state, &is_saved);
+    if (is_saved || !state->loads)
+        return false;
+    nvram_begin_change(nvram);
     return nvram_end_change(nvram);
 }
 

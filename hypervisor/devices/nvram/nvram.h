@@ -11,6 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct device_state;
+
 enum nvram_kind { NVRAM_UEFI, NVRAM_TPM, NVRAM_KINDS };
 
 enum { NVRAM_BYTES_MAX = 1 << 20 };
@@ -20,6 +22,7 @@ struct nvram {
     _Atomic uint64_t version;       // grows before and after each change
     _Atomic uint64_t saved_version; // that the file has
     atomic_bool is_reported;        // the supervisor has been told of an unsaved change
+    atomic_bool is_being_saved;     // the supervisor may be writing the file
     _Atomic uint32_t current;       // which copy counts
     uint32_t lengths[2];
     _Alignas(4096) uint8_t copies[2][NVRAM_BYTES_MAX];
@@ -41,6 +44,9 @@ bool nvram_end_change(struct nvram *nvram);
 // A change that is atomic. `length` is at most NVRAM_BYTES_MAX. Returns as nvram_end_change, and
 // false if the contents are these already.
 bool nvram_replace(struct nvram *nvram, const uint8_t *bytes, uint32_t length);
+// Passes whether the file lacks a change, so that the destination of a migration saves it. The
+// device passes the contents. Returns as nvram_end_change.
+bool nvram_state(struct nvram *nvram, struct device_state *state);
 
 // Copies the contents of one moment into `bytes`, which has room for NVRAM_BYTES_MAX, from any
 // process. False: they have changed meanwhile.

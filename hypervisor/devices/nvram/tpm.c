@@ -243,4 +243,6 @@ void tpm_state(struct tpm *tpm, struct device_state *state)
     tpm_crb_state(&tpm->crb, state);
     pass_blob(&tpm->permanent, state);
     pass_blob(&tpm->transient, state);
+    if (nvram_state(tpm->nvram, state))
+        tpm->wires.changed(tpm->wires.context);
 }

@@ -195,6 +195,10 @@ static const struct order {
     {"move", screen_move},
     {"keys", screen_tell_keys},
     {"pointer", screen_tell_pointer},
+    {"nvram", nvram_start},
+    {"count", nvram_count},
+    {"increment", nvram_increment},
+    {"counting", nvram_keep_counting},
     {"end", end},
 };
 
@@ -250,6 +254,7 @@ _Noreturn void payload_main(void)
             end(1);
         watch_clock();
         patterns_step();
+        nvram_step();
         while (turn % TICKS_BETWEEN_LOOKS == 0 && (port_read(SERIAL_STATUS) & 1) != 0)
             hear((char)port_read(SERIAL));
     }

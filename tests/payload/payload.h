@@ -104,3 +104,15 @@ void screen_move(uint64_t top_byte);
 // What has come since the last time: scan codes; buttons,x,y.
 void screen_tell_keys(uint64_t ignored);
 void screen_tell_pointer(uint64_t ignored);
+
+// --- nvram.c: orders for a VM with --uefi and --tpm ----------------------------------------------
+
+// Probes the flash, and starts the TPM.
+void nvram_start(uint64_t ignored);
+// Advances a counter in the flash, one in the TPM's NV memory, and a PCR; then says all three.
+void nvram_count(uint64_t times);
+// 0: only begins to increment the TPM's counter. 1: waits for that, and says the response code.
+void nvram_increment(uint64_t waits);
+// Whether each nvram_step counts once.
+void nvram_keep_counting(uint64_t does);
+void nvram_step(void);

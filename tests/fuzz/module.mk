@@ -23,6 +23,10 @@ FUZZ_device       := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/guest_me
                      $(addprefix hypervisor/devices/,device_state.c guest_ram.c interrupts.c pci/msix.c pci/pci.c) \
                      $(filter-out %/served_devices.c,$(wildcard hypervisor/devices/virtio/*.c))
 
+FUZZ_TARGETS      += flash tpm
+FUZZ_tpm          := $(FUZZ_BASE) hypervisor/devices/device_state.c $(wildcard hypervisor/devices/nvram/*.c)
+FUZZ_flash        := $(FUZZ_tpm) hypervisor/nvram/variable_store.c tests/guests/sample_store.c
+
 FUZZ_TARGETS      += e1000 virtio_net
 FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/devices/net/e1000*.c) \
                      $(addprefix hypervisor/devices/,device_state.c pci/pci.c)

@@ -658,6 +658,16 @@ tests/unit/test_vm_settings_SOURCES   := tests/unit/hypervisor/test_vm_settings.
 tests/unit/test_vm_settings_LIBRARIES := hypervisor base
 tests/unit/test_vm_settings_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_flash
+tests/unit/test_flash_SOURCES   := tests/unit/hypervisor/nvram/test_flash.c tests/guests/sample_store.c
+tests/unit/test_flash_LIBRARIES := hypervisor base
+tests/unit/test_flash_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_tpm
+tests/unit/test_tpm_SOURCES   := tests/unit/hypervisor/nvram/test_tpm.c
+tests/unit/test_tpm_LIBRARIES := hypervisor base
+tests/unit/test_tpm_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_vm_log
 tests/unit/test_vm_log_SOURCES   := tests/unit/hypervisor/test_vm_log.c
 tests/unit/test_vm_log_LIBRARIES := hypervisor base

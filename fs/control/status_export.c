@@ -82,9 +82,12 @@ int status_export_delete(struct exports *exports, struct json_object *arguments,
     (void)result;
     if (!status_export_take_inode(arguments, &inode, why))
         return -EINVAL;
-    int error = exports_delete(exports, inode);
+    const char *socket = json_object_get_string(json_object_object_get(arguments, "socket"));
+    int error = exports_delete(exports, inode, socket != NULL && *socket != '\0' ? socket : NULL);
     if (error == -ENOENT)
         *why = "the file is not exported by this node";
+    else if (error == -ENOTUNIQ)
+        *why = "the file has several read-only exports on this node: choose one with --socket";
     else if (error == -EALREADY)
         *why = "the export is already being removed";
     return error;

@@ -32,6 +32,8 @@
 
 enum { BURST_MS_DEFAULT = 1000 };
 
+#define OWN_KEY (UINT64_C(1) << 63) // no inode number has this bit
+
 // --- from lanes and servers ----------------------------------------------------------------------
 
 static void on_shut_out(struct environment_post *post)
@@ -121,6 +123,22 @@ static struct export *find(const struct exports *exports, uint64_t inode)
             return export;
     }
     return NULL;
+}
+
+// How many exports of the file have that socket, or any if it is NULL. `*found` is one of them.
+static unsigned find_at(const struct exports *exports, uint64_t inode, const char *socket,
+                        struct export **found)
+{
+    struct export *export;
+    unsigned count = 0;
+    LIST_FOREACH (export, &exports->all, link) {
+        if (export->options.inode == inode &&
+            (socket == NULL || strcmp(export->options.path, socket) == 0)) {
+            *found = export;
+            count++;
+        }
+    }
+    return count;
 }
 
 bool export_has_server(const struct export *export)
@@ -235,7 +253,7 @@ static int start_server(struct export *export, bool resumes, const char **why)
         .access = export->options.has_access ? &export->options.access : NULL,
         .lock = export->options.lock,
         .log = export->exports->volume->log,
-        .inherited = resumes ? find_inherited(export->exports, export->options.inode) : NULL,
+        .inherited = resumes ? find_inherited(export->exports, export_key(&export->options)) : NULL,
         .ended = server_ended,
         .handle_event = export->migration != NULL ? export_migration_handle : NULL,
         .context = export,
@@ -319,6 +337,20 @@ static bool writes_to_volume(const struct export_options *options)
     return !options->is_read_only && (options->inode & EXPORT_DEVICE) == 0;
 }
 
+static bool is_shareable(const struct export_options *options)
+{
+    return options->is_read_only && options->path[0] != '\0' && !export_is_block(options) &&
+           !export_is_device(options);
+}
+
+// VMs of one node can share a CD image, each at its own socket.
+static bool has_conflict(const struct exports *exports, const struct export_options *options)
+{
+    struct export *other = find(exports, options->inode);
+    return other != NULL && (!is_shareable(options) || !is_shareable(&other->options) ||
+                             find_at(exports, options->inode, options->path, &other) > 0);
+}
+
 static int check_options(const struct exports *exports, const struct export_options *options,
                          const char **why)
 {
@@ -346,7 +378,7 @@ static int check_options(const struct exports *exports, const struct export_opti
         *why = "--migratable cannot be combined with --device, --foreign or --generation";
         return -EINVAL;
     }
-    if (find(exports, options->inode) != NULL) {
+    if (has_conflict(exports, options)) {
         *why = "the disk is already exported on this node: see `lunfs export list`";
         return -EEXIST;
     }
@@ -422,6 +454,8 @@ static int create(struct exports *exports, const struct export_options *options,
         export->claim = *resumed;
         if (!export_is_block(options))
             adopt_access(&export->options, false);
+    } else if (find(exports, options->inode) != NULL) {
+        export->options.own_key = environment_random_u64(exports->volume->environment) | OWN_KEY;
     }
     LIST_INSERT_HEAD(&exports->all, export, link); // nobody else begins with the file meanwhile
     result = options->is_migratable && !options->is_read_only
@@ -586,9 +620,13 @@ static int end_claim(struct exports *exports, uint64_t inode)
     return result;
 }
 
-int exports_delete(struct exports *exports, uint64_t inode)
+int exports_delete(struct exports *exports, uint64_t inode, const char *socket)
 {
-    struct export *export = find(exports, inode);
+    struct export *export = NULL;
+    if (find_at(exports, inode, socket, &export) > 1)
+        return -ENOTUNIQ;
+    if (export == NULL && find(exports, inode) != NULL)
+        return -ENOENT;
     if (export == NULL)
         return (inode & EXPORT_DEVICE) != 0 ? -ENOENT : end_claim(exports, inode);
     if (!export_has_server(export))
@@ -689,7 +727,7 @@ static void stop(struct export *export)
     export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||
                     volume_check(exports->volume) != 0;
     if (exports->keeps_all && volume_check(exports->volume) == 0)
-        vhost_server_plan_handover(export->server, exports->depot, export->options.inode);
+        vhost_server_plan_handover(export->server, exports->depot, export_key(&export->options));
     end(export);
 }
 

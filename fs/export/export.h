@@ -71,6 +71,9 @@ struct export_options {
     bool fails_when_full; // a write without space: an error; else it waits for space
     char serial[VIRTIO_BLOCK_SERIAL_BYTES + 1]; // "": made from the inode
 
+    // Not 0: the file was exported already when this export began. Chosen by the daemon.
+    uint64_t own_key;
+
     // Not "": the disk is a block device with this link, and has no socket.
     char block[EXPORT_LINK_BYTES];
     bool has_no_image_lock; // its QEMU takes none, so another node's write moves the disk
@@ -79,6 +82,12 @@ struct export_options {
     struct process_identity writer;   // of a migratable one (fs/export/ublk/ublk_users.h)
     bool writer_uses_locks;
 };
+
+// Names the export in its state file and in a handover.
+static inline uint64_t export_key(const struct export_options *options)
+{
+    return options->own_key != 0 ? options->own_key : options->inode;
+}
 
 enum export_ownership {
     EXPORT_UNOWNED, // read-only, or a device
@@ -111,8 +120,9 @@ int exports_create(struct exports *exports, const struct export_options *options
                    struct export_status *status, const char **why);
 // Takes the socket away and ends the claim; a guest that is connected loses its disk, and what
 // waits for space fails. Ends also a claim that this node left behind when it was restarted.
-// -ENOENT. Waits for its requests.
-int exports_delete(struct exports *exports, uint64_t inode);
+// `socket` may be NULL, unless the file has several read-only exports (-ENOTUNIQ). -ENOENT. Waits
+// for its requests.
+int exports_delete(struct exports *exports, uint64_t inode, const char *socket);
 // Ends the export, if it is of this generation, and offers its claim: nobody writes to the file
 // until it is exported again, here or elsewhere. All of it is durable then. -ENOENT; after other
 // errors it may be offered or not. Waits.

@@ -197,7 +197,7 @@ int export_close(struct export *export)
     if (export->is_noted)
         operation_note_closed(volume, export->served.core.file, false);
     if (!export->keeps)
-        export_state_remove(export->exports->run_id, export->options.inode);
+        export_state_remove(export->exports->run_id, export_key(&export->options));
     if (export->served.core.file != NULL) {
         operation_end_claim(export->served.core.file, export->keeps || export->offers);
         operation_release(volume, export->served.core.file);

@@ -72,13 +72,15 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
                       const struct disk_claim *claim)
 {
     char path[RUN_PATH_BYTES];
-    path_of(run_id, options->inode, STATE_SUFFIX, path);
+    path_of(run_id, export_key(options), STATE_SUFFIX, path);
     struct json_object *state = json_object_new_object();
     status_export_add_options(state, options);
     add_claim(state, claim);
     if (options->block[0] != '\0')
         add_block(state, options);
     status_add_number(state, "inode_generation", options->inode_generation);
+    if (options->own_key != 0)
+        status_add_number(state, "own_key", options->own_key);
     const char *text = json_object_to_json_string_ext(state, JSON_C_TO_STRING_PLAIN);
     int result = overwrite(path, text);
     json_object_put(state);
@@ -159,6 +161,8 @@ static bool load(const char *path, struct export_options *options, struct disk_c
                    status_export_take_options(state, options, &why) && take_claim(state, claim);
     if (is_good && options->block[0] != '\0')
         take_block(state, options);
+    if (is_good)
+        options->own_key = status_export_take_number(state, "own_key");
     json_object_put(state);
     return is_good;
 }

@@ -11,7 +11,7 @@
 // Writes the file: 0 or -errno. One that was cut off in the middle is none.
 int export_state_save(const uint8_t run_id[16], const struct export_options *options,
                       const struct disk_claim *claim);
-// Removes it, and the receipts.
+// Removes it, and the receipts. `inode` is the export_key.
 void export_state_remove(const uint8_t run_id[16], uint64_t inode);
 // The disk's receipts (fs/files/receipts.h), as an earlier process left them, or none. 0 or -errno.
 int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct receipts **receipts);

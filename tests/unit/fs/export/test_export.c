@@ -120,7 +120,7 @@ static void stop(void *argument)
 static void delete_now(void *argument)
 {
     (void)argument;
-    assert_int_equal(exports_delete(world.exports, FAKE_LUN), 0);
+    assert_int_equal(exports_delete(world.exports, FAKE_LUN, NULL), 0);
 }
 
 struct wait_counts {

@@ -93,8 +93,13 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
         return false;
     if (!parse_new_size(file, S_ISBLK(found.st_mode), size, &bytes, why))
         return false;
-    return runner.is_running ? resize_running(vm, file, bytes, why)
-                             : resize_resting(file, bytes, why);
+    if (!runner.is_running)
+        return resize_resting(file, bytes, why);
+    if (!resize_running(vm, file, bytes, why))
+        return false;
+    if (hardware_is_ahci_disk(&vm->machine.hardware, (unsigned)index))
+        tool_say("The guest sees the new size of an AHCI disk at its next boot.");
+    return true;
 }
 
 static int resize(struct vm *vm, const struct tool_options *options)

@@ -62,6 +62,9 @@ static void scan(uint64_t ignored)
 {
     (void)ignored;
     virtio_scan();
+    ahci_scan();
+    if (ahci_disk_count > 0)
+        say_number(" ahci ", ahci_disk_count);
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         if (devices[slot].id == VIRTIO_ID_BLOCK || devices[slot].id == VIRTIO_ID_NET)
             say_number(devices[slot].id == VIRTIO_ID_BLOCK ? " disk " : " card ", slot);
@@ -199,6 +202,8 @@ static const struct order {
     {"count", nvram_count},
     {"increment", nvram_increment},
     {"counting", nvram_keep_counting},
+    {"cd", ahci_read_cd},
+    {"tray", ahci_use_tray},
     {"end", end},
 };
 

@@ -79,6 +79,12 @@ static void write_record(void)
             wrong("block, at record ", number);
         transfer(disk, VIRTIO_BLK_T_OUT, block, &next);
     }
+    for (unsigned disk = 0; disk < ahci_disk_count; disk++) {
+        ahci_transfer(disk, false, block, &before[block]);
+        if (!is_record(&before[block], number, BLOCKS))
+            wrong("AHCI block, at record ", number);
+        ahci_transfer(disk, true, block, &next);
+    }
     patterns.records = number;
 }
 

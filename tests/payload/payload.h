@@ -65,6 +65,7 @@ struct device {
 extern struct device devices[SLOTS];
 
 uint32_t config_read(unsigned slot, unsigned offset);
+void config_write(unsigned slot, unsigned offset, uint32_t value);
 // Of a virtio device that nothing drives: the word `index` of the features that it offers.
 uint32_t virtio_offered(unsigned slot, uint32_t index);
 // Drives what has come to the bus, and forgets what has gone.
@@ -77,6 +78,18 @@ void queue_put(struct queue *queue, unsigned index, const volatile void *bytes, 
 void queue_submit(struct queue *queue);
 bool queue_is_idle(const struct queue *queue);
 void queue_wait(const struct queue *queue);
+
+// --- ahci.c --------------------------------------------------------------------------------------
+
+extern unsigned ahci_disk_count;
+
+void ahci_scan(void);
+// One page, with a queued command. The disk has at least 9 MiB, in sectors of 512 bytes.
+void ahci_transfer(unsigned disk, bool writes, uint64_t block, volatile void *page);
+// Says the text that the CD begins with, or "changed" or "no medium".
+void ahci_read_cd(uint64_t ignored);
+// 0: unlock; 1: lock; 2: open; 3: close.
+void ahci_use_tray(uint64_t how);
 
 // --- patterns.c ----------------------------------------------------------------------------------
 

@@ -24,7 +24,7 @@ uint32_t config_read(unsigned slot, unsigned offset)
     return value;
 }
 
-static void config_write(unsigned slot, unsigned offset, uint32_t value)
+void config_write(unsigned slot, unsigned offset, uint32_t value)
 {
     select_word(slot, offset);
     __asm__ volatile("outl %0, %w1" : : "a"(value), "d"(0xcfc));

@@ -28,7 +28,7 @@ void nic_work(struct nic *nic);
 void nic_set_link(struct nic *nic, bool is_up);
 // Tells the network where the guest's addresses are now. False with errno.
 bool nic_announce(struct nic *nic);
-// The dirty log may have changed, or a state was loaded. An e1000 needs no rest before that,
-// because it works only when it is called.
+// The dirty log may have changed, or a state was loaded. An e1000 needs no rest before that:
+// it works only when it is called, and a frozen VM calls nothing.
 void nic_wake(struct nic *nic);
 void nic_state(struct nic *nic, struct device_state *state);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/devices/net/virtio_net.h"
 
+#include <linux/virtio_config.h>
 #include <linux/virtio_net.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,7 @@ enum { RECEIVE, TRANSMIT, PAIR, HOST = VIRTIO_SERVED_QUEUES_MAX, EVENTS = HOST +
 enum { HEADER_BYTES = sizeof(struct virtio_net_hdr_v1) };
 
 _Static_assert((int)HEADER_BYTES == FRAME_PORT_HEADER_BYTES, "the header is built in place");
-_Static_assert(PAIR *CARD_QUEUES_MAX < VIRTIO_SERVED_QUEUES_MAX, "room for the control queue");
+_Static_assert(VIRTIO_SERVED_QUEUES_MAX > PAIR * CARD_QUEUES_MAX, "room for the control queue");
 
 #define BIT(feature) (UINT64_C(1) << (feature))
 
@@ -152,7 +153,7 @@ static void on_stopped(void *context)
 static void tell_status(struct virtio_net *net, uint8_t bits, bool are_set)
 {
     virtio_net_set_status(net, bits, are_set);
-    if (net->served.pci.is_started)
+    if ((net->served.pci.status & VIRTIO_CONFIG_S_DRIVER_OK) != 0)
         virtio_pci_set_config(&net->served.pci, 0, "", 0);
 }
 
@@ -191,7 +192,10 @@ void virtio_net_state(struct virtio_net *net, struct device_state *state)
         net->active_pairs = 1;
         state->is_cut = true;
     }
-    virtio_net_set_status(net, VIRTIO_NET_S_LINK_UP, !net->is_link_down);
+    // The cable may have been pulled or plugged in while the VM was saved.
+    uint8_t status = net->served.pci.config[offsetof(struct virtio_net_config, status)];
+    if (((status & VIRTIO_NET_S_LINK_UP) == 0) != net->is_link_down)
+        tell_status(net, VIRTIO_NET_S_LINK_UP, !net->is_link_down);
 }
 
 // --- creation ------------------------------------------------------------------------------------

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -167,30 +168,54 @@ static void reset_restores_the_address(void **state)
 }
 
 // The destination's bridge has a larger MTU.
-static void migrates_and_asks_for_announcements(void **state)
+static void migrate(struct world *w, bool is_link_up)
 {
     static uint8_t bytes[4096];
     struct device_state saved = {bytes, sizeof(bytes), 0, false, false};
+    virtio_pci_rest(&w->nic->virtio->served.pci);
+    nic_state(w->nic, &saved);
+    remove_nic(w);
+    add_nic(w, true, 2, 9216);
+    nic_set_link(w->nic, is_link_up);
+    struct device_state loaded = {bytes, saved.length, 0, true, false};
+    virtio_pci_rest(&w->nic->virtio->served.pci);
+    nic_state(w->nic, &loaded);
+    virtio_pci_wake(&w->nic->virtio->served.pci);
+    assert_false(saved.is_cut || loaded.is_cut);
+}
+
+static bool takes_config_interrupt(struct world *w)
+{
+    eventfd_t count;
+    return eventfd_read(w->nic->virtio->served.pci.config_call, &count) == 0;
+}
+
+static void migrates_and_asks_for_announcements(void **state)
+{
     struct world w;
     (void)state;
     begin(&w, CONTROLLED | BIT(VIRTIO_NET_F_MQ) | BIT(VIRTIO_NET_F_MTU), 5);
     assert_int_equal(command(&w, 4, (uint8_t[]){4, 0, 2, 0}, 4), VIRTIO_NET_OK);
-    virtio_pci_rest(&w.nic->virtio->served.pci);
-    nic_state(w.nic, &saved);
-    remove_nic(&w);
-    add_nic(&w, true, 2, 9216);
-    struct device_state loaded = {bytes, saved.length, 0, true, false};
-    virtio_pci_rest(&w.nic->virtio->served.pci);
-    nic_state(w.nic, &loaded);
-    virtio_pci_wake(&w.nic->virtio->served.pci);
-    assert_false(loaded.is_cut);
+    migrate(&w, true);
+    assert_false(takes_config_interrupt(&w));
     assert_int_equal(w.nic->virtio->active_pairs, 2);
     assert_int_equal(guest_driver_read(&w.driver, MTU, 2), 9000);
-    assert_true(nic_announce(w.nic));
+    assert_true(nic_announce(w.nic) && takes_config_interrupt(&w));
     assert_int_equal(guest_driver_read(&w.driver, STATUS, 2),
                      VIRTIO_NET_S_LINK_UP | VIRTIO_NET_S_ANNOUNCE);
     assert_int_equal(command(&w, 4, (uint8_t[]){3, 0}, 2), VIRTIO_NET_OK);
     assert_int_equal(guest_driver_read(&w.driver, STATUS, 2), VIRTIO_NET_S_LINK_UP);
+    end(&w);
+}
+
+static void tells_of_a_link_that_changed_while_it_was_saved(void **state)
+{
+    struct world w;
+    (void)state;
+    begin(&w, CONTROLLED, 3);
+    migrate(&w, false);
+    assert_true(takes_config_interrupt(&w));
+    assert_int_equal(guest_driver_read(&w.driver, STATUS, 2), 0);
     end(&w);
 }
 
@@ -202,6 +227,7 @@ int main(void)
         cmocka_unit_test(control_queue_follows_the_pairs_in_use),
         cmocka_unit_test(reset_restores_the_address),
         cmocka_unit_test(migrates_and_asks_for_announcements),
+        cmocka_unit_test(tells_of_a_link_that_changed_while_it_was_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,13 +23,14 @@ static bool begins_with(struct netlink_span value, const char *bytes, size_t len
     return value.bytes != NULL && value.length >= length && memcmp(value.bytes, bytes, length) == 0;
 }
 
-static void on_bridge(void *context, int index, struct netlink_span attributes)
+static void on_bridge(void *context, const struct ifinfomsg *link, struct netlink_span attributes)
 {
     struct bridge *bridge = context;
     struct netlink_span mac = netlink_find(attributes, IFLA_ADDRESS);
     struct netlink_span kind = netlink_find(attributes, IFLA_LINKINFO);
     struct netlink_span settings = netlink_find(kind, IFLA_INFO_DATA);
-    bridge->index = index;
+    bridge->index = link->ifi_index;
+    bridge->is_up = (link->ifi_flags & IFF_UP) != 0;
     bridge->mtu = netlink_number(attributes, IFLA_MTU);
     if (bridge->mtu > TAP_MTU_MAX)
         bridge->mtu = TAP_MTU_MAX;
@@ -56,14 +57,14 @@ static bool has_vlan(struct netlink_span vlans, unsigned vlan)
 }
 
 // The bridge itself is listed too, and is an uplink if the host routes the VLAN.
-static void on_port(void *context, int index, struct netlink_span attributes)
+static void on_port(void *context, const struct ifinfomsg *link, struct netlink_span attributes)
 {
     struct bridge *bridge = context;
     if ((int)netlink_number(attributes, IFLA_MASTER) != bridge->index)
         return;
     bool is_vm = begins_with(netlink_find(attributes, IFLA_IFNAME), BRIDGE_TAP_PREFIX,
                              strlen(BRIDGE_TAP_PREFIX));
-    bridge->has_ports |= index != bridge->index;
+    bridge->has_ports |= link->ifi_index != bridge->index;
     bridge->has_vlan_uplink |=
         !is_vm && has_vlan(netlink_find(attributes, IFLA_AF_SPEC), bridge->vlan);
 }
@@ -186,6 +187,19 @@ static int set_up(int tap)
     return netlink_call(&request, NULL, NULL);
 }
 
+// Both can be corrected while the VM runs, so they do not stop it.
+static void warn(const struct bridge *bridge)
+{
+    if (!bridge->is_up)
+        vm_log("warning: the bridge %s is down, so the NIC reaches nothing; run `ip link set dev "
+               "%s up`",
+               bridge->name, bridge->name);
+    if (bridge->vlan != 0 && !bridge->has_vlan_uplink)
+        vm_log("warning: no uplink of %s carries VLAN %u, so the NIC reaches only VMs on this "
+               "host; add it with `bridge vlan add dev UPLINK vid %u`",
+               bridge->name, bridge->vlan, bridge->vlan);
+}
+
 bool bridge_add_port(const struct bridge *bridge, const char *tap, struct text *why)
 {
     int index = (int)if_nametoindex(tap);
@@ -199,9 +213,7 @@ bool bridge_add_port(const struct bridge *bridge, const char *tap, struct text *
         result = set_up(index);
     if (result != 0)
         text_add(why, "%s: cannot add a port to the bridge: %s", bridge->name, strerror(-result));
-    else if (bridge->vlan != 0 && !bridge->has_vlan_uplink)
-        vm_log("warning: no uplink of %s carries VLAN %u, so the NIC reaches only VMs on this "
-               "host; add it with `bridge vlan add dev UPLINK vid %u`",
-               bridge->name, bridge->vlan, bridge->vlan);
+    else
+        warn(bridge);
     return result == 0;
 }

@@ -17,7 +17,7 @@ struct bridge {
     int index;
     unsigned mtu, default_vlan;
     uint8_t mac[ETH_ALEN];
-    bool is_bridge, filters_vlans;
+    bool is_bridge, is_up, filters_vlans;
     bool has_ports, has_vlan_uplink;
 };
 

@@ -62,7 +62,7 @@ static int read_messages(const uint8_t *bytes, size_t length, netlink_visitor *v
             return *(const int *)body;
         if (visit != NULL && head->nlmsg_len >= attributes_at)
             visit(
-                context, ((const struct ifinfomsg *)body)->ifi_index,
+                context, body,
                 (struct netlink_span){bytes + at + attributes_at, head->nlmsg_len - attributes_at});
         at += NLMSG_ALIGN(head->nlmsg_len);
     }

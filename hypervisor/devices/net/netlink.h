@@ -21,7 +21,8 @@ struct netlink_span {
 };
 
 // Called for each device of an answer.
-typedef void netlink_visitor(void *context, int index, struct netlink_span attributes);
+typedef void netlink_visitor(void *context, const struct ifinfomsg *link,
+                             struct netlink_span attributes);
 
 void netlink_begin(struct netlink_request *request, uint16_t type, uint8_t family, int index);
 void netlink_add(struct netlink_request *request, uint16_t type, const void *value, size_t length);

@@ -18,6 +18,7 @@ enum { CTRL = 0x0, STATUS = 0x8, EECD = 0x10, EERD = 0x14, MDIC = 0x20, ICR = 0x
 enum { IMC = 0xd8, RCTL = 0x100, TCTL = 0x400, RDBAL = 0x2800, RDLEN = 0x2808, RDH = 0x2810 };
 enum { RDT = 0x2818, TDBAL = 0x3800, TDLEN = 0x3808, TDH = 0x3810, TDT = 0x3818, MPC = 0x4010 };
 enum { GPTC = 0x4080, GOTCL = 0x4090, ROC = 0x40ac, PTC64 = 0x40d8, TSCTFC = 0x40fc };
+enum { ITR = 0xc4, RDTR = 0x2820, RADV = 0x282c, TIDV = 0x3820, TADV = 0x382c, GPRC = 0x4074 };
 enum { MTA = 0x5200, RAL = 0x5400, VFTA = 0x5600 };
 enum { TXDW = 1, LSC = 4, RXO = 0x40, RXT0 = 0x80, RST = 1 << 26, VME = 1 << 30 };
 enum { EN = 2, UPE = 8, LPE = 0x20, BAM = 0x8000, VFE = 1 << 18, SECRC = 1 << 26, PSP = 8 };
@@ -399,6 +400,79 @@ static void waits_for_descriptors(void **state)
     assert_int_equal(in(w, ICR), RXO);
 }
 
+// The head starts at the last of 65,528 descriptors, and all but one are handed over at once.
+static void wraps_around_the_largest_rings(void **state)
+{
+    enum { SIZE = 0xfff80 / 16, TX = 0x200000, RX = 0x300000 };
+    struct world *w = *state;
+    for (uint32_t i = 0; i < SIZE; i++) {
+        *descriptor(w, TX, i) = (struct e1000_descriptor){PACKET, 60 | EOP | RS, 0};
+        *descriptor(w, RX, i) = (struct e1000_descriptor){BUFFERS, 0, 0};
+    }
+    const uint32_t writes[][2] = {
+        {TCTL, 0},   {TDBAL, TX},         {TDLEN, UINT32_MAX}, {TDH, SIZE - 1}, {TDT, SIZE - 2},
+        {RDBAL, RX}, {RDLEN, UINT32_MAX}, {RDH, SIZE - 1},     {RDT, SIZE - 2}, {TCTL, EN}};
+    for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++)
+        out(w, writes[i][0], writes[i][1]);
+    assert_in_range(w->frames, 1, 200);
+    work(w);
+    assert_int_equal(w->frames, SIZE - 1);
+    for (uint32_t i = 0; i < SIZE; i++)
+        assert_int_equal(e1000_receive(&w->nic, w->ram + PACKET, 60), i < SIZE - 1);
+    assert_int_equal(in(w, GPRC), SIZE - 1);
+    for (uint32_t i = 0; i < SIZE; i++) {
+        assert_int_equal(descriptor(w, TX, i)->upper & 1, i != SIZE - 2);
+        assert_int_equal(descriptor(w, RX, i)->upper & 1, i != SIZE - 2);
+    }
+}
+
+// One byte of payload in each segment, and as much as fits into the largest frame.
+static void segments_at_both_extremes(void **state)
+{
+    enum { LARGEST = 16384 - 4 - HEADERS };
+    struct world *w = *state;
+    queue_tso(w, 1000, 1, 4096);
+    out(w, TDT, w->tail);
+    work(w);
+    assert_int_equal(w->frames, 1000);
+    w->payload_bytes = w->frames = 0;
+    queue_tso(w, 3 * LARGEST, LARGEST, 4096);
+    out(w, TDT, w->tail);
+    assert_int_equal(w->frames, 3);
+    assert_int_equal(w->payload_bytes, 3 * LARGEST);
+}
+
+// The timers keep their 16 bits, and no value loses or delays an interrupt.
+static void interrupts_with_any_delay(void **state)
+{
+    static const uint32_t timers[] = {ITR, RDTR, RADV, TIDV, TADV}, values[] = {0, 1, UINT32_MAX};
+    const uint32_t delayed = UINT32_C(1) << 31; // IDE
+    struct world *w = *state;
+    out(w, IMS, TXDW | RXT0);
+    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
+        for (size_t j = 0; j < sizeof(timers) / sizeof(timers[0]); j++) {
+            out(w, timers[j], values[i]);
+            assert_int_equal(in(w, timers[j]), values[i] & 0xffff);
+        }
+        queue(w, PACKET, 60 | EOP | RS | delayed, 0);
+        out(w, TDT, w->tail);
+        assert_int_not_equal(w->bus.lines, 0);
+        assert_int_equal(in(w, ICR) & TXDW, TXDW);
+        assert_true(is_stored(w, w->ram + PACKET, 60));
+        assert_int_not_equal(w->bus.lines, 0);
+        assert_int_equal(in(w, ICR) & RXT0, RXT0);
+    }
+}
+
+static void address_registers_drop_their_reserved_bits(void **state)
+{
+    struct world *w = *state;
+    for (uint32_t at = RAL; at < RAL + 16 * 8; at += 4) {
+        out(w, at, UINT32_MAX);
+        assert_int_equal(in(w, at), at % 8 == 0 ? UINT32_MAX : 0x8003ffff);
+    }
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -415,6 +489,10 @@ int main(void)
         CASE(filters_addresses_and_vlans),
         CASE(spreads_jumbo_frames_and_logs_its_writes),
         CASE(waits_for_descriptors),
+        CASE(wraps_around_the_largest_rings),
+        CASE(segments_at_both_extremes),
+        CASE(interrupts_with_any_delay),
+        CASE(address_registers_drop_their_reserved_bits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

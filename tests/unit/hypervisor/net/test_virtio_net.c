@@ -155,6 +155,42 @@ static void control_queue_follows_the_pairs_in_use(void **state)
     end(&w);
 }
 
+// The largest MTU with a VLAN tag, in a chain as long as the ring that splits the header too.
+static void carries_the_largest_frame(void **state)
+{
+    enum { LARGEST = 65520 + 18, PIECE = 10000, PARTS = GUEST_DRIVER_RING_SIZE };
+    static uint8_t stream[4 + LARGEST + 1];
+    struct guest_buffer chain[PARTS] = {{BUFFER, 5, false}};
+    struct world w;
+    (void)state;
+    begin(&w, CONTROLLED, 3);
+    uint8_t *bytes = guest_ram_at(&w.driver.ram, BUFFER, HEADER + LARGEST);
+    for (uint32_t i = 0; i < HEADER + LARGEST; i++)
+        bytes[i] = (uint8_t)(i % 251);
+    for (uint32_t i = 1, at = 5; i < PARTS; i++, at += PIECE)
+        chain[i] = (struct guest_buffer){BUFFER + at, i + 1 < PARTS ? PIECE : HEADER + LARGEST - at,
+                                         false};
+    guest_driver_send(&w.driver, 1, chain, PARTS);
+    work(&w);
+    assert_int_equal(read(w.host, stream, sizeof(stream)), 4 + LARGEST);
+    assert_memory_equal(stream + 4, bytes + HEADER, LARGEST);
+    memset(bytes, 0, HEADER + LARGEST);
+    for (unsigned i = 0; i < PARTS; i++)
+        chain[i].is_written = true;
+    guest_driver_send(&w.driver, 0, chain, PARTS);
+    assert_int_equal(write(w.host, stream, 4 + LARGEST), 4 + LARGEST);
+    work(&w);
+    assert_int_equal(guest_driver_take(&w.driver, 0), HEADER + LARGEST);
+    assert_int_equal(bytes[offsetof(struct virtio_net_hdr_v1, num_buffers)], 1);
+    assert_memory_equal(bytes + HEADER, stream + 4, LARGEST);
+    guest_driver_send(&w.driver, 0, chain, PARTS - 1); // too short: no part of a frame arrives
+    assert_int_equal(write(w.host, stream, 4 + LARGEST), 4 + LARGEST);
+    work(&w);
+    assert_int_equal(guest_driver_take(&w.driver, 0), 0);
+    assert_true(reaches_guest(&w));
+    end(&w);
+}
+
 static void reset_restores_the_address(void **state)
 {
     struct world w;
@@ -225,6 +261,7 @@ int main(void)
         cmocka_unit_test(level_1_has_not_changed),
         cmocka_unit_test(no_frame_passes_a_link_that_is_down),
         cmocka_unit_test(control_queue_follows_the_pairs_in_use),
+        cmocka_unit_test(carries_the_largest_frame),
         cmocka_unit_test(reset_restores_the_address),
         cmocka_unit_test(migrates_and_asks_for_announcements),
         cmocka_unit_test(tells_of_a_link_that_changed_while_it_was_saved),

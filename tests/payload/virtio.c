@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Devices of virtio 1.2 on the PCI bus (4.1), found by their capabilities.
 #include <linux/pci_regs.h>
+#include <linux/virtio_blk.h>
 #include <linux/virtio_config.h>
 #include <linux/virtio_ids.h>
 #include <stddef.h>
@@ -92,7 +93,7 @@ uint32_t virtio_offered(unsigned slot, uint32_t index)
     return common->device_feature;
 }
 
-static void drive(unsigned slot, uint16_t queue_count)
+static void drive(unsigned slot, uint16_t queue_count, uint32_t features)
 {
     struct device *device = &devices[slot];
     config_write(slot, PCI_COMMAND, 0);
@@ -102,6 +103,8 @@ static void drive(unsigned slot, uint16_t queue_count)
     device->config = find_part(slot, VIRTIO_PCI_CAP_DEVICE_CFG);
     device->common->device_status = 0;
     device->common->device_status = VIRTIO_CONFIG_S_ACKNOWLEDGE | VIRTIO_CONFIG_S_DRIVER;
+    device->common->guest_feature_select = 0;
+    device->common->guest_feature = features;
     device->common->guest_feature_select = VIRTIO_F_VERSION_1 / 32;
     device->common->guest_feature = 1 << VIRTIO_F_VERSION_1 % 32;
     device->common->device_status |= VIRTIO_CONFIG_S_FEATURES_OK;
@@ -120,8 +123,9 @@ void virtio_scan(void)
         uint16_t id = (uint16_t)((identity >> 16) - DEVICE_BASE);
         if ((identity & 0xffff) != VENDOR || id >= sizeof(queue_counts))
             id = 0;
+        // It never flushes. Without this feature each write would be flushed for it.
         if (id != 0 && devices[slot].id == 0)
-            drive(slot, queue_counts[id]);
+            drive(slot, queue_counts[id], id == VIRTIO_ID_BLOCK ? 1 << VIRTIO_BLK_F_FLUSH : 0);
         devices[slot].id = id;
     }
 }

@@ -5,8 +5,8 @@
 //                                    └─► vcpus_stop: ends for good
 #pragma once
 
+#include "hypervisor/cpu/processor_model.h"
 #include "hypervisor/machine/machine.h"
-#include "hypervisor/machine/processor_model.h"
 #include "hypervisor/machine/vcpu.h"
 
 struct vcpus {

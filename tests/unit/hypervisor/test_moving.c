@@ -14,8 +14,8 @@
 
 #include "base/crc32c.h"
 #include "base/text.h"
+#include "hypervisor/cpu/processor_model.h"
 #include "hypervisor/machine/machine_state.h"
-#include "hypervisor/machine/processor_model.h"
 #include "hypervisor/memory/shares.h"
 #include "hypervisor/moving/convergence.h"
 #include "hypervisor/moving/manifest.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/machine/processor_model.h"
+#include "hypervisor/cpu/processor_model.h"
 
 #include <stddef.h>
 #include <string.h>

@@ -15,7 +15,7 @@
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/machine/machine.h"
 
-enum { WHY_BYTES = 1024, DESCRIPTORS = 2048 };
+enum { WHY_BYTES = 4096, DESCRIPTORS = 2048 };
 
 // The parent may have kept its signals for a descriptor.
 static void begin_as_new(void)
@@ -70,8 +70,8 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     keep_only_own(machine, files);
     descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, files->channel, &why);
-    if (end == MACHINE_FAILED)
-        vm_log("%s", why.bytes);
+    for (char *rest = why.bytes; end == MACHINE_FAILED && rest != NULL;)
+        vm_log("%s", strsep(&rest, "\n"));
     _exit(statuses[end]);
 }
 

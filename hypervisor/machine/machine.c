@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/boot/acpi.h"
+#include "hypervisor/cpu/cpu_failure.h"
 #include "hypervisor/devices/legacy/vmgenid.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/machine/confinement.h"
@@ -49,8 +50,9 @@ static void on_wish(void *context, enum power_wish wish)
 static void on_vcpu_ended(void *context, const struct vcpu *vcpu, enum vcpu_end why)
 {
     struct machine *machine = context;
-    if (why == VCPU_FAILED && machine_runs(machine))
-        machine->failed_exit = vcpu->run->exit_reason;
+    const struct vcpu *none = NULL;
+    if (why == VCPU_FAILED)
+        atomic_compare_exchange_strong(&machine->failed_vcpu, &none, vcpu);
     if (why != VCPU_STOPPED)
         end(machine, why == VCPU_RESET ? MACHINE_RESET : MACHINE_FAILED);
 }
@@ -352,9 +354,11 @@ static void run(struct machine *machine)
     machine_set_paused(machine, machine->is_paused);
     serve(machine);
     vcpus_join(&machine->vcpus);
-    if (atomic_load(&machine->end) == MACHINE_FAILED)
-        text_add(machine->why, "KVM cannot continue running the VM (exit reason %u)",
-                 machine->failed_exit);
+    const struct vcpu *failed = atomic_load(&machine->failed_vcpu);
+    if (atomic_load(&machine->end) == MACHINE_FAILED && failed != NULL) {
+        text_add(machine->why, "KVM cannot continue running the VM: vCPU %u: ", failed->index);
+        cpu_failure_describe(failed->file, failed->run, failed->error, machine->why);
+    }
 }
 
 enum machine_end machine_run(const struct machine_options *options, int channel, struct text *why)

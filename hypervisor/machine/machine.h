@@ -100,7 +100,7 @@ enum machine_end {
     MACHINE_OFF,    // the guest has switched it off
     MACHINE_RESET,  // the guest wants it to begin again
     MACHINE_LEFT,   // Ctrl-] was typed
-    MACHINE_FAILED, // `why` has one sentence
+    MACHINE_FAILED, // `why` has one sentence, and then perhaps lines with a vCPU's registers
 };
 
 // An AHCI disk leaves its slot empty, and has only the socket of that.

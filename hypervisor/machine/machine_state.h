@@ -53,9 +53,9 @@ struct machine {
     struct vcpus vcpus;
     bool is_paused; // by its keeper
     struct machine_move move;
-    atomic_int end;       // enum machine_end, or less: it runs
-    unsigned failed_exit; // of KVM, if a processor failed
-    int wake;             // an eventfd: there is something to do for the caller's thread
+    atomic_int end;                           // enum machine_end, or less: it runs
+    _Atomic(const struct vcpu *) failed_vcpu; // the first one; NULL: none
+    int wake; // an eventfd: there is something to do for the caller's thread
 };
 
 static inline bool machine_has_firmware(const struct machine *machine)

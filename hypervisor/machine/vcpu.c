@@ -192,6 +192,7 @@ static enum vcpu_end run(struct vcpu *vcpu)
             if (!answer(vcpu, &end))
                 return end;
         } else if (errno != EINTR && errno != EAGAIN) {
+            vcpu->error = errno;
             return VCPU_FAILED;
         } else if (__atomic_load_n(&vcpu->run->immediate_exit, __ATOMIC_SEQ_CST) &&
                    !vcpus_rest(vcpu->all, vcpu)) {

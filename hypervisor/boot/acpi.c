@@ -10,6 +10,7 @@
 #include "hypervisor/devices/legacy/pc_power.h"
 #include "hypervisor/devices/nvram/tpm_crb.h"
 #include "hypervisor/devices/pci/pci.h"
+#include "hypervisor/devices/topology.h"
 
 // --- the structures, as the standard numbers their bytes ---------------------------------------
 
@@ -318,9 +319,11 @@ static void *build_madt(struct acpi_tables *tables, const struct acpi_machine *m
     struct madt_lapic *lapic = (struct madt_lapic *)(madt + 1);
     madt->lapic_address = le32_make(ACPI_LAPIC_ADDRESS);
     madt->flags = le32_make(machine->is_pc ? HAS_PICS : 0);
+    struct topology topology = topology_of(&machine->hardware, machine->vcpu_count);
     for (unsigned i = 0; i < machine->vcpu_count; i++, lapic++)
-        *lapic = (struct madt_lapic){MADT_LAPIC, sizeof(*lapic), (uint8_t)i, (uint8_t)i,
-                                     le32_make(LAPIC_ENABLED)};
+        *lapic =
+            (struct madt_lapic){MADT_LAPIC, sizeof(*lapic), (uint8_t)i,
+                                (uint8_t)topology_apic_id(&topology, i), le32_make(LAPIC_ENABLED)};
     *(struct madt_ioapic *)lapic =
         (struct madt_ioapic){MADT_IOAPIC, sizeof(struct madt_ioapic),     0,
                              0,           le32_make(ACPI_IOAPIC_ADDRESS), le32_make(0)};

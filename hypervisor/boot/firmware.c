@@ -13,6 +13,7 @@
 #include "hypervisor/boot/boot_file.h"
 #include "hypervisor/devices/legacy/rtc.h"
 #include "hypervisor/devices/port_bus.h"
+#include "hypervisor/devices/topology.h"
 
 enum {
     SHADOW_BYTES_MAX = 0x40000,
@@ -206,6 +207,18 @@ static void tell_clock(struct rtc *rtc, const struct guest_ram *ram, unsigned vc
     keep(rtc, PROCESSORS_AT, vcpu_count - 1);
 }
 
+// SeaBIOS looks for processors below this ID when it builds its MP table.
+static void tell_apic_ids(struct firmware *firmware, const struct hardware *hardware,
+                          unsigned vcpu_count)
+{
+    struct topology topology = topology_of(hardware, vcpu_count);
+    unsigned limit = topology_apic_id(&topology, vcpu_count - 1) + 1;
+    firmware->apic_id_limit = le16_make((uint16_t)limit);
+    if (limit > vcpu_count)
+        fw_cfg_add(&firmware->fw_cfg, FW_CFG_APIC_ID_LIMIT, &firmware->apic_id_limit,
+                   sizeof(firmware->apic_id_limit));
+}
+
 void firmware_tell(struct firmware *firmware, const struct guest_ram *ram,
                    const struct hardware *hardware, unsigned vcpu_count, struct rtc *rtc)
 {
@@ -221,6 +234,7 @@ void firmware_tell(struct firmware *firmware, const struct guest_ram *ram,
     firmware->vcpu_count = le16_make((uint16_t)vcpu_count);
     firmware->console_port = le16_make(CONSOLE_PORT);
     fw_cfg_add(config, FW_CFG_VCPUS, &firmware->vcpu_count, sizeof(firmware->vcpu_count));
+    tell_apic_ids(firmware, hardware, vcpu_count);
     fw_cfg_add_file(config, "etc/e820", firmware->memory, tell_memory(firmware, ram));
     fw_cfg_add_file(config, root_name, firmware->tables.bytes, ACPI_ROOT_BYTES);
     fw_cfg_add_file(config, tables_name, firmware->tables.bytes + ACPI_ROOT_BYTES,

@@ -67,7 +67,7 @@ struct firmware {
     struct firmware_step steps[FIRMWARE_STEPS_MAX];
     uint32_t step_count;
     struct firmware_memory memory[GUEST_RAM_REGIONS_MAX + 1];
-    le16_t vcpu_count, console_port;
+    le16_t vcpu_count, apic_id_limit, console_port;
 };
 
 // The devices that only firmware asks for, and the kernels that it starts.

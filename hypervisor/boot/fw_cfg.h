@@ -19,6 +19,7 @@ enum {
     FW_CFG_SIGNATURE = 0x00,
     FW_CFG_FEATURES = 0x01,
     FW_CFG_VCPUS = 0x05,
+    FW_CFG_APIC_ID_LIMIT = 0x0f,
     FW_CFG_DIRECTORY = 0x19,
     FW_CFG_FILES = 0x20, // the first one's number
 };

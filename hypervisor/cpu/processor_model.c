@@ -5,18 +5,10 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "base/text.h"
+#include "hypervisor/cpu/cpu_leaves.h"
 #include "hypervisor/devices/device_state.h"
 
-enum {
-    LEAF_VENDOR = 0, // Intel SDM, volume 2, CPUID
-    LEAF_FEATURES = 1,
-    LEAF_TOPOLOGY = 0xb,
-    LEAF_TOPOLOGY_V2 = 0x1f,
-    LEAF_ADDRESSES = 0x80000008,
-    FEATURE_TSC_DEADLINE = 1 << 24,
-    FEATURE_HYPERVISOR = 1u << 31,
-};
+enum { FEATURE_TSC_DEADLINE = 1 << 24, FEATURE_HYPERVISOR = 1u << 31 };
 
 struct leaves {
     struct kvm_cpuid2 head;
@@ -42,12 +34,62 @@ bool processor_set_msr(int vcpu, uint32_t index, uint64_t value)
     return ioctl(vcpu, KVM_SET_MSRS, &msr) == 1;
 }
 
+// --- leaves --------------------------------------------------------------------------------------
+
+uint32_t *processor_leaf_register(struct kvm_cpuid_entry2 *leaf, char letter)
+{
+    return (uint32_t *[]){&leaf->eax, &leaf->ebx, &leaf->ecx, &leaf->edx}[letter - 'a'];
+}
+
+// The model's leaf count if there is none.
+static uint32_t find_leaf(const struct processor_model *model, uint32_t function, uint32_t index)
+{
+    uint32_t i = 0;
+    while (i < model->leaf_count &&
+           (model->leaves[i].function != function || model->leaves[i].index != index))
+        i++;
+    return i;
+}
+
+struct kvm_cpuid_entry2 *processor_model_leaf(struct processor_model *model, uint32_t function,
+                                              uint32_t index)
+{
+    uint32_t i = find_leaf(model, function, index);
+    return i < model->leaf_count ? &model->leaves[i] : NULL;
+}
+
+uint32_t processor_model_word(const struct processor_model *model, uint32_t function,
+                              uint32_t index, char letter)
+{
+    uint32_t i = find_leaf(model, function, index);
+    if (i == model->leaf_count)
+        return 0;
+    struct kvm_cpuid_entry2 leaf = model->leaves[i];
+    return *processor_leaf_register(&leaf, letter);
+}
+
+void processor_model_add(struct processor_model *model, const struct kvm_cpuid_entry2 *leaf)
+{
+    if (model->leaf_count < PROCESSOR_LEAVES_MAX)
+        model->leaves[model->leaf_count++] = *leaf;
+}
+
+void processor_model_drop(struct processor_model *model, uint32_t function)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < model->leaf_count; i++) {
+        if (model->leaves[i].function != function)
+            model->leaves[count++] = model->leaves[i];
+    }
+    model->leaf_count = count;
+}
+
 // --- AMX -----------------------------------------------------------------------------------------
 
 // Guests get no AMX. KVM withholds its tile data from a process that has not asked for it, but
 // reports the instructions, and Linux 6.1 also the tile configuration, with which XSETBV faults.
 
-enum { LEAF_XSAVE = 0xd, XSAVE_TILE_CONFIG = 17, XSAVE_TILE_DATA = 18 };
+enum { XSAVE_TILE_CONFIG = 17, XSAVE_TILE_DATA = 18 };
 enum { LEAF_TILES = 0x1d, LEAF_TILE_MULTIPLY = 0x1e };
 
 // The bits of register e`letter`x that announce AMX.
@@ -83,17 +125,26 @@ static void hide_amx(struct kvm_cpuid_entry2 *leaf)
 
 // --- the host's ----------------------------------------------------------------------------------
 
-int processor_model_begin(struct processor_model *model, int system, int machine)
+int processor_model_query(struct processor_model *model, int system, unsigned long request)
 {
     struct leaves leaves = {.head.nent = PROCESSOR_LEAVES_MAX};
-    bool has_deadline = ioctl(machine, KVM_CHECK_EXTENSION, KVM_CAP_TSC_DEADLINE_TIMER) > 0;
-    if (ioctl(system, KVM_GET_SUPPORTED_CPUID, &leaves) != 0)
+    if (ioctl(system, request, &leaves) != 0)
         return -1;
     *model = (struct processor_model){.leaf_count = leaves.head.nent};
+    memcpy(model->leaves, leaves.each, model->leaf_count * sizeof(leaves.each[0]));
+    return 0;
+}
+
+int processor_model_begin(struct processor_model *model, int system, int machine)
+{
+    bool has_deadline = ioctl(machine, KVM_CHECK_EXTENSION, KVM_CAP_TSC_DEADLINE_TIMER) > 0;
+    if (processor_model_query(model, system, KVM_GET_SUPPORTED_CPUID) != 0)
+        return -1;
+    if (!processor_get_msr(system, MSR_ARCH_CAPABILITIES, &model->capabilities))
+        model->capabilities = 0;
     for (uint32_t i = 0; i < model->leaf_count; i++) {
-        model->leaves[i] = leaves.each[i];
         hide_amx(&model->leaves[i]);
-        if (leaves.each[i].function == LEAF_FEATURES)
+        if (model->leaves[i].function == LEAF_FEATURES)
             model->leaves[i].ecx |= FEATURE_HYPERVISOR | (has_deadline ? FEATURE_TSC_DEADLINE : 0);
     }
     return 0;
@@ -108,7 +159,7 @@ static bool has_msr(const struct processor_model *model, uint32_t index)
     return false;
 }
 
-// Not those of Hyper-V, of which no guest is told.
+// Not those of Hyper-V, which hyperv.c adds in their order.
 static void add_msr(struct processor_model *model, int vcpu, uint32_t index)
 {
     uint64_t ignored;
@@ -146,7 +197,8 @@ int processor_model_complete(struct processor_model *model, int system, int mach
     return 0;
 }
 
-int processor_model_give(const struct processor_model *model, int vcpu, unsigned index)
+int processor_model_give(const struct processor_model *model, const struct topology *topology,
+                         int vcpu, unsigned index)
 {
     struct leaves leaves = {.head.nent = model->leaf_count};
     for (uint32_t i = 0; i < model->leaf_count; i++) {
@@ -156,6 +208,8 @@ int processor_model_give(const struct processor_model *model, int vcpu, unsigned
             leaf->ebx = (leaf->ebx & 0xffffff) | index << 24;
         if (leaf->function == LEAF_TOPOLOGY || leaf->function == LEAF_TOPOLOGY_V2)
             leaf->edx = index;
+        if (topology != NULL)
+            cpu_leaves_identify(leaf, topology, index);
     }
     return ioctl(vcpu, KVM_SET_CPUID2, &leaves);
 }
@@ -169,7 +223,9 @@ void processor_model_state(struct processor_model *model, struct device_state *s
     device_state_u32(state, &model->nested_bytes);
     device_state_u32(state, &model->leaf_count);
     device_state_u32(state, &model->msr_count);
-    if (model->leaf_count > PROCESSOR_LEAVES_MAX || model->msr_count > PROCESSOR_MSRS_MAX)
+    if (model->leaf_count > PROCESSOR_LEAVES_MAX || model->msr_count > PROCESSOR_MSRS_MAX ||
+        model->xsave_bytes > PROCESSOR_PART_BYTES_MAX ||
+        model->nested_bytes > PROCESSOR_PART_BYTES_MAX)
         state->is_cut = true;
     for (uint32_t i = 0; i < model->leaf_count && !state->is_cut; i++) {
         struct kvm_cpuid_entry2 *leaf = &model->leaves[i];
@@ -180,78 +236,4 @@ void processor_model_state(struct processor_model *model, struct device_state *s
     }
     for (uint32_t i = 0; i < model->msr_count && !state->is_cut; i++)
         device_state_u32(state, &model->msrs[i]);
-}
-
-// `letter`: of the register, e?x.
-static uint32_t word_of(const struct processor_model *model, uint32_t function, uint32_t index,
-                        char letter)
-{
-    for (uint32_t i = 0; i < model->leaf_count; i++) {
-        const struct kvm_cpuid_entry2 *leaf = &model->leaves[i];
-        if (leaf->function == function && leaf->index == index)
-            return (uint32_t[]){leaf->eax, leaf->ebx, leaf->ecx, leaf->edx}[letter - 'a'];
-    }
-    return 0;
-}
-
-static bool has_features(const struct processor_model *wanted, const struct processor_model *host,
-                         struct text *why)
-{
-    static const struct {
-        uint32_t function, index;
-        const char *letters;
-    } features[] = {
-        {1, 0, "cd"},         {7, 0, "bcd"},        {7, 1, "ad"},         {7, 2, "d"},
-        {0xd, 0, "ad"},       {0xd, 1, "acd"},      {0x40000001, 0, "a"}, {0x80000001, 0, "cd"},
-        {0x80000007, 0, "d"}, {0x80000008, 0, "b"}, {0x8000000a, 0, "d"}, {0x80000021, 0, "a"},
-    };
-    // A saved model may announce parts of AMX. Without the tile data its guest cannot use them.
-    bool uses_amx = (word_of(wanted, LEAF_XSAVE, 0, 'a') >> XSAVE_TILE_DATA & 1) != 0;
-    for (size_t i = 0; i < sizeof(features) / sizeof(features[0]); i++) {
-        uint32_t function = features[i].function, index = features[i].index;
-        for (const char *letter = features[i].letters; *letter != '\0'; letter++) {
-            uint32_t missing = word_of(wanted, function, index, *letter) &
-                               ~word_of(host, function, index, *letter);
-            if (!uses_amx)
-                missing &= ~amx_bits(function, index, *letter);
-            if (missing == 0)
-                continue;
-            text_add(
-                why,
-                "this host's CPUs lack features that the guest uses: CPUID %#x.%u, e%cx, bits %#x",
-                function, index, *letter, missing);
-            return false;
-        }
-    }
-    return true;
-}
-
-bool processor_model_fits(const struct processor_model *wanted, const struct processor_model *host,
-                          struct text *why)
-{
-    uint8_t wanted_bits = (uint8_t)word_of(wanted, LEAF_ADDRESSES, 0, 'a');
-    uint8_t host_bits = (uint8_t)word_of(host, LEAF_ADDRESSES, 0, 'a');
-    uint32_t msr = 0;
-    while (msr < wanted->msr_count && has_msr(host, wanted->msrs[msr]))
-        msr++;
-    if (word_of(wanted, LEAF_VENDOR, 0, 'b') != word_of(host, LEAF_VENDOR, 0, 'b'))
-        text_add(why, "this host's CPU vendor differs from the guest's");
-    else if (!has_features(wanted, host, why))
-        return false;
-    else if (wanted_bits > host_bits)
-        text_add(why, "this host has %u physical address bits, but the guest needs %u", host_bits,
-                 wanted_bits);
-    else if (wanted->xsave_bytes > host->xsave_bytes)
-        text_add(why, "this host's XSAVE area is %u bytes, but the guest's is %u",
-                 host->xsave_bytes, wanted->xsave_bytes);
-    else if (wanted->nested_bytes > host->nested_bytes)
-        text_add(
-            why,
-            "the guest has nested virtualization enabled, but this host's KVM does not allow it");
-    else if (msr < wanted->msr_count)
-        text_add(why, "this host's KVM lacks the guest's MSR %#x; its kernel may be too old",
-                 wanted->msrs[msr]);
-    else
-        return true;
-    return false;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a machine's processors are: those of the host on which it booted, wherever it moves.
+// What a machine's processors are: what they were when it booted, wherever it moves.
 #pragma once
 
 #include <linux/kvm.h>
@@ -8,8 +8,35 @@
 
 struct device_state;
 struct text;
+struct topology;
 
 enum { PROCESSOR_LEAVES_MAX = 256, PROCESSOR_MSRS_MAX = 1024 };
+enum { PROCESSOR_PART_BYTES_MAX = 64 << 10 }; // of the XSAVE area, and of the nested state
+enum { PROCESSOR_NAMES_BYTES = 400 };         // for a list of features in a message
+
+// Intel SDM volume 2, CPUID; AMD APM volume 3, appendix E.
+enum {
+    LEAF_VENDOR = 0,
+    LEAF_FEATURES = 1,
+    LEAF_CACHES = 4,
+    LEAF_POWER = 6,
+    LEAF_MORE_FEATURES = 7,
+    LEAF_PMU = 0xa,
+    LEAF_TOPOLOGY = 0xb,
+    LEAF_XSAVE = 0xd,
+    LEAF_TOPOLOGY_V2 = 0x1f,
+    LEAF_HYPERVISOR = 0x40000000,
+    LEAF_HYPERV_FEATURES = 0x40000003,
+    LEAF_HYPERV_HINTS = 0x40000004,
+    LEAF_KVM_BEHIND_HYPERV = 0x40000100,
+    LEAF_EXTENDED = 0x80000000,
+    LEAF_EXTENDED_FEATURES = 0x80000001,
+    LEAF_ADDRESSES = 0x80000008,
+    LEAF_SVM = 0x8000000a,
+    LEAF_AMD_CACHES = 0x8000001d,
+    LEAF_AMD_FEATURES = 0x80000021,
+    LEAF_AMD_PMU = 0x80000022,
+};
 
 struct processor_model {
     uint32_t leaf_count, msr_count;
@@ -17,23 +44,32 @@ struct processor_model {
     uint32_t msrs[PROCESSOR_MSRS_MAX]; // that a state has, but for the counter and its deadline
     uint32_t tsc_khz, xsave_bytes;
     uint32_t nested_bytes; // at most, of the state of a guest's own guests; 0: it can have none
+    uint64_t capabilities; // IA32_ARCH_CAPABILITIES at boot; a state has it among the MSRs
 };
+
+// `letter` names the register, e?x. A leaf that the model lacks is NULL, and its words are 0.
+uint32_t *processor_leaf_register(struct kvm_cpuid_entry2 *leaf, char letter);
+struct kvm_cpuid_entry2 *processor_model_leaf(struct processor_model *model, uint32_t function,
+                                              uint32_t index);
+uint32_t processor_model_word(const struct processor_model *model, uint32_t function,
+                              uint32_t index, char letter);
+void processor_model_add(struct processor_model *model, const struct kvm_cpuid_entry2 *leaf);
+void processor_model_drop(struct processor_model *model, uint32_t function); // with all subleaves
+// The leaves that KVM returns for `request`, and nothing else. 0, or -1 and errno.
+int processor_model_query(struct processor_model *model, int system, unsigned long request);
 
 // The host's, in two steps: its leaves of CPUID; and the rest from a processor that has been given
 // them. `system` is /dev/kvm, `machine` and `vcpu` what it has made. 0, or -1 and errno.
 int processor_model_begin(struct processor_model *model, int system, int machine);
 int processor_model_complete(struct processor_model *model, int system, int machine, int vcpu);
-// To processor `index`, before it runs. 0, or -1 and errno.
-int processor_model_give(const struct processor_model *model, int vcpu, unsigned index);
+// To processor `index`, before it runs. `topology` is NULL at hardware level 1. 0, or -1 and errno.
+int processor_model_give(const struct processor_model *model, const struct topology *topology,
+                         int vcpu, unsigned index);
 
 void processor_model_state(struct processor_model *model, struct device_state *state);
-// Whether a guest that knows `wanted` runs on `host`; else `why` names the first thing that
-// differs.
-bool processor_model_fits(const struct processor_model *wanted, const struct processor_model *host,
-                          struct text *why);
 
 // One model-specific register. False: KVM refuses.
 bool processor_get_msr(int vcpu, uint32_t index, uint64_t *value);
 bool processor_set_msr(int vcpu, uint32_t index, uint64_t value);
 
-enum { MSR_TSC = 0x10, MSR_TSC_DEADLINE = 0x6e0 };
+enum { MSR_TSC = 0x10, MSR_ARCH_CAPABILITIES = 0x10a, MSR_TSC_DEADLINE = 0x6e0 };

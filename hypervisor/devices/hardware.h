@@ -17,12 +17,34 @@ enum hardware_clock { HARDWARE_CLOCK_UTC, HARDWARE_CLOCK_LOCAL };
 enum hardware_uefi { HARDWARE_UEFI_OFF, HARDWARE_UEFI_ON, HARDWARE_UEFI_SECURE };
 enum hardware_display { HARDWARE_DISPLAY_NONE, HARDWARE_DISPLAY_VGA };
 
+// The CPU baseline. The default is that of the volume.
+enum hardware_cpu {
+    HARDWARE_CPU_DEFAULT,
+    HARDWARE_CPU_HOST,
+    HARDWARE_CPU_V2,
+    HARDWARE_CPU_V3,
+    HARDWARE_CPU_V4,
+    HARDWARE_CPU_COMMON,
+};
+
+enum { CPU_FEATURE_WORDS = 28 };
+
+// A set of CPU features (hypervisor/cpu/cpu_features.h).
+struct cpu_features {
+    unsigned baseline; // enum hardware_cpu, from which the set was made; 0: there is no set
+    unsigned address_bits;
+    char vendor[13];
+    uint32_t words[CPU_FEATURE_WORDS];
+};
+
 struct hardware {
     unsigned level; // 0 is 1
 
     // Processors
     unsigned sockets, cores, threads; // 0: derived from the vCPU count
     unsigned has_nested, has_pmu, has_hyperv;
+    unsigned cpu;                     // enum hardware_cpu
+    struct cpu_features cpu_features; // of the baseline (hypervisor/vm/cpu_baseline.h)
 
     // Board
     unsigned clock;                    // enum hardware_clock

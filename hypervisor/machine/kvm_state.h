@@ -9,7 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct cpu_msr_limits;
 struct device_state;
+struct processor_model;
 struct text;
 struct vcpus;
 
@@ -25,3 +27,8 @@ struct kvm_state {
 void kvm_state_time(struct kvm_state *kvm, struct device_state *state);
 void kvm_state_processor(struct kvm_state *kvm, unsigned index, struct device_state *state);
 void kvm_state_controllers(struct kvm_state *kvm, struct device_state *state);
+
+// Checks the MSRs in what kvm_state_processor has saved, without KVM. False with one sentence in
+// `why`; a state that is too short passes.
+bool kvm_state_check_msrs(const struct processor_model *model, const struct cpu_msr_limits *limits,
+                          struct device_state *state, struct text *why);

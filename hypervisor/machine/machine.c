@@ -377,7 +377,7 @@ enum machine_end machine_run(const struct machine_options *options, int channel,
     };
     CHECK(machine.wake >= 0 && machine.watchdog_timer >= 0);
     port_bus_init(&machine.ports);
-    vcpus_init(&machine.vcpus);
+    vcpus_init(&machine.vcpus, &options->hardware);
     wire(&machine);
     bool is_ready = build(&machine) && confine(&machine);
     if (options->arrives != NULL)

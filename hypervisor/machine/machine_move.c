@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "hypervisor/cpu/cpu_host.h"
+#include "hypervisor/devices/device_state.h"
 #include "hypervisor/devices/vhost/socket_files.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/kvm_machine.h"
@@ -68,6 +70,11 @@ void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
     struct machine_move *move = &machine->move;
     text_init(&move->why, move->why_bytes, sizeof(move->why_bytes));
     section_stream_open(&move->mover, socket, "", &move->why);
+    if (!cpu_host_can_pass_state(machine->file, &machine->options->hardware, &move->why)) {
+        close(dirty_pages);
+        hang_up(move);
+        return;
+    }
     bool logs = (dirty_pages_map(&move->dirty, dirty_pages, machine_all_memory(machine->options)) &&
                  set_log(machine, move->dirty.log) == 0) ||
                 fail(machine, "cannot enable dirty page logging");
@@ -101,9 +108,27 @@ static bool freeze(struct machine *machine)
     return section_say(&move->mover, "frozen");
 }
 
+// KVM reads an MSR only while its vCPU is out of the guest.
+static bool check_limits(struct machine *machine)
+{
+    struct section_stream *mover = &machine->move.mover;
+    struct device_state state = {.bytes = mover->bytes, .capacity = mover->length, .loads = true};
+    struct cpu_msr_limits limits = {0};
+    cpu_msr_limits_state(&limits, &state);
+    if (limits.count == 0)
+        return section_say(mover, "fits");
+    vcpus_pause(&machine->vcpus);
+    bool fits = vcpus_check_msrs(&machine->vcpus, &limits, mover->why);
+    if (!machine->is_paused)
+        vcpus_resume(&machine->vcpus);
+    return fits && section_say(mover, "fits");
+}
+
 static bool follow(struct machine *machine)
 {
     struct machine_move *move = &machine->move;
+    if (section_is(&move->mover, "fits") && !move->is_frozen)
+        return check_limits(machine);
     if (section_is(&move->mover, "harvest"))
         return harvest(machine);
     if (section_is(&move->mover, "freeze"))
@@ -182,6 +207,14 @@ static bool take_base(struct machine *machine, int base)
     return errno == 0 || fail(machine, "cannot map the shared memory of the linked clone");
 }
 
+static bool say_fits(struct machine *machine)
+{
+    struct section_stream *mover = &machine->move.mover;
+    struct device_state state = {.bytes = mover->bytes, .capacity = SECTION_BYTES_MAX};
+    cpu_msr_limits_state(&machine->vcpus.limits, &state);
+    return section_put(mover, "fits", state.bytes, state.length);
+}
+
 // The mover gets rid of all of the state before it listens for what is wrong with it.
 static bool load(struct machine *machine, struct section_stream *mover)
 {
@@ -204,12 +237,15 @@ bool machine_move_arrive(struct machine *machine, bool is_built)
         !message_receive_files(machine->channel, &order, files))
         return false;
     section_stream_open(&move->mover, files[0], "", machine->why);
-    move->has_arrived = is_built && take_base(machine, files[1]) && give_memory(machine) &&
-                        machine_pass_model(&model, &move->mover, true) &&
-                        vcpus_remodel(&machine->vcpus, &model, machine->why) &&
-                        section_say(&move->mover, "fits") && load(machine, &move->mover);
-    if (move->has_arrived)
+    move->has_arrived =
+        is_built && take_base(machine, files[1]) && give_memory(machine) &&
+        machine_pass_model(&model, &move->mover, true) &&
+        vcpus_remodel(&machine->vcpus, &model, machine->system, machine->file, machine->why) &&
+        say_fits(machine) && load(machine, &move->mover);
+    if (move->has_arrived) {
+        cpu_msrs_drop_absent(&machine->vcpus.model, &machine->vcpus.limits);
         choose_pages(machine);
+    }
     move->is_frozen = machine->vcpus.is_paused = true;
     hang_up(move);
     return move->has_arrived;

@@ -3,6 +3,7 @@
 // (hypervisor/machine/section.h), on the socket that ORDER_MOVE has brought:
 //
 //   leaves    ◄─ "memory", a byte with the memfd, "model"    from then on writes are logged
+//             "fits" of the destination ─► "fits"             hypervisor/cpu/cpu_msrs.h
 //             "harvest" ─► "harvested"                       hypervisor/machine/dirty_pages.h
 //             "throttle", percent of the time that the guest is kept from running
 //             "freeze" ─► "frozen"                           nothing of it runs any more

@@ -11,6 +11,8 @@
 
 #include "base/text.h"
 #include "hypervisor/boot/boot.h"
+#include "hypervisor/cpu/cpu_features.h"
+#include "hypervisor/cpu/hyperv.h"
 #include "hypervisor/devices/pci/pci.h"
 #include "hypervisor/devices/port_bus.h"
 #include "hypervisor/machine/vcpus.h"
@@ -34,6 +36,27 @@ static int enable_fast_strings(const struct vcpu *vcpu)
     if (!processor_get_msr(vcpu->file, MSR_MISC_ENABLE, &value))
         return 0; // the guest cannot read it either
     return processor_set_msr(vcpu->file, MSR_MISC_ENABLE, value | FAST_STRINGS) ? 0 : -1;
+}
+
+// KVM begins with all that the host has, which a baseline may reduce.
+static int set_capabilities(const struct vcpu *vcpu)
+{
+    const struct processor_model *model = &vcpu->all->model;
+    struct cpu_features features = cpu_features_of(model);
+    if (model->capabilities == vcpu->all->host.capabilities ||
+        !cpu_features_have(&features, "arch_capabilities"))
+        return 0;
+    return processor_set_msr(vcpu->file, MSR_ARCH_CAPABILITIES, model->capabilities) ? 0 : -1;
+}
+
+// A PC's firmware does this too, and Windows does not run Hyper-V without it.
+static int enable_vmx(const struct vcpu *vcpu)
+{
+    enum { MSR_FEATURE_CONTROL = 0x3a, LOCKED = 1, VMX_OUTSIDE_SMX = 1 << 2 };
+    struct cpu_features features = cpu_features_of(&vcpu->all->model);
+    if (!vcpu->all->hardware->has_nested || !cpu_features_have(&features, "vmx"))
+        return 0;
+    return processor_set_msr(vcpu->file, MSR_FEATURE_CONTROL, LOCKED | VMX_OUTSIDE_SMX) ? 0 : -1;
 }
 
 static int set_registers(const struct vcpu *vcpu, const struct boot_entry *entry)
@@ -68,10 +91,11 @@ static int map_run(struct vcpu *vcpu, int system)
 bool vcpu_init(struct vcpu *vcpu, int system, int machine, const struct boot_entry *entry,
                struct text *why)
 {
-    vcpu->file = ioctl(machine, KVM_CREATE_VCPU, vcpu->index);
-    if (vcpu->file >= 0 && map_run(vcpu, system) == 0 &&
-        processor_model_give(&vcpu->all->model, vcpu->file, vcpu->index) == 0 &&
-        set_memory_type(vcpu) == 0 && enable_fast_strings(vcpu) == 0 &&
+    vcpu->file =
+        ioctl(machine, KVM_CREATE_VCPU, topology_apic_id(&vcpu->all->topology, vcpu->index));
+    if (vcpu->file >= 0 && map_run(vcpu, system) == 0 && vcpus_give_model(vcpu->all, vcpu) == 0 &&
+        set_capabilities(vcpu) == 0 && hyperv_prepare_vcpu(&vcpu->all->model, vcpu->file) == 0 &&
+        set_memory_type(vcpu) == 0 && enable_fast_strings(vcpu) == 0 && enable_vmx(vcpu) == 0 &&
         set_registers(vcpu, entry) == 0)
         return true;
     text_add(why, "cannot create vCPU %u: %s", vcpu->index, strerror(errno));
@@ -174,6 +198,12 @@ static bool answer(const struct vcpu *vcpu, enum vcpu_end *end)
     case KVM_EXIT_MMIO:
         answer_memory(vcpu);
         return true;
+    case KVM_EXIT_HYPERV:
+        hyperv_answer(&run->hyperv);
+        return true;
+    case KVM_EXIT_SYSTEM_EVENT: // Hyper-V's reset and crash MSRs work although they are not offered
+        *end = VCPU_RESET;
+        return run->system_event.type == KVM_SYSTEM_EVENT_CRASH;
     case KVM_EXIT_SHUTDOWN: // a triple fault: how old kernels reset
         *end = VCPU_RESET;
         return false;

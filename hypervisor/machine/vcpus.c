@@ -6,9 +6,14 @@
 #include <sys/ioctl.h>
 
 #include "base/text.h"
+#include "hypervisor/cpu/cpu_fit.h"
+#include "hypervisor/cpu/cpu_host.h"
+#include "hypervisor/cpu/cpu_leaves.h"
+#include "hypervisor/cpu/hyperv.h"
 
-void vcpus_init(struct vcpus *vcpus)
+void vcpus_init(struct vcpus *vcpus, const struct hardware *hardware)
 {
+    vcpus->hardware = hardware;
     vcpus->count = vcpus->resting = 0;
     vcpus->is_paused = vcpus->is_over = false;
     pthread_mutex_init(&vcpus->lock, NULL);
@@ -21,12 +26,51 @@ static bool fail(const char *what, struct text *why)
     return false;
 }
 
+static const char unknown_features[] = "cannot query the CPU features of KVM";
+
+// At hardware level 1 the guest gets all that KVM offers.
+static bool choose_model(struct vcpus *vcpus, unsigned count, int system, int machine,
+                         struct text *why)
+{
+    const struct hardware *hardware = vcpus->hardware;
+    vcpus->topology = topology_of(hardware, count);
+    if (processor_model_begin(&vcpus->host, system, machine) != 0)
+        return fail(unknown_features, why);
+    vcpus->model = vcpus->host;
+    if (!hardware_has_level(hardware, 2))
+        return true;
+    if (!topology_check(hardware, count, why) ||
+        (hardware->has_hyperv && !hyperv_add_leaves(&vcpus->host, system, why)))
+        return false;
+    vcpus->model = vcpus->host;
+    if (!cpu_leaves_select(&vcpus->model, hardware, why))
+        return false;
+    cpu_leaves_describe_topology(&vcpus->model, &vcpus->topology);
+    return cpu_host_prepare(machine, hardware) == 0 || fail("cannot set KVM up for the vCPUs", why);
+}
+
+static bool complete_model(struct vcpus *vcpus, int system, int machine, struct text *why)
+{
+    struct processor_model *model = &vcpus->model;
+    if (processor_model_complete(model, system, machine, vcpus->each[0].file) != 0)
+        return fail(unknown_features, why);
+    vcpus->host.tsc_khz = model->tsc_khz;
+    vcpus->host.nested_bytes = model->nested_bytes;
+    vcpus->tsc_tolerance_ppm = cpu_host_tsc_tolerance_ppm(machine);
+    if (!hardware_has_level(vcpus->hardware, 2))
+        return true;
+    cpu_msrs_drop_hidden(model);
+    hyperv_add_msrs(model);
+    if (!cpu_can_nest(model))
+        model->nested_bytes = 0;
+    return true;
+}
+
 bool vcpus_make(struct vcpus *vcpus, unsigned count, const struct vcpu *one, int system,
                 int machine, const struct boot_entry *entry, struct text *why)
 {
-    static const char unknown[] = "cannot query the CPU features of KVM";
-    if (processor_model_begin(&vcpus->model, system, machine) != 0)
-        return fail(unknown, why);
+    if (!choose_model(vcpus, count, system, machine, why))
+        return false;
     for (; vcpus->count < count; vcpus->count++) {
         struct vcpu *vcpu = &vcpus->each[vcpus->count];
         *vcpu = *one;
@@ -35,28 +79,45 @@ bool vcpus_make(struct vcpus *vcpus, unsigned count, const struct vcpu *one, int
         if (!vcpu_init(vcpu, system, machine, entry, why))
             return false;
     }
-    return processor_model_complete(&vcpus->model, system, machine, vcpus->each[0].file) == 0 ||
-           fail(unknown, why);
+    return complete_model(vcpus, system, machine, why);
 }
 
-bool vcpus_remodel(struct vcpus *vcpus, const struct processor_model *model, struct text *why)
+int vcpus_give_model(const struct vcpus *vcpus, const struct vcpu *vcpu)
 {
-    if (!processor_model_fits(model, &vcpus->model, why))
+    const struct topology *topology =
+        hardware_has_level(vcpus->hardware, 2) ? &vcpus->topology : NULL;
+    return processor_model_give(&vcpus->model, topology, vcpu->file, vcpu->index);
+}
+
+bool vcpus_remodel(struct vcpus *vcpus, const struct processor_model *model, int system,
+                   int machine, struct text *why)
+{
+    if (!cpu_host_can_pass_state(machine, vcpus->hardware, why) ||
+        !cpu_fits(model, &vcpus->host, why))
         return false;
+    vcpus->model = *model;
     for (unsigned i = 0; i < vcpus->count; i++) {
-        int file = vcpus->each[i].file;
-        if (processor_model_give(model, file, i) != 0)
+        if (vcpus_give_model(vcpus, &vcpus->each[i]) != 0)
             return fail("KVM rejected the guest's CPUID", why);
-        if (model->tsc_khz != vcpus->model.tsc_khz &&
-            ioctl(file, KVM_SET_TSC_KHZ, (unsigned long)model->tsc_khz) != 0) {
-            text_add(why,
-                     "this host's TSC runs at %u kHz and cannot be scaled to the guest's %u kHz "
-                     "(kvm.tsc_tolerance_ppm sets the allowed difference)",
-                     vcpus->model.tsc_khz, model->tsc_khz);
+        if (!cpu_host_set_tsc(vcpus->each[i].file, model->tsc_khz, vcpus->host.tsc_khz,
+                              vcpus->tsc_tolerance_ppm, why))
             return false;
+    }
+    return cpu_msrs_find_limits(&vcpus->limits, model, &vcpus->host, system, vcpus->each[0].file,
+                                why);
+}
+
+bool vcpus_check_msrs(const struct vcpus *vcpus, const struct cpu_msr_limits *limits,
+                      struct text *why)
+{
+    for (unsigned i = 0; i < vcpus->count; i++) {
+        for (uint32_t j = 0; j < limits->count; j++) {
+            uint64_t value;
+            if (processor_get_msr(vcpus->each[i].file, limits->each[j].index, &value) &&
+                !cpu_msr_check(&limits->each[j], value, why))
+                return false;
         }
     }
-    vcpus->model = *model;
     return true;
 }
 

@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/link.h"
+#include "hypervisor/moving/saved_msrs.h"
 #include "hypervisor/moving/shared_base.h"
 #include "hypervisor/moving/step.h"
 #include "hypervisor/moving/streams.h"
@@ -141,8 +142,11 @@ static bool welcome(struct receiving *r)
                         machine_all_memory(&r->vm->machine)) ||
         (arrival->is_live && !greet(arrival)))
         return false;
-    return section_expect(&arrival->from, "model") && section_pass(&arrival->from, &r->machine) &&
-           section_expect(&r->machine, "fits") && arrival_say(arrival, "fits");
+    if (!section_expect(&arrival->from, "model") || !section_pass(&arrival->from, &r->machine) ||
+        !section_expect(&r->machine, "fits"))
+        return false;
+    return arrival->is_live ? section_pass(&r->machine, &arrival->from)
+                            : saved_msrs_check(&arrival->from, &arrival->lazy.places, &r->machine);
 }
 
 // Once both have it open it needs no name, and goes with the last of them.

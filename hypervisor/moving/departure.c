@@ -125,6 +125,13 @@ static bool hear_welcome(struct section_stream *to, uint64_t *protocol)
     return section_expect(to, "welcome");
 }
 
+// The destination's answer has its limits for the guest's MSRs, unless it is an older version.
+static bool hear_fits(struct mover *mover)
+{
+    return section_expect(&mover->to, "fits") && section_pass(&mover->to, &mover->machine) &&
+           section_expect(&mover->machine, "fits");
+}
+
 // Its clock was read between two looks at ours, however long it took to answer.
 static bool knock(struct mover *mover)
 {
@@ -138,7 +145,7 @@ static bool knock(struct mover *mover)
             &mover->to, "its clock differs from this node's by %+.1f s; synchronize both with NTP",
             ((double)its_ns - (double)now_ns) / 1e9);
     move_step_reach(MOVE_welcomed);
-    return section_pass(&mover->machine, &mover->to) && section_expect(&mover->to, "fits") &&
+    return section_pass(&mover->machine, &mover->to) && hear_fits(mover) &&
            (protocol < LINK_PROTOCOL_STREAMS || precopy_add_streams(&mover->copy));
 }
 

@@ -71,6 +71,19 @@ static void tables_lead_to_each_other(void **state)
     assert_string_equal(tables.bytes + (le32_at(address + 10) - ACPI_ADDRESS), "the only one");
 }
 
+static void apic_ids_have_a_field_for_the_socket(void **state)
+{
+    static const uint8_t ids[] = {0, 1, 2, 4, 5, 6};
+    struct acpi_tables tables;
+    (void)state;
+    acpi_build(&tables,
+               &(struct acpi_machine){.vcpu_count = 6, .hardware = {.level = 2, .sockets = 2}});
+    const uint8_t *madt = memmem(tables.bytes, tables.length, "APIC", 4);
+    assert_non_null(madt);
+    for (size_t i = 0; i < sizeof(ids); i++)
+        assert_int_equal(madt[44 + 8 * i + 3], ids[i]);
+}
+
 // --- firmware ------------------------------------------------------------------------------------
 
 enum { MEMORY_BYTES = 512 << 20, PLACE = 0xf5000 };
@@ -303,6 +316,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tables_lead_to_each_other),
+        cmocka_unit_test(apic_ids_have_a_field_for_the_socket),
         cmocka_unit_test(firmware_puts_the_tables_together),
         cmocka_unit_test(firmware_finds_memory_and_processors),
         cmocka_unit_test(firmware_finds_the_bridges_of_a_pc),

@@ -177,36 +177,6 @@ static void test_pages_stay_inside(void **state)
     }
 }
 
-// --- processors ----------------------------------------------------------------------------------
-
-static void test_what_a_host_lacks_is_named(void **state)
-{
-    static const struct processor_model guest = {.leaf_count = 3,
-                                                 .msr_count = 1,
-                                                 .msrs = {0x48},
-                                                 .xsave_bytes = 8192,
-                                                 .nested_bytes = 4096,
-                                                 .leaves = {{.function = 0, .ebx = 1},
-                                                            {.function = 7, .ebx = 1 << 5},
-                                                            {.function = 0x80000008, .eax = 48}}};
-    static struct processor_model host;
-    const struct {
-        uint32_t *lacking;
-        const char *words;
-    } cases[] = {{&host.leaves[0].ebx, "vendor"}, {&host.leaves[1].ebx, "CPUID"},
-                 {&host.leaves[2].eax, "48"},     {&host.msr_count, "MSR 0x48"},
-                 {&host.xsave_bytes, "XSAVE"},    {&host.nested_bytes, "nested"}};
-    (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        TEXT(why, 300);
-        host = guest;
-        *cases[i].lacking = 0;
-        assert_true(i == 0 || processor_model_fits(&host, &guest, &why)); // more does no harm
-        assert_false(processor_model_fits(&guest, &host, &why));
-        assert_non_null(strstr(why.bytes, cases[i].words));
-    }
-}
-
 // --- rounds --------------------------------------------------------------------------------------
 
 // 1000 MiB, of which 100 are copied a second.
@@ -265,7 +235,6 @@ int main(void)
         cmocka_unit_test(test_second_version_says_where_its_parts_are),
         cmocka_unit_test(test_every_section_is_refused_by_its_name),
         cmocka_unit_test(test_pages_stay_inside),
-        cmocka_unit_test(test_what_a_host_lacks_is_named),
         cmocka_unit_test(test_a_guest_is_slowed_down_no_more_than_it_takes),
         cmocka_unit_test(test_memory_is_divided),
     };

@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "hypervisor/boot/boot.h"
+#include "hypervisor/cpu/cpu_fit.h"
 #include "hypervisor/machine/vcpus.h"
 
 enum { VCPUS = 2, MISC_ENABLE = 0x1a0, MISC_ENABLE_AT_RESET = 0x1800 };
@@ -78,7 +79,9 @@ static int set_up(void **state)
 {
     const struct boot_entry entry = {.mode = BOOT_AS_RESET};
     TEXT(why, 200);
+    static const struct hardware level_1;
     (void)state;
+    vcpus_init(&vcpus, &level_1);
     return vcpus_make(&vcpus, VCPUS, &(struct vcpu){.file = -1}, -1, -1, &entry, &why) ? 0 : -1;
 }
 
@@ -114,9 +117,9 @@ static void test_a_saved_model_fits_unless_it_can_use_amx(void **state)
     TEXT(why, 200);
     (void)state;
     saved = offered;
-    assert_true(processor_model_fits(&saved, &vcpus.model, &why));
+    assert_true(cpu_fits(&saved, &vcpus.model, &why));
     saved.leaves[1].eax |= TILE_DATA;
-    assert_false(processor_model_fits(&saved, &vcpus.model, &why));
+    assert_false(cpu_fits(&saved, &vcpus.model, &why));
 }
 
 int main(void)

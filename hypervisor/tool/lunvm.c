@@ -45,6 +45,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_migrate_command,
     &tool_drain_command,
     &tool_cancel_command,
+    &tool_cpu_command,
     &tool_move_storage_command,
 
     CLI_HEADING("Snapshots and backups"),

@@ -29,6 +29,10 @@ int tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void tool_outcome_keep(void);
 int tool_outcome_end(int status);
 
+// tool_cpu.c: cpu_baseline_settle, with a note about nodes that a new baseline could not count.
+bool tool_settle_baseline(struct vm *vm, struct text *why);
+extern const struct cli_command tool_cpu_command;
+
 // False: the host has no random numbers.
 bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
 

@@ -35,13 +35,15 @@ static bool alter_memory(struct vm *vm, const struct tool_options *options, stru
 static bool alter_hardware(struct vm *vm, const struct tool_options *options, struct text *why)
 {
     struct machine_options *machine = &vm->machine;
+    struct topology before = topology_of(&machine->hardware, machine->vcpu_count);
     if (tool_is_given(options, "cdrom"))
         machine->cdrom.is_present = options->machine.cdrom.is_present;
     if (tool_is_given(options, "vcpus"))
         machine->vcpu_count = options->machine.vcpu_count;
     if (tool_is_given(options, "kernel")) // for the check; alter_settings copies it
         machine->boot.kernel = options->machine.boot.kernel;
-    if (!tool_apply_settings(options->call, &machine->hardware, why))
+    if (!tool_apply_settings(options->call, &machine->hardware, why) ||
+        !tool_apply_processors(options->call, machine, before, why))
         return false;
     if (!hardware_has_level(&machine->hardware, 2) && !tool_is_given(options, "uuid"))
         vm_uuid_renew(&machine->hardware); // to none

@@ -11,6 +11,10 @@ const struct cli_option tool_setting_options[] = {
      .help = "Hardware level; 1 also runs on nodes that are not upgraded yet (default: 2)"},
 
     // Processors
+    {.name = "cpu",
+     .value = "BASELINE",
+     .help = "CPU features of the guest: host, x86-64-v2, x86-64-v3, x86-64-v4, common (what all "
+             "nodes have) or default (default: that of the volume; see 'lunvm cpu')"},
     {.name = "sockets", .value = "N", .help = "Processor sockets (default: 1)"},
     {.name = "cores", .value = "N", .help = "Cores in each socket (default: from --vcpus)"},
     {.name = "threads", .value = "1|2", .help = "Threads in each core (default: 1)"},

@@ -15,6 +15,7 @@
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/viewing/screen_relay.h"
+#include "hypervisor/vm/cpu_baseline.h"
 
 enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // strangers among them
 
@@ -73,6 +74,18 @@ static bool accept_one(int listener)
     return child > 0;
 }
 
+// In a child, so that a volume that hangs does not stop migrations on the others. True: as above.
+static bool record_cpu(int listener)
+{
+    pid_t child = fork();
+    if (child == 0) {
+        close(listener);
+        cpu_volumes_record();
+        _exit(TOOL_EXIT_OK);
+    }
+    return child > 0;
+}
+
 static void on_child(int number)
 {
     (void)number; // interrupts accept
@@ -88,10 +101,11 @@ static int run_listen(const struct cli_call *call)
     int listener = link_listen(&why);
     if (listener < 0)
         return tool_fail("%s", why.bytes);
+    bool is_recording = record_cpu(listener);
     vm_log_begin();
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child}, NULL);
     vm_log("listening for incoming migrations on port " LINK_PORT);
-    for (unsigned count = 0;; count += accept_one(listener)) {
+    for (unsigned count = is_recording;; count += accept_one(listener)) {
         while (count > 0 &&
                TEMP_FAILURE_RETRY(waitpid(-1, NULL, count < AT_ONCE_MAX ? WNOHANG : 0)) > 0)
             count--;

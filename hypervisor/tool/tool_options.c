@@ -282,7 +282,8 @@ int tool_parse(const struct cli_call *call, struct tool_options *options)
         if (!take_of_vm(options, given, &why) || !take_of_action(options, given, &why))
             return tool_refuse("%s", why.bytes);
     }
-    if (!tool_apply_settings(call, &options->machine.hardware, &why))
+    if (!tool_apply_settings(call, &options->machine.hardware, &why) ||
+        !tool_apply_processors(call, &options->machine, (struct topology){1, 1, 1}, &why))
         return tool_refuse("%s", why.bytes);
     int status = tool_take_arguments(call, options);
     return status != 0 ? status : CLI_CONTINUE;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/cli/cli.h"
+#include "hypervisor/devices/topology.h"
 #include "hypervisor/vm/vm.h"
 
 // The ids of options whose value tool_parse() stores. Flags without an id are read with cli_has().
@@ -42,6 +43,10 @@ enum tool_option {
 extern const struct cli_option tool_setting_options[]; // hypervisor/vm/vm_settings.h
 // Changes the settings that the call gives. False with one sentence in `why`.
 bool tool_apply_settings(const struct cli_call *call, struct hardware *hardware, struct text *why);
+// tool_cpu.c, after tool_apply_settings: derives the vCPU count from the topology or the cores from
+// the count, whichever the call does not give. `before` is the VM's previous topology.
+bool tool_apply_processors(const struct cli_call *call, struct machine_options *machine,
+                           struct topology before, struct text *why);
 
 // tool_cdrom.c
 void tool_take_cdrom(struct machine_cdrom *cdrom, const char *value); // of --cdrom

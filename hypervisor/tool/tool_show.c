@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/text.h"
+#include "hypervisor/cpu/cpu_features.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
@@ -74,12 +75,15 @@ static void print_settings(const struct hardware *hardware)
 static void print(const struct vm *vm, const struct vm_runner *runner, const char *state)
 {
     const struct machine_options *machine = &vm->machine;
+    unsigned baseline = machine->hardware.cpu_features.baseline;
     escape_printf("vm       %s\nstate    %s%s%s\n", vm->directory, state,
                   runner->is_running ? " on " : "", runner->is_running ? runner->node : "");
     print_memory(vm);
     printf("vcpus    %u\n", machine->vcpu_count);
     if (machine->vsock_cid != 0)
         printf("vsock    %u\n", machine->vsock_cid);
+    if (machine->hardware.cpu == HARDWARE_CPU_DEFAULT && baseline != HARDWARE_CPU_DEFAULT)
+        printf("cpu      %s (default of the volume)\n", cpu_baseline_names[baseline]);
     print_settings(&machine->hardware);
     if (vm->on_host_shutdown != VM_HOST_SHUTDOWN_MIGRATE)
         printf("policy   %s at host shutdown\n", vm_host_shutdown_names[vm->on_host_shutdown]);

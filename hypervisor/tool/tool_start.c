@@ -76,7 +76,7 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
 static bool settle(struct vm *vm, struct text *why)
 {
     return vm_access_check_all(vm, why) && vm_settle_here(vm, why) && memory_pool_admit(vm, why) &&
-           card_pool_claim(vm, why);
+           card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
 }
 
 static int take_and_start(struct vm *vm, const struct tool_options *options)

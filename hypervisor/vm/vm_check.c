@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
+#include "hypervisor/devices/topology.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
@@ -84,7 +85,8 @@ bool vm_check_hardware(const struct machine_options *machine, struct text *why)
         text_add(why, "a CD-ROM drive needs hardware level 2; add --hardware 2");
         return false;
     }
-    return vm_settings_check_level(&machine->hardware, why);
+    return vm_settings_check_level(&machine->hardware, why) &&
+           topology_check(&machine->hardware, machine->vcpu_count, why);
 }
 
 bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why)

@@ -3,10 +3,22 @@
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_settings.h"
 
+#include "hypervisor/cpu/cpu_features.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 #define AT(name)     .offset = offsetof(struct hardware, name)
 #define CHOICES(...) .choices = ((const char *const[]){__VA_ARGS__, NULL})
+
+static bool parse_cpu_features(struct hardware *hardware, const char *value, struct text *why)
+{
+    return cpu_features_parse(&hardware->cpu_features, value, true, why);
+}
+
+static void format_cpu_features(const struct hardware *hardware, struct text *value)
+{
+    if (hardware->cpu_features.baseline != HARDWARE_CPU_DEFAULT)
+        cpu_features_format(&hardware->cpu_features, value);
+}
 
 const struct vm_setting vm_settings[] = {
     {"hardware", "hardware", VM_SETTING_NUMBER, AT(level), .max = HARDWARE_LEVEL_LATEST},
@@ -18,6 +30,11 @@ const struct vm_setting vm_settings[] = {
     {"nested", "nested", VM_SETTING_SWITCH, AT(has_nested), .level = 2},
     {"pmu", "pmu", VM_SETTING_SWITCH, AT(has_pmu), .level = 2},
     {"hyperv", "hyperv", VM_SETTING_SWITCH, AT(has_hyperv), .level = 2},
+    // A saved state has its own CPUID, so a new baseline waits for the next boot.
+    {"cpu", "cpu", VM_SETTING_CHOICE, AT(cpu), .choices = cpu_baseline_names, .level = 2,
+     .is_free_to_change = true},
+    {"cpu_features", NULL, VM_SETTING_TEXT, .parse = parse_cpu_features,
+     .format = format_cpu_features, .level = 2, .is_free_to_change = true},
 
     // Board
     {"clock", "clock", VM_SETTING_CHOICE, AT(clock), CHOICES("utc", "local"), .level = 2},

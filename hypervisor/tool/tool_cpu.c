@@ -1,0 +1,367 @@
+// SPDX-License-Identifier: Apache-2.0
+// `lunvm cpu`, and how the options for vCPUs depend on each other.
+#include <errno.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cli/json.h"
+#include "base/cli/table.h"
+#include "base/escape.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "hypervisor/cpu/cpu_features.h"
+#include "hypervisor/cpu/cpu_host.h"
+#include "hypervisor/devices/topology.h"
+#include "hypervisor/moving/nodes.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/vm/vm_settings.h"
+
+// --- the options of a VM -------------------------------------------------------------------------
+
+static bool agrees(const struct machine_options *machine)
+{
+    TEXT(ignored, 1);
+    return topology_check(&machine->hardware, machine->vcpu_count, &ignored);
+}
+
+static unsigned or_else(unsigned count, unsigned other)
+{
+    return count > 0 ? count : other;
+}
+
+// What the settings leave open stays as it was.
+static bool count_vcpus(struct machine_options *machine, struct topology before, struct text *why)
+{
+    const struct hardware *hardware = &machine->hardware;
+    unsigned count = or_else(hardware->sockets, 1) * or_else(hardware->cores, before.cores) *
+                     or_else(hardware->threads, 1);
+    if (count > MACHINE_VCPUS_MAX) {
+        text_add(why, "sockets x cores x threads is %u, but a VM can have at most %d vCPUs", count,
+                 MACHINE_VCPUS_MAX);
+        return false;
+    }
+    machine->vcpu_count = count;
+    return true;
+}
+
+bool tool_apply_processors(const struct cli_call *call, struct machine_options *machine,
+                           struct topology before, struct text *why)
+{
+    struct hardware *hardware = &machine->hardware;
+    if (cli_has(call, "cpu") || !hardware_has_level(hardware, 2))
+        hardware->cpu_features = (struct cpu_features){0};
+    if (agrees(machine))
+        return true;
+    if (cli_has(call, "vcpus") && !cli_has(call, "cores"))
+        hardware->cores = 0;
+    bool has_topology =
+        cli_has(call, "sockets") || cli_has(call, "cores") || cli_has(call, "threads");
+    return cli_has(call, "vcpus") || !has_topology || count_vcpus(machine, before, why);
+}
+
+// --- what the nodes offer ------------------------------------------------------------------------
+
+struct survey {
+    char volume[PATH_MAX];
+    struct cpu_features standard; // the volume's default
+    struct cpu_nodes nodes;
+};
+
+static const char *default_name(const struct survey *survey)
+{
+    return cpu_baseline_names[or_else(survey->standard.baseline, HARDWARE_CPU_HOST)];
+}
+
+// NULL if the node is below x86-64-v2.
+static const char *highest_level(const struct cpu_features *features)
+{
+    TEXT(ignored, 1);
+    for (unsigned level = HARDWARE_CPU_V4; level >= HARDWARE_CPU_V2; level--) {
+        if (cpu_features_reach(features, level, &ignored))
+            return cpu_baseline_names[level];
+    }
+    return NULL;
+}
+
+// Appends what the node lacks of the volume's default, each after a space.
+static void find_default_gaps(const struct survey *survey, const struct cpu_features *node,
+                              struct text *gaps)
+{
+    const struct cpu_features *standard = &survey->standard;
+    if (standard->baseline <= HARDWARE_CPU_HOST)
+        return;
+    if (strcmp(standard->vendor, node->vendor) != 0) {
+        text_add(gaps, " vendor-%s", standard->vendor);
+        return;
+    }
+    cpu_features_cover(node, standard, gaps);
+    if (node->address_bits < standard->address_bits)
+        text_add(gaps, " address-bits-%u", standard->address_bits);
+}
+
+// The same for a level, or for common: what other nodes of its vendor have and this one lacks.
+static void find_gaps(const struct survey *survey, const struct cpu_features *node,
+                      enum hardware_cpu baseline, struct text *gaps)
+{
+    struct cpu_features any = {0};
+    if (baseline == HARDWARE_CPU_DEFAULT)
+        find_default_gaps(survey, node, gaps);
+    cpu_features_reach(node, baseline, gaps);
+    for (unsigned i = 0; i < survey->nodes.count && baseline == HARDWARE_CPU_COMMON; i++) {
+        const struct cpu_features *other = &survey->nodes.each[i].features;
+        for (unsigned j = 0; j < CPU_FEATURE_WORDS && strcmp(other->vendor, node->vendor) == 0; j++)
+            any.words[j] |= other->words[j];
+    }
+    cpu_features_cover(node, &any, gaps);
+}
+
+// A level that a node lacks is named only if it has the one below.
+static bool is_worth_saying(const struct cpu_features *node, enum hardware_cpu baseline)
+{
+    TEXT(ignored, 1);
+    return (baseline != HARDWARE_CPU_V3 && baseline != HARDWARE_CPU_V4) ||
+           cpu_features_reach(node, baseline - 1, &ignored);
+}
+
+static void print_gaps(const struct survey *survey, enum hardware_cpu baseline, const char *verdict)
+{
+    for (unsigned i = 0; i < survey->nodes.count; i++) {
+        const struct cpu_node *node = &survey->nodes.each[i];
+        TEXT(gaps, VM_SETTING_TEXT_BYTES);
+        find_gaps(survey, &node->features, baseline, &gaps);
+        if (gaps.length > 0 && is_worth_saying(&node->features, baseline))
+            escape_printf("%s: %s %s, which lacks%s\n", cpu_baseline_names[baseline], verdict,
+                          node->name, gaps.bytes);
+    }
+}
+
+static void print(const struct survey *survey)
+{
+    struct cli_table table;
+    escape_printf("Default CPU baseline of %s: %s\n\n", survey->volume, default_name(survey));
+    cli_table_init(&table, "NODE\tVENDOR\tLEVEL\t>ADDRESS BITS");
+    for (unsigned i = 0; i < survey->nodes.count; i++) {
+        const struct cpu_node *node = &survey->nodes.each[i];
+        const char *level = highest_level(&node->features);
+        cli_table_add(&table, "%s", node->name);
+        cli_table_add(&table, "%s", node->features.vendor);
+        cli_table_add(&table, "%s", level != NULL ? level : "x86-64");
+        cli_table_add(&table, "%u", node->features.address_bits);
+    }
+    cli_table_finish(&table, stdout);
+    printf("\n");
+    print_gaps(survey, HARDWARE_CPU_DEFAULT, "not possible on");
+    for (unsigned level = HARDWARE_CPU_V2; level <= HARDWARE_CPU_V4; level++)
+        print_gaps(survey, level, "not possible on");
+    print_gaps(survey, HARDWARE_CPU_COMMON, "limited by");
+}
+
+static struct json_object *split_names(char *names)
+{
+    struct json_object *array = json_object_new_array();
+    for (char *name; (name = strsep(&names, " ")) != NULL;) {
+        if (*name != '\0')
+            json_object_array_add(array, json_object_new_string(name));
+    }
+    return array;
+}
+
+static struct json_object *list_features(const struct cpu_features *features)
+{
+    TEXT(names, VM_SETTING_TEXT_BYTES);
+    cpu_features_list(features, &names);
+    return split_names(names.bytes);
+}
+
+static struct json_object *describe_node(const struct survey *survey, const struct cpu_node *node)
+{
+    struct json_object *json = json_object_new_object(), *lacks = json_object_new_object();
+    cli_json_add_text(json, "name", node->name);
+    cli_json_add_text(json, "vendor", node->features.vendor);
+    cli_json_add_text(json, "level", highest_level(&node->features));
+    cli_json_add_number(json, "address_bits", node->features.address_bits);
+    json_object_object_add(json, "features", list_features(&node->features));
+    for (unsigned baseline = 0; cpu_baseline_names[baseline] != NULL; baseline++) {
+        TEXT(gaps, VM_SETTING_TEXT_BYTES);
+        find_gaps(survey, &node->features, baseline, &gaps);
+        if (gaps.length > 0)
+            json_object_object_add(lacks, cpu_baseline_names[baseline], split_names(gaps.bytes));
+    }
+    json_object_object_add(json, "lacks", lacks);
+    return json;
+}
+
+static void print_json(const struct survey *survey)
+{
+    struct json_object *json = json_object_new_object(), *nodes = json_object_new_array();
+    cli_json_add_text(json, "volume", survey->volume);
+    cli_json_add_text(json, "default", default_name(survey));
+    json_object_object_add(json, "default_features", list_features(&survey->standard));
+    for (unsigned i = 0; i < survey->nodes.count; i++)
+        json_object_array_add(nodes, describe_node(survey, &survey->nodes.each[i]));
+    json_object_object_add(json, "nodes", nodes);
+    cli_json_print(json);
+    json_object_put(json);
+}
+
+// --- nodes without a record ----------------------------------------------------------------------
+
+// Such a node may be one that runs no VMs, so this is no error.
+static void note_unrecorded(const struct cpu_nodes *recorded)
+{
+    static struct nodes cluster;
+    bool is_recorded[NODES_MAX + 1] = {false};
+    TEXT(ignored, 1);
+    if (!nodes_read(&cluster, &ignored))
+        return;
+    is_recorded[cluster.own] = true;
+    for (unsigned i = 0; i < recorded->count; i++)
+        is_recorded[nodes_find_host(&cluster, recorded->each[i].name)] = true;
+    for (unsigned i = 0; i < cluster.count; i++) {
+        if (!is_recorded[i])
+            escape_fprintf(stderr,
+                           "lunvm: node %s has not recorded its CPU and does not count for a "
+                           "baseline; if it runs VMs, run `lunvm cpu` there\n",
+                           cluster.each[i].name);
+    }
+}
+
+bool tool_settle_baseline(struct vm *vm, struct text *why)
+{
+    static struct cpu_nodes nodes;
+    const struct hardware *hardware = &vm->machine.hardware;
+    bool is_new =
+        hardware->cpu > HARDWARE_CPU_HOST && hardware->cpu_features.baseline != hardware->cpu;
+    char volume[PATH_MAX];
+    TEXT(ignored, 1);
+    if (!cpu_baseline_settle(vm, why))
+        return false;
+    if (is_new && cpu_volume_of(vm->directory, volume) &&
+        cpu_volume_read_nodes(volume, &nodes, &ignored))
+        note_unrecorded(&nodes);
+    return true;
+}
+
+// --- the default ---------------------------------------------------------------------------------
+
+// A default is for the whole volume, so every node must be able to run it.
+static bool suits_all_nodes(const struct survey *survey, const struct cpu_features *host,
+                            enum hardware_cpu baseline, struct text *why)
+{
+    for (unsigned i = 0; i < survey->nodes.count && baseline > HARDWARE_CPU_HOST; i++) {
+        const struct cpu_node *node = &survey->nodes.each[i];
+        TEXT(gaps, PROCESSOR_NAMES_BYTES);
+        if (strcmp(node->features.vendor, host->vendor) != 0)
+            text_add(&gaps, " a CPU of the vendor %s", host->vendor);
+        else if (cpu_features_reach(&node->features, baseline, &gaps))
+            continue;
+        text_add(why,
+                 "%s cannot be the default: node %s lacks%s; if that node has left the cluster, "
+                 "remove its record with --forget",
+                 cpu_baseline_names[baseline], node->name, gaps.bytes);
+        return false;
+    }
+    return true;
+}
+
+static bool set_default(struct survey *survey, enum hardware_cpu baseline, struct text *why)
+{
+    struct cpu_features host = {0};
+    return (baseline <= HARDWARE_CPU_HOST || cpu_host_features(&host, why)) &&
+           cpu_baseline_resolve(baseline, &host, &survey->nodes, &survey->standard, why) &&
+           suits_all_nodes(survey, &host, baseline, why) &&
+           cpu_volume_write_default(survey->volume, &survey->standard, why);
+}
+
+// --- the subcommand ------------------------------------------------------------------------------
+
+static bool find_only_volume(char volume[PATH_MAX], struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    if (volumes.count == 1)
+        text_copy(volume, PATH_MAX, volumes.each[0]);
+    else if (volumes.count == 0)
+        text_add(why, "no lunfs volume is mounted on this node");
+    else
+        text_add(why, "several volumes are mounted; name one, such as %s", volumes.each[0]);
+    return volumes.count == 1;
+}
+
+static bool find_volume(const char *given, char volume[PATH_MAX], struct text *why)
+{
+    char path[PATH_MAX];
+    if (given == NULL)
+        return find_only_volume(volume, why);
+    if (path_named_resolve(given, R_OK, path) != 0)
+        text_add(why, "%s: %s", given, path_beneath_error_text(-errno));
+    else if (!cpu_volume_of(path, volume))
+        text_add(why, "%s is not on a lunfs volume", given);
+    return why->length == 0;
+}
+
+static bool survey_nodes(const struct cli_call *call, struct survey *survey, struct text *why)
+{
+    struct cpu_features host;
+    TEXT(note, PATH_MAX + 200);
+    if (!find_volume(call->operands[0], survey->volume, why))
+        return false;
+    if (!cpu_host_features(&host, &note) || !cpu_volume_record(survey->volume, &host, &note))
+        escape_fprintf(stderr, "lunvm: this node's record is not updated: %s\n", note.bytes);
+    for (int i = 0; i < call->given_count; i++) {
+        if (strcmp(call->given[i].option->name, "forget") == 0 &&
+            !cpu_volume_forget(survey->volume, call->given[i].value, why))
+            return false;
+    }
+    return cpu_volume_read_nodes(survey->volume, &survey->nodes, why);
+}
+
+static int run_cpu(const struct cli_call *call)
+{
+    static struct survey survey;
+    struct hardware wanted = {0};
+    const char *name = cli_value(call, "default");
+    TEXT(why, PATH_MAX + 1000);
+    if (name != NULL && !vm_setting_parse(vm_setting_of_member("cpu"), &wanted, name, &why))
+        return tool_refuse("invalid --default '%.60s': %s", name, why.bytes);
+    if (!survey_nodes(call, &survey, &why) ||
+        !(name != NULL ? set_default(&survey, wanted.cpu, &why)
+                       : cpu_volume_read_default(survey.volume, &survey.standard, &why)))
+        return tool_fail("%s", why.bytes);
+    note_unrecorded(&survey.nodes);
+    if (cli_has(call, "json"))
+        print_json(&survey);
+    else
+        print(&survey);
+    return TOOL_EXIT_OK;
+}
+
+static const struct cli_option cpu_options[] = {
+    {.name = "default",
+     .value = "BASELINE",
+     .help = "Set the baseline of VMs that have none of their own: host, x86-64-v2, x86-64-v3, "
+             "x86-64-v4 or common",
+     .details = "A VM gets it when it is next started."},
+    {.name = "forget",
+     .value = "NODE",
+     .repeats = true,
+     .help = "Remove the record of a node that has left the cluster"},
+    {0},
+};
+
+const struct cli_command tool_cpu_command = {
+    .name = "cpu",
+    .operands = "[DIRECTORY]",
+    .summary = "Show the CPUs of a volume's nodes, or set its default CPU baseline",
+    .notes = "A node records its CPU features on the volume when it runs this subcommand, starts "
+             "a VM or listens for migrations. Only recorded nodes count for a baseline.",
+    .examples = "lunvm cpu\n"
+                "lunvm cpu /vm --default x86-64-v3\n",
+    .options = {cpu_options, cli_json_options},
+    .run = run_cpu,
+};

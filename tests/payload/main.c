@@ -183,6 +183,10 @@ static const struct order {
 } orders[] = {
     {"report", report},
     {"mark", mark},
+    {"leaf", features_say_leaf},
+    {"msr", features_say_msr},
+    {"hyperv", hyperv_start},
+    {"enlightened", hyperv_report},
     {"scan", scan},
     {"pages", count_pages},
     {"records", write_records},

@@ -14,6 +14,7 @@ enum { PAGE = 4096 };
 // --- processor.c ---------------------------------------------------------------------------------
 
 enum { VECTOR_TIMER = 32, VECTOR_DEVICE = 33, LOCAL_APIC = 0xfee00000 };
+enum { VECTOR_MESSAGE = 60, VECTOR_DIRECT_TIMER, VECTOR_IPI, VECTORS };
 
 extern volatile uint64_t ticks, device_interrupts;
 
@@ -22,8 +23,29 @@ uint8_t port_read(uint16_t port);
 // Interrupts, the clock, and a tick each millisecond.
 void processor_start(void);
 void processor_stop_ticks(void);
+void processor_handle(unsigned vector, uintptr_t handler);
 // kvm-clock.
 uint64_t clock_ns(void);
+
+// Inline, because interrupt handlers cannot call functions.
+__attribute__((always_inline)) static inline void msr_write(uint32_t index, uint64_t value)
+{
+    __asm__ volatile("wrmsr" : : "c"(index), "a"((uint32_t)value), "d"((uint32_t)(value >> 32)) : "memory");
+}
+
+static inline uint64_t msr_read(uint32_t index)
+{
+    uint32_t low, high;
+    __asm__ volatile("rdmsr" : "=a"(low), "=d"(high) : "c"(index));
+    return (uint64_t)high << 32 | low;
+}
+
+// --- features.c and hyperv.c: orders ------------------------------------------------------------
+
+void features_say_leaf(uint64_t subleaf_and_leaf);
+void features_say_msr(uint64_t index);
+void hyperv_start(uint64_t ignored);
+void hyperv_report(uint64_t ignored);
 
 // --- main.c --------------------------------------------------------------------------------------
 

@@ -11,7 +11,7 @@ volatile uint64_t ticks, device_interrupts;
 static struct gate {
     uint16_t low, selector, type, middle;
     uint64_t high;
-} gates[VECTOR_DEVICE + 1];
+} gates[VECTORS];
 
 // Linux, Documentation/virt/kvm/x86/msr.rst.
 static volatile struct {
@@ -53,6 +53,11 @@ static struct gate gate_of(uintptr_t handler)
 {
     return (struct gate){(uint16_t)handler, CODE_SELECTOR, INTERRUPT_GATE,
                          (uint16_t)(handler >> 16), 0};
+}
+
+void processor_handle(unsigned vector, uintptr_t handler)
+{
+    gates[vector] = gate_of(handler);
 }
 
 void processor_start(void)

@@ -653,6 +653,11 @@ tests/unit/test_vcpu_model_SOURCES   := tests/unit/hypervisor/test_vcpu_model.c
 tests/unit/test_vcpu_model_LIBRARIES := hypervisor base
 tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
+UNIT_TESTS += tests/unit/test_cpu
+tests/unit/test_cpu_SOURCES   := tests/unit/hypervisor/test_cpu.c tests/unit/hypervisor/mock_kvm.c
+tests/unit/test_cpu_LIBRARIES := hypervisor base
+tests/unit/test_cpu_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
+
 UNIT_TESTS += tests/unit/test_vm_settings
 tests/unit/test_vm_settings_SOURCES   := tests/unit/hypervisor/test_vm_settings.c
 tests/unit/test_vm_settings_LIBRARIES := hypervisor base

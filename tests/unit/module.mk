@@ -672,6 +672,15 @@ UNIT_TESTS += tests/unit/test_tpm
 tests/unit/test_tpm_SOURCES   := tests/unit/hypervisor/nvram/test_tpm.c
 tests/unit/test_tpm_LIBRARIES := hypervisor base
 tests/unit/test_tpm_LDLIBS    := -lcmocka
+UNIT_TESTS += tests/unit/test_vga
+tests/unit/test_vga_SOURCES   := tests/unit/hypervisor/screen/test_vga.c
+tests/unit/test_vga_LIBRARIES := hypervisor base
+tests/unit/test_vga_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_input
+tests/unit/test_input_SOURCES   := tests/unit/hypervisor/screen/test_input.c
+tests/unit/test_input_LIBRARIES := hypervisor base
+tests/unit/test_input_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vm_log
 tests/unit/test_vm_log_SOURCES   := tests/unit/hypervisor/test_vm_log.c

@@ -92,6 +92,8 @@ static int take_screenshot(struct vm *vm, const struct tool_options *options)
     text_add(&named, "%s.png", vm->name);
     const char *path = options->second != NULL ? options->second : named.bytes;
     bool prints = strcmp(path, "-") == 0;
+    if (prints && tool_is_given(options, "json"))
+        return tool_refuse("--json and the image cannot share standard output; name a file");
     if (prints && isatty(STDOUT_FILENO))
         return tool_refuse("standard output is a terminal; redirect it, or name a file");
     CLEANUP_CLOSE int image = memfd_create("screenshot", MFD_CLOEXEC);
@@ -206,6 +208,7 @@ const struct cli_command tool_screenshot_command = {
     .summary = "Save the screen of a VM as a PNG image",
     .notes = "FILE is NAME.png by default, and - is standard output.",
     .examples = "lunvm screenshot web /tmp/web.png\n",
+    .options = {tool_outcome_options},
     .run = run_screenshot,
 };
 
@@ -217,8 +220,10 @@ const struct cli_command tool_sendkey_command = {
              "several of them joined by '-'. The guest must use the US layout.",
     .examples = "lunvm sendkey web ctrl-alt-delete\n"
                 "lunvm sendkey web --text root enter\n",
-    .options = {CLI_OPTIONS(
-        {.name = "text", .value = "TEXT", .help = "Type this before the keys"},
-        {.name = "delay", .value = "TIME", .help = "Pause after each key (default: 30ms)"})},
+    .options = {CLI_OPTIONS({.name = "text", .value = "TEXT", .help = "Type this before the keys"},
+                            {.name = "delay",
+                             .value = "TIME",
+                             .help = "Pause after each key (default: 30ms)"}),
+                tool_outcome_options},
     .run = run_sendkey,
 };

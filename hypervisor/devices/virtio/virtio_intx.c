@@ -3,10 +3,12 @@
 
 #include <linux/pci_regs.h>
 #include <linux/virtio_config.h>
+#include <linux/virtio_ring.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 
 #include "hypervisor/devices/device_state.h"
+#include "hypervisor/devices/guest_ram.h"
 #include "hypervisor/devices/interrupts.h"
 #include "hypervisor/devices/virtio/virtio_common.h"
 #include "hypervisor/devices/virtio/virtio_pci.h"
@@ -52,18 +54,33 @@ static void drive_pin(struct virtio_pci *device)
     pci_set_pin(device->bus, &device->pci, device->intx.isr != 0 && device->intx.watched != 0);
 }
 
+// A back end calls whenever it starts a ring. SeaBIOS polls, and leaves its disks running: the pin
+// would stay high, and block the shared line for a guest that has no virtio driver to clear it.
+static bool wants_interrupt(const struct virtio_pci *device, int queue)
+{
+    const volatile uint8_t *flags =
+        guest_ram_at(device->intx.ram, device->queues[queue].available, 1);
+    return (device->accepted >> VIRTIO_RING_F_EVENT_IDX & 1) != 0 || flags == NULL ||
+           (*flags & VRING_AVAIL_F_NO_INTERRUPT) == 0;
+}
+
 static void collect(struct virtio_pci *device)
 {
     for (uint64_t events = device->intx.watched; events != 0; events &= events - 1) {
         int index = __builtin_ctzll(events);
         eventfd_t count;
-        if (eventfd_read(device->msix.events[index].event, &count) == 0)
-            device->intx.isr |= index == VIRTIO_CONFIG_EVENT ? ISR_CONFIG : ISR_QUEUE;
+        if (eventfd_read(device->msix.events[index].event, &count) != 0)
+            continue;
+        if (index == VIRTIO_CONFIG_EVENT)
+            device->intx.isr |= ISR_CONFIG;
+        else if (wants_interrupt(device, index))
+            device->intx.isr |= ISR_QUEUE;
     }
 }
 
-void virtio_intx_init(struct virtio_pci *device)
+void virtio_intx_init(struct virtio_pci *device, const struct guest_ram *ram)
 {
+    device->intx.ram = ram;
     if (has_pin(device))
         pci_add_pin(&device->pci, INTA);
 }

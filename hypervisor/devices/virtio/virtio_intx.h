@@ -11,16 +11,18 @@
 #include <stdint.h>
 
 struct device_state;
+struct guest_ram;
 struct interrupts;
 struct virtio_pci;
 
 struct virtio_intx {
+    const struct guest_ram *ram;
     uint8_t isr;
     uint64_t watched; // the device's events, a bit each, numbered as for MSI-X
 };
 
 // The device is on the bus.
-void virtio_intx_init(struct virtio_pci *device);
+void virtio_intx_init(struct virtio_pci *device, const struct guest_ram *ram);
 // After the driver has changed its status, its queues or MSI-X.
 void virtio_intx_update(struct virtio_pci *device);
 // Before the eventfds are closed.

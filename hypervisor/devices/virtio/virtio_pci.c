@@ -280,7 +280,7 @@ bool virtio_pci_init(struct virtio_pci *device, const struct virtio_place *place
         pci_add_in_slot(place->pci, &device->pci, &identity, place->slot);
     else
         pci_add(place->pci, &device->pci, &identity);
-    virtio_intx_init(device);
+    virtio_intx_init(device, place->ram);
     bool is_good = open_events(device);
     virtio_common_reset(device);
     on_configured(device);

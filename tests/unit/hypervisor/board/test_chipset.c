@@ -2,12 +2,14 @@
 // ACPI events, BARs, INTx lines and their routes, without KVM.
 #include <linux/pci_regs.h>
 #include <linux/virtio_pci.h>
+#include <linux/virtio_ring.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/eventfd.h>
 
 #include <cmocka.h>
 
@@ -317,6 +319,19 @@ static void virtio_drives_its_pin_until_the_isr_is_read(void **state)
     pinned_deinit(&p);
 }
 
+static void a_driver_that_polls_leaves_the_pin_low(void **state)
+{
+    static struct pinned p;
+    const struct virtio_queue *queue = &p.rng.served.pci.queues[0];
+    (void)state;
+    pinned_init(&p);
+    p.driver.ram.bytes[queue->available] = VRING_AVAIL_F_NO_INTERRUPT;
+    assert_int_equal(eventfd_write(queue->call, 1), 0);
+    assert_true(serve(&p));
+    assert_int_equal(p.driver.pci.lines, 0);
+    pinned_deinit(&p);
+}
+
 static void msix_bypasses_the_pin(void **state)
 {
     static struct pinned p;
@@ -363,6 +378,7 @@ int main(void)
         cmocka_unit_test_setup(lines_are_routed_to_irqs, set_up),
         cmocka_unit_test_setup(a_range_takes_only_whole_accesses, set_up),
         cmocka_unit_test_setup(virtio_drives_its_pin_until_the_isr_is_read, set_up),
+        cmocka_unit_test_setup(a_driver_that_polls_leaves_the_pin_low, set_up),
         cmocka_unit_test_setup(msix_bypasses_the_pin, set_up),
         cmocka_unit_test_setup(an_unseen_completion_is_saved, set_up),
     };

@@ -89,10 +89,9 @@ static void post_device_bits(struct ahci_port *port, uint32_t finished)
 
 void ahci_port_send_signature(struct ahci_port *port)
 {
-    enum { DIAGNOSIS_PASSED = 1 };
     uint32_t signature = ata_signature(&port->drive);
     port->status = port->drive.is_cdrom ? 0 : ATA_STATUS_READY;
-    port->error = DIAGNOSIS_PASSED;
+    port->error = ATA_DIAGNOSIS_PASSED;
     port->owes_signature = !post_registers(port, 0, (uint8_t)signature, signature >> 8);
 }
 
@@ -130,7 +129,7 @@ static void finish(struct ahci_port *port, unsigned slot)
 {
     const struct ata_plan *plan = &port->commands[slot].plan;
     port->active &= ~bit(slot);
-    port->error = plan->error;
+    port->error = plan->error != 0 ? plan->error : plan->diagnosis;
     port->status = ATA_STATUS_READY | (plan->error != 0 ? ATA_STATUS_ERROR : 0);
     if (plan->is_queued)
         post_device_bits(port, plan->error == 0 ? bit(slot) : 0);

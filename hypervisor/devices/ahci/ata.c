@@ -240,8 +240,10 @@ static struct ata_plan read_log(struct ata_drive *drive, const uint8_t *fis, uin
 static struct ata_plan with_signature(const struct ata_drive *drive, uint8_t error)
 {
     uint32_t signature = ata_signature(drive);
-    return (struct ata_plan){
-        .error = error, .count = (uint8_t)signature, .address = signature >> 8};
+    return (struct ata_plan){.error = error,
+                             .diagnosis = ATA_DIAGNOSIS_PASSED,
+                             .count = (uint8_t)signature,
+                             .address = signature >> 8};
 }
 
 static struct ata_plan decode_for_disk(struct ata_drive *drive, const uint8_t *fis, uint8_t *reply)

@@ -27,6 +27,7 @@ enum {
     ATA_STATUS_READY = 0x50,
     ATA_STATUS_BUSY = 0x80,
 
+    ATA_DIAGNOSIS_PASSED = 0x01,
     ATA_ERROR_ABORTED = 0x04,
     ATA_ERROR_NO_SUCH_SECTOR = 0x10,
     ATA_ERROR_UNCORRECTABLE = 0x40,
@@ -66,6 +67,7 @@ struct ata_plan {
     bool is_durable; // a write that is flushed before it completes
     // The registers at completion.
     uint8_t error, count;
+    uint8_t diagnosis; // in the error register of a command that has not failed
     uint32_t address;
 };
 

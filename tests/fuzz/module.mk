@@ -27,6 +27,10 @@ FUZZ_TARGETS      += flash tpm
 FUZZ_tpm          := $(FUZZ_BASE) hypervisor/devices/device_state.c $(wildcard hypervisor/devices/nvram/*.c)
 FUZZ_flash        := $(FUZZ_tpm) hypervisor/nvram/variable_store.c tests/guests/sample_store.c
 
+FUZZ_TARGETS      += ahci
+FUZZ_ahci         := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/devices/ahci/*.c) \
+                     $(addprefix hypervisor/devices/,device_state.c pci/pci.c)
+
 FUZZ_TARGETS      += e1000 virtio_net
 FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/devices/net/e1000*.c) \
                      $(addprefix hypervisor/devices/,device_state.c pci/pci.c)

@@ -628,6 +628,16 @@ tests/unit/test_keeper_devices_SOURCES   := tests/unit/hypervisor/test_keeper_de
 tests/unit/test_keeper_devices_LIBRARIES := hypervisor base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_ahci
+tests/unit/test_ahci_SOURCES   := tests/unit/hypervisor/drives/test_ahci.c
+tests/unit/test_ahci_LIBRARIES := hypervisor base
+tests/unit/test_ahci_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_atapi
+tests/unit/test_atapi_SOURCES   := tests/unit/hypervisor/drives/test_atapi.c
+tests/unit/test_atapi_LIBRARIES := hypervisor base
+tests/unit/test_atapi_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_e1000
 tests/unit/test_e1000_SOURCES   := tests/unit/hypervisor/net/test_e1000.c
 tests/unit/test_e1000_LIBRARIES := hypervisor base

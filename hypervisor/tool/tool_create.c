@@ -146,6 +146,20 @@ static void say_imported(const char *directory)
         tool_say("Imported VM %s in %s.", vm.name, vm.directory);
 }
 
+static void advise_on_drivers(const struct machine_options *machine)
+{
+    if (hardware_is_ahci_disk(&machine->hardware, 0)) {
+        tool_say("It boots from an AHCI disk. virtio is faster: once the guest has the drivers "
+                 "(for Windows, virtio-win), switch with `lunvm set NAME --disk-bus virtio`.");
+        return;
+    }
+    tool_say("It boots from a virtio disk. Most Linux guests have the driver; Windows needs "
+             "virtio-win (viostor, NetKVM).");
+    if (hardware_has_level(&machine->hardware, 2))
+        tool_say("For a guest without virtio drivers, run `lunvm set NAME --disk-bus ahci`, and "
+                 "attach a NIC with model=e1000.");
+}
+
 // Before the image is copied, which can take minutes.
 static bool check_image_size(const struct tool_options *options, struct text *why)
 {
@@ -175,7 +189,7 @@ static void choose_memory(struct tool_options *options)
         options->machine.memory_bytes = UINT64_C(2) << 30;
 }
 
-static int make(const struct cli_call *call, bool imports, const char *advice)
+static int make(const struct cli_call *call, bool imports)
 {
     static struct making making;
     TEXT(notes, 2 * PATH_MAX);
@@ -198,22 +212,19 @@ static int make(const struct cli_call *call, bool imports, const char *advice)
         say_imported(making.options.target);
     for (char *rest = notes.bytes; status == TOOL_EXIT_OK && rest != NULL && *rest != '\0';)
         tool_say("%s", strsep(&rest, "\n"));
-    if (status == TOOL_EXIT_OK && advice != NULL)
-        tool_say("%s", advice);
+    if (status == TOOL_EXIT_OK && imports)
+        advise_on_drivers(&making.vm.machine);
     return status;
 }
 
 static int run_create(const struct cli_call *call)
 {
-    return make(call, false, NULL);
+    return make(call, false);
 }
 
 static int run_import(const struct cli_call *call)
 {
-    return make(
-        call, true,
-        "Its disks and NICs are virtio devices. Linux has the drivers; for Windows, install "
-        "virtio-win (viostor, NetKVM) while the VM still runs on its original hypervisor.");
+    return make(call, true);
 }
 
 // --- command line --------------------------------------------------------------------------------

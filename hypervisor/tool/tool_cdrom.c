@@ -43,30 +43,31 @@ static bool ask_for_change(const struct vm *vm, bool is_forced, struct text *why
     return is_done;
 }
 
-static bool is_locked(const struct vm *vm)
+// `flag` is a member of query-block's answer.
+static bool drive_has(const struct vm *vm, const char *flag)
 {
     struct json_object *drives = tool_ask(vm, "query-block");
     struct json_object *drive =
         json_object_is_type(drives, json_type_array) ? json_object_array_get_idx(drives, 0) : NULL;
-    bool is = json_object_get_boolean(json_object_object_get(drive, "locked"));
+    bool has = json_object_get_boolean(json_object_object_get(drive, flag));
     json_object_put(drives);
-    return is;
+    return has;
 }
 
 // A refused change asks the guest to open the tray. udev, which locks it for any medium, does so.
+// It is not enough that the guest has unlocked it: its eject would then hit the new medium.
 static bool change_running(const struct vm *vm, bool is_forced, struct text *why)
 {
-    bool was_locked = !is_forced && is_locked(vm);
-    if (ask_for_change(vm, is_forced, why))
-        return true;
-    for (int ms = 0; was_locked && ms < UNLOCK_PATIENCE_MS; ms += UNLOCK_POLL_MS) {
-        if (!is_locked(vm)) {
-            text_init(why, why->bytes, why->capacity);
-            return ask_for_change(vm, false, why);
-        }
+    bool was_locked = !is_forced && drive_has(vm, "locked");
+    bool is_done = ask_for_change(vm, is_forced, why);
+    if (is_done || !was_locked)
+        return is_done;
+    for (int ms = 0; ms < UNLOCK_PATIENCE_MS && !drive_has(vm, "tray_open"); ms += UNLOCK_POLL_MS)
         poll(NULL, 0, UNLOCK_POLL_MS);
-    }
-    return false;
+    if (drive_has(vm, "locked") && !drive_has(vm, "tray_open"))
+        return false;
+    text_init(why, why->bytes, why->capacity);
+    return ask_for_change(vm, false, why);
 }
 
 // --- the subcommand ------------------------------------------------------------------------------

@@ -358,8 +358,9 @@ const struct cli_command tool_cpu_command = {
     .name = "cpu",
     .operands = "[DIRECTORY]",
     .summary = "Show the CPUs of a volume's nodes, or set its default CPU baseline",
-    .notes = "A node records its CPU features on the volume when it runs this subcommand, starts "
-             "a VM or listens for migrations. Only recorded nodes count for a baseline.",
+    .notes = "A node records its CPU features on the volume when it runs this subcommand, listens "
+             "for migrations or starts a VM that has a baseline. Only recorded nodes count for a "
+             "baseline.",
     .examples = "lunvm cpu\n"
                 "lunvm cpu /vm --default x86-64-v3\n",
     .options = {cpu_options, cli_json_options},

@@ -263,18 +263,27 @@ static bool are_equal(const struct cpu_features *a, const struct cpu_features *b
            strcmp(a->vendor, b->vendor) == 0 && memcmp(a->words, b->words, sizeof(a->words)) == 0;
 }
 
+// A volume that is full must not keep a VM from starting.
+static void try_to_record(const char *volume)
+{
+    struct cpu_features host;
+    TEXT(ignored, 1);
+    if (cpu_host_features(&host, &ignored))
+        cpu_volume_record(volume, &host, &ignored);
+}
+
 bool cpu_baseline_settle(struct vm *vm, struct text *why)
 {
     struct hardware *hardware = &vm->machine.hardware;
     struct cpu_features features;
     char volume[PATH_MAX];
-    TEXT(ignored, 1);
-    // A volume that is full must not keep a VM from starting.
-    if (cpu_volume_of(vm->directory, volume) && cpu_host_features(&features, &ignored))
-        cpu_volume_record(volume, &features, &ignored);
     if (!hardware_has_level(hardware, 2))
         return true;
-    if (!choose_features(volume, hardware, &features, why))
+    cpu_volume_of(vm->directory, volume);
+    bool is_chosen = choose_features(volume, hardware, &features, why);
+    if (volume[0] != '\0' && (!is_chosen || features.baseline > HARDWARE_CPU_HOST))
+        try_to_record(volume);
+    if (!is_chosen)
         return false;
     if (are_equal(&features, &hardware->cpu_features))
         return true;

@@ -51,6 +51,6 @@ bool cpu_baseline_resolve(enum hardware_cpu baseline, const struct cpu_features 
                           const struct cpu_nodes *nodes, struct cpu_features *features,
                           struct text *why);
 
-// Before a VM that is locked starts here: records this node, gives the VM the features of its
-// baseline if it does not have them yet, and saves them in vm.json.
+// Before a VM that is locked starts here: gives it the features of its baseline if it does not
+// have them yet, and saves them in vm.json. If it has a baseline, this node is recorded too.
 bool cpu_baseline_settle(struct vm *vm, struct text *why);

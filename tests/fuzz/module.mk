@@ -37,6 +37,9 @@ FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervis
 FUZZ_virtio_net   := $(FUZZ_device) base/escape.c $(wildcard hypervisor/devices/net/*.c) \
                      $(addprefix hypervisor/devices/,vhost/vhost_kernel.c vm_log.c)
 
+FUZZ_TARGETS      += cpu
+FUZZ_cpu          := $(FUZZ_BASE) $(wildcard hypervisor/cpu/*.c) hypervisor/devices/device_state.c hypervisor/devices/topology.c
+
 FUZZ_TARGETS      += board
 FUZZ_board        := $(FUZZ_device) $(addprefix hypervisor/devices/,port_bus.c legacy/pc_power.c legacy/rtc.c \
                      legacy/serial.c pci/pc_bridges.c pci/watchdog.c)

@@ -55,10 +55,24 @@ static bool check_code(const char *path, struct text *why)
     return false;
 }
 
+// Such a build would hang without a word. Only its name tells; Debian's other names are links to
+// it.
+static bool check_needs_no_smm(const char *path, struct text *why)
+{
+    char real[PATH_MAX];
+    if (path_named_resolve(path, R_OK, real) != 0 || strstr(basename(real), ".secboot.") == NULL)
+        return true;
+    text_add(why,
+             "%s: this build of OVMF needs SMM, which lunvm does not emulate; for Secure Boot use "
+             "`--uefi secure` with Debian 12's OVMF_CODE_4M.fd, the default",
+             path);
+    return false;
+}
+
 const char *uefi_choose_code(enum hardware_uefi uefi, const char *named, struct text *why)
 {
     if (named != NULL)
-        return check_code(named, why) ? named : NULL;
+        return check_code(named, why) && check_needs_no_smm(named, why) ? named : NULL;
     if (!is_installed(HOST_CODE, why))
         return NULL;
     if (uefi != HARDWARE_UEFI_SECURE || access(HOST_OLD_CODE, F_OK) == 0)
@@ -125,8 +139,9 @@ static bool enroll(struct variable_store *store, struct text *why)
     }
     if (variable_store_enroll(store, &keys))
         return true;
-    text_add(why, "the UEFI variables have no room for the Secure Boot keys; discard them with "
-                  "`lunvm set --reset-uefi`");
+    text_add(why,
+             "the UEFI variables have no free space for the Secure Boot keys; discard them with "
+             "`lunvm set --reset-uefi`");
     return false;
 }
 

@@ -101,9 +101,14 @@ static int open_beneath(int directory, const char *path, int flags, mode_t mode)
     return result == 0 ? reopen(found, &status, flags) : result;
 }
 
+// A file is stale if another node has replaced it between the lookup and the reopening.
 int path_beneath_open(int directory, const char *path, int flags, mode_t mode)
 {
-    return with_errno(open_beneath(directory, path, flags, mode));
+    enum { TRIES_MAX = 100 };
+    int result = -ESTALE;
+    for (int i = 0; i < TRIES_MAX && result == -ESTALE; i++)
+        result = open_beneath(directory, path, flags, mode);
+    return with_errno(result);
 }
 
 // --- removing a tree -----------------------------------------------------------------------------

@@ -269,6 +269,7 @@ static void keep(struct keeper *keeper)
         } while (tell_end(keeper));
     } else {
         vm_log("%s", why.bytes);
+        keeper_move_refuse(keeper, why.bytes);
     }
     event_free(again);
     keeper_tpm_end(keeper);

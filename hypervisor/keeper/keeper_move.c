@@ -263,6 +263,15 @@ void keeper_move_receive(struct keeper *keeper)
         keeper_cut(keeper);
 }
 
+void keeper_move_refuse(struct keeper *keeper, const char *why)
+{
+    struct arrival *arrival = keeper->move.arrival;
+    if (arrival == NULL)
+        return;
+    text_add(&arrival->why, "%s", why);
+    arrival_end(arrival);
+}
+
 void keeper_move_hear_state(struct keeper *keeper)
 {
     struct arrival *arrival = keeper->move.arrival;

@@ -2,6 +2,7 @@
 // lunvm view: where viewers connect, and the start of one.
 #include <arpa/inet.h>
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -157,11 +158,17 @@ static pid_t start_viewer(const struct viewer *viewer, const struct place *place
     return program_begin((const char *const[]){viewer->program, address.bytes, NULL}, -1);
 }
 
-// True unless it had failed before we ended it.
-static bool end_viewer(pid_t viewer)
+static bool is_readable(int file)
 {
+    return poll(&(struct pollfd){file, POLLIN, 0}, 1, 0) > 0;
+}
+
+// False if it has failed by itself. TigerVNC also exits with 1 after a signal.
+static bool end_viewer(pid_t viewer, int pidfd, int signals)
+{
+    bool has_ended = is_readable(pidfd) && !is_readable(signals);
     kill(viewer, SIGTERM);
-    return program_wait(viewer) <= 0;
+    return program_wait(viewer) <= 0 || !has_ended;
 }
 
 // --- the command ---------------------------------------------------------------------------------
@@ -202,7 +209,7 @@ static int serve(const struct vm *vm, const struct place *place, const struct vi
     const struct view_server_config config = {
         vm, place->listener, place->port != 0 ? place->password : NULL, {signals, child_end}};
     bool is_done = view_server_run(&config, &why);
-    if (viewer != NULL && !end_viewer(child) && is_done)
+    if (viewer != NULL && !end_viewer(child, child_end, signals) && is_done)
         return tool_fail("%s failed; to connect by hand, add --no-viewer", viewer->program);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }

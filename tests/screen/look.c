@@ -2,7 +2,7 @@
 // Looks at a screenshot:
 //
 //   look PNG X Y         prints the image's size and that pixel: 640x480 rrggbb
-//   look PNG FONT TEXT   prints the color behind TEXT, and fails if the image does not show it
+//   look PNG FONT TEXT   fails if the image does not show TEXT
 //
 // FONT has 16 bytes for each ASCII character, which is 8 pixels wide in a cell of 8 or 9.
 #include <ctype.h>
@@ -31,30 +31,33 @@ static bool is_ink(const struct page *page, char character, size_t x, size_t y)
     return (page->font[character & 0x7f][y] >> (COLUMNS - 1 - x) & 1) != 0;
 }
 
-// All ink has the color of the first character's first dot, and no other pixel has it.
-static bool has_text(const struct page *page, const char *text, size_t left, size_t top,
-                     size_t cell)
+// All dots have the color `ink`, and no other pixel has it.
+static bool has_text(const struct page *page, const char *text, const uint32_t *corner, size_t cell,
+                     uint32_t ink)
 {
-    size_t first = 0;
-    while (first < ROWS * COLUMNS - 1 && !is_ink(page, *text, first % COLUMNS, first / COLUMNS))
-        first++;
-    uint32_t ink = pixel_at(page, left + first % COLUMNS, top + first / COLUMNS);
-    for (; *text != '\0'; text++, left += cell) {
+    for (; *text != '\0'; text++, corner += cell) {
         for (size_t i = 0; i < ROWS * COLUMNS; i++) {
             size_t x = i % COLUMNS, y = i / COLUMNS;
-            if ((pixel_at(page, left + x, top + y) == ink) != is_ink(page, *text, x, y))
+            if ((corner[y * page->image.width + x] == ink) != is_ink(page, *text, x, y))
                 return false;
         }
     }
     return true;
 }
 
+// This runs in emulated hosts, so most places are ruled out by two pixels: the corner, which is never
+// a dot, and the first dot.
 static bool find_text(const struct page *page, const char *text, size_t cell)
 {
+    size_t width = page->image.width, length = strlen(text) * cell, dot = 0;
+    while (dot < ROWS * COLUMNS - 1 && !is_ink(page, *text, dot % COLUMNS, dot / COLUMNS))
+        dot++;
+    dot = dot / COLUMNS * width + dot % COLUMNS;
     for (size_t top = 0; top + ROWS <= page->image.height; top++) {
-        for (size_t left = 0; left + strlen(text) * cell <= page->image.width; left++) {
-            if (has_text(page, text, left, top, cell))
-                return printf("%06x\n", pixel_at(page, left, top)) > 0;
+        const uint32_t *corner = page->pixels + top * width, *end = corner + width;
+        for (; corner + length <= end; corner++) {
+            if (*corner != corner[dot] && has_text(page, text, corner, cell, corner[dot]))
+                return true;
         }
     }
     return false;

@@ -8,6 +8,7 @@
 //   pointer X Y BUTTONS
 #include <rfb/rfbclient.h>
 #include <stdbool.h>
+#include <sys/socket.h>
 #include <time.h>
 
 enum { TIMEOUT_S = 60, NUMBERS_MAX = 5 };
@@ -56,7 +57,7 @@ static bool follow(rfbClient *client, char *line)
 
 int main(int argc, char **argv)
 {
-    char line[100];
+    char line[4096];
     if (argc < 2)
         return 2;
     rfbEnableClientLogging = FALSE;
@@ -76,5 +77,10 @@ int main(int argc, char **argv)
         puts("ok");
         fflush(stdout);
     }
+    // The server ends when it has read all events. It would drop them if it could not write.
+    shutdown(client->sock, SHUT_WR);
+    while (WaitForMessage(client, 1000000 * TIMEOUT_S) > 0 &&
+           read(client->sock, line, sizeof(line)) > 0)
+        continue;
     _exit(0); // the library frees only a part of a client
 }

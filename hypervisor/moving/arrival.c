@@ -89,6 +89,14 @@ bool arrival_find_machine(struct arrival *arrival, struct vm *vm)
     return vm_lock_beside(vm, arrival->manifest.group, &arrival->why) && can_run(arrival, vm);
 }
 
+// A linked clone that has lost the end of its state would pass for its original.
+static bool has_its_end(struct arrival *arrival)
+{
+    return arrival->manifest.id == 0 || le64_get(arrival->lazy.places.state) != 0 ||
+           section_stream_fail(&arrival->from,
+                               "the file is truncated, or damaged in section \"places\"");
+}
+
 bool arrival_open(struct arrival *arrival, const struct vm *vm, const struct arrival_wish *wish)
 {
     const char *snapshot = wish->snapshot;
@@ -100,7 +108,7 @@ bool arrival_open(struct arrival *arrival, const struct vm *vm, const struct arr
         vm_path(vm, VM_STATE, arrival->name);
     if (!state_file_open(&arrival->from, arrival->name, &arrival->why) ||
         !state_file_get_head(&arrival->from, &arrival->manifest, &arrival->lazy.places) ||
-        !can_run(arrival, vm))
+        !has_its_end(arrival) || !can_run(arrival, vm))
         return false;
     arrival->lazy.path = arrival->name;
     arrival->lazy.bytes_per_s = wish->bytes_per_s;
@@ -204,9 +212,6 @@ static bool take_state(struct receiving *r)
                           arrival->manifest.is_linked ? "card " : NULL) ||
         !section_expect(&r->machine, "loaded"))
         return false;
-    // A linked clone that has lost it would pass for its original.
-    if (!arrival->is_live && arrival->manifest.id != 0 && le64_get(arrival->lazy.places.state) == 0)
-        return section_stream_fail(&arrival->from, "the data is damaged, in section \"places\"");
     move_step_reach(MOVE_loaded);
     if (!arrival_say(arrival, "loaded") ||
         (arrival->is_live && !section_expect(&arrival->from, "go")))

@@ -46,6 +46,7 @@ static inline bool machine_can_have_memory(uint64_t bytes)
 struct machine_slots {
     uint8_t disks[MACHINE_DISKS_MAX], cards[MACHINE_CARDS_MAX];
     uint16_t card_mtus[MACHINE_CARDS_MAX]; // that the guest has taken from a bridge; else 0
+    uint32_t video_address;                // of the frame buffer when the move began, or 0
 };
 
 // Descriptors that the supervisor opens for the machine's parts, and its process inherits.

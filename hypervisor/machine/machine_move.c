@@ -25,7 +25,10 @@ static bool give_memory(struct machine *machine)
     const struct iovec byte = {(void *)"", 1};
     struct section_stream *mover = &machine->move.mover;
     const struct guest_ram *ram = &machine->ram;
-    const struct machine_memory memory = {(uintptr_t)ram->bytes, ram->is_private};
+    port_bus_lock(&machine->ports);
+    const struct machine_memory memory = {(uintptr_t)ram->bytes, ram->is_private,
+                                          ram->video.address};
+    port_bus_unlock(&machine->ports);
     const int files[] = {ram->file, ram->faults};
     return section_put(mover, "memory", &memory, sizeof(memory)) &&
            (socket_files_send(mover->file, &byte, 1, files, ram->faults >= 0 ? 2 : 1, 0) ||

@@ -28,6 +28,7 @@ struct machine;
 struct machine_memory {
     uint64_t address; // in the machine's process
     uint64_t is_private;
+    uint64_t video_address; // in the guest; 0: it has no frame buffer
 };
 
 struct machine_move {

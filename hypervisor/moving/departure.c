@@ -56,6 +56,7 @@ static bool meet_machine(struct mover *mover, int dirty_pages)
          !remote_ram_find_used(&copy->ram, &copy->dirty)))
         return section_stream_fail(&mover->machine, "cannot access the guest's memory: %s",
                                    strerror(errno));
+    departure->manifest.slots.video_address = copy->ram.video_address;
     departure->manifest.resident_bytes = dirty_pages_bytes(&copy->dirty);
     return section_expect(&mover->machine, "model");
 }

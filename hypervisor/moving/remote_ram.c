@@ -38,6 +38,7 @@ bool remote_ram_get(struct remote_ram *ram, struct section_stream *machine, pid_
     memcpy(&told, machine->bytes, sizeof(told));
     ram->process = process;
     ram->address = told.address;
+    ram->video_address = (uint32_t)told.video_address;
     ram->file = files[0];
     ram->faults = files[1];
     if (!told.is_private)

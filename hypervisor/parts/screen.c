@@ -212,8 +212,11 @@ static void *create(struct machine *machine)
     machine->ram.video_written = screen->vga.written;
     i8042_init(&screen->controller, &(struct i8042_wires){on_interrupt, on_reset, machine});
     add_ports(screen, &machine->ports);
-    // The state of an arriving VM has the place, and removing a slot would lengthen its pause.
-    if (machine->options->arrives == NULL)
+    // Adding a slot waits for an SRCU grace period, which must not fall into a migration's pause.
+    // If the guest moves its frame buffer meanwhile, the state corrects this.
+    if (machine->options->arrives != NULL)
+        place_video(screen, machine->options->arrives->video_address);
+    else
         screen->vga.pci.configured(&screen->vga);
     return screen;
 }

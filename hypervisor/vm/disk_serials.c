@@ -32,10 +32,12 @@ static uint64_t random_number(void)
 // Never NULL: a record that is missing or damaged is empty.
 static struct json_object *load(const struct vm *vm)
 {
-    CLEANUP_FREE char *bytes = memory_new(RECORD_BYTES_MAX);
+    CLEANUP_FREE char *bytes =
+        memory_resize(NULL, RECORD_BYTES_MAX, 1); // zeroing would touch 1 MiB
     CLEANUP_CLOSE int file = vm_open(vm, VM_SERIALS, O_RDONLY, 0);
-    bool is_read = file >= 0 && read(file, bytes, RECORD_BYTES_MAX - 1) > 0;
-    struct json_object *record = is_read ? json_tokener_parse(bytes) : NULL;
+    ssize_t count = file >= 0 ? read(file, bytes, RECORD_BYTES_MAX - 1) : 0;
+    bytes[count > 0 ? count : 0] = '\0';
+    struct json_object *record = json_tokener_parse(bytes);
     if (json_object_is_type(record, json_type_object))
         return record;
     json_object_put(record);

@@ -368,7 +368,7 @@ static size_t read_all(int file, char *bytes)
 
 static bool read_description(struct vm *vm, int file, const char *path, struct text *why)
 {
-    CLEANUP_FREE char *bytes = memory_new(FILE_BYTES_MAX);
+    CLEANUP_FREE char *bytes = memory_resize(NULL, FILE_BYTES_MAX, 1); // zeroing would touch 1 MiB
     TEXT(problem, 300);
     size_t count = read_all(file, bytes);
     bool is_read = count > 0 && parse(vm, bytes, count, &problem);

@@ -51,13 +51,22 @@ static void read_hint(struct allocator *allocator, uint32_t number, void *buffer
         allocator->free_hints[number] = count;
 }
 
+static uint64_t count_of_unused(const struct allocator *allocator, uint32_t number)
+{
+    return geometry_ag_block_count(&allocator->volume->geometry, number) - 1 - AG_RESERVE_MAX;
+}
+
+// An unused group gets a hint too: when another node begins to use it, the map can be in place a
+// second before the header, and the group would count as full meanwhile.
 static void read_hints(struct allocator *allocator)
 {
     void *buffer = block_buffer_new(BLOCK_BYTES);
     for (uint32_t number = 0; number < allocator->volume->geometry.ag_count; number++) {
         if (number % AG_MAP_BITS_PER_BLOCK == 0)
             learn_from_map(allocator, number, buffer);
-        if (allocator->states[number] == GROUP_KNOWN && allocator->groups[number] == NULL)
+        if (!allocator_is_known(allocator, number))
+            allocator->free_hints[number] = count_of_unused(allocator, number);
+        else if (allocator->states[number] == GROUP_KNOWN && allocator->groups[number] == NULL)
             read_hint(allocator, number, buffer);
     }
     free(buffer);
@@ -87,7 +96,7 @@ static uint64_t free_count(const struct allocator *allocator, uint32_t number)
     if (allocator->groups[number] != NULL)
         return free_extents_count(&allocator->groups[number]->extents);
     if (!allocator_is_known(allocator, number))
-        return geometry_ag_block_count(&allocator->volume->geometry, number) - 1 - AG_RESERVE_MAX;
+        return count_of_unused(allocator, number);
     uint64_t hint = allocator->free_hints[number];
     return hint != HINT_UNKNOWN ? hint : 0;
 }

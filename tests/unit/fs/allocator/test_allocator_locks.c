@@ -153,10 +153,34 @@ static void totals_are_in_place_soon_after_the_last_change(void **state)
     structure_world_close(&world);
 }
 
+// The map says that another node has initialised a group, and its header is not in place yet.
+static void learns_of_a_group(void *argument)
+{
+    struct structure_world *world = argument;
+    struct allocator_summary before, after;
+    uint32_t last = world->volume.geometry.ag_count - 1;
+    allocator_summary_get(&world->volume, &before);
+    assert_false(allocator_is_known(world->volume.allocator, last));
+    world->volume.allocator->states[last] |= GROUP_KNOWN;
+    environment_sleep(&world->environment, UINT64_C(2000000000));
+    allocator_summary_get(&world->volume, &after);
+    assert_int_equal(after.free_block_count, before.free_block_count);
+}
+
+static void a_new_group_does_not_count_as_full(void **state)
+{
+    (void)state;
+    struct structure_world world;
+    structure_world_open(&world, &(struct structure_options){.seed = 5});
+    structure_world_run(&world, learns_of_a_group, &world);
+    structure_world_close(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hand_over_leaves_nothing_busy),
+        cmocka_unit_test(a_new_group_does_not_count_as_full),
         cmocka_unit_test(hand_over_waits_for_write_back),
         cmocka_unit_test(totals_are_in_place_soon_after_the_last_change),
     };

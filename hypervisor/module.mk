@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 PURE += $(addprefix hypervisor/boot/,acpi.c acpi_devices.c acpi_pc.c aml.c fw_cfg.c)
-PURE += $(addprefix hypervisor/devices/,device_state.c power.c range_bus.c)
+PURE += $(addprefix hypervisor/devices/,device_state.c power.c range_bus.c topology.c)
 PURE += $(addprefix hypervisor/devices/legacy/,pc_power.c pvpanic.c serial.c)
 PURE += $(addprefix hypervisor/devices/pci/,pc_bridges.c pci.c pci_slots.c watchdog.c)
 PURE += $(wildcard hypervisor/devices/net/e1000*.c)

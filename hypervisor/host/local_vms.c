@@ -17,8 +17,6 @@
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_names.h"
 
-#define DIRECTORY_LINK "directory"
-
 enum { NS_PER_MS = 1000000, LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000 };
 
 uint64_t local_now_ms(void)
@@ -31,14 +29,14 @@ uint64_t local_now_ms(void)
 // Without the link the VM is searched for, as one that an earlier release has started.
 void local_vm_register(const struct vm *vm)
 {
-    unlinkat(vm->here, DIRECTORY_LINK, 0);
-    (void)!symlinkat(vm->directory, vm->here, DIRECTORY_LINK);
+    unlinkat(vm->here, VM_RUN_LINK, 0);
+    (void)!symlinkat(vm->directory, vm->here, VM_RUN_LINK);
 }
 
 static bool read_directory(const char *folder, char directory[PATH_MAX])
 {
     TEXT(link, PATH_MAX);
-    text_add(&link, "%s/" DIRECTORY_LINK, folder);
+    text_add(&link, "%s/" VM_RUN_LINK, folder);
     ssize_t length = readlink(link.bytes, directory, PATH_MAX - 1);
     directory[length > 0 ? length : 0] = '\0';
     return length > 0;

@@ -307,5 +307,6 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
         console_line_close(&keeper.line, console);
     }
     unlink(agent);
+    unlinkat(vm->here, VM_RUN_LINK, 0);
     exit(keeper.status);
 }

@@ -108,6 +108,7 @@ uint64_t vm_limit_bytes(const struct vm *vm);
 uint64_t vm_reserved_bytes(const struct vm *vm);
 
 #define VM_RUN         "/run/lunvm"
+#define VM_RUN_LINK    "directory" // in the run folder of a running VM, to its directory
 #define VM_DESCRIPTION "vm.json"
 #define VM_STATE       "state"
 #define VM_SPOOL       ".memory" // of one that moves through the volume

@@ -15,6 +15,7 @@
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_names.h"
 #include "hypervisor/vm/vm_remains.h"
 
 enum { WHY_BYTES = PATH_MAX + 600 };
@@ -87,6 +88,8 @@ static bool should_ask(const struct vm *vm, const struct tool_options *options)
 static int delete_vm(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
+    if (!vm_names_check_unshared(vm, &why))
+        return tool_fail("%s", why.bytes);
     if (should_ask(vm, options) && !is_confirmed(vm))
         return tool_fail("%s was not deleted", vm->name);
     if (!vm_take(vm, &why) || !disk_exports_prove_idle(vm, &why))

@@ -34,23 +34,6 @@ static bool names_path_in(struct json_object *description, const char *directory
                   prefix.bytes) != NULL;
 }
 
-static bool check_other_vms(const struct vm *vm, struct text *why)
-{
-    static struct vm other;
-    CLEANUP_PATHS struct paths directories = {.count = 0};
-    TEXT(ignored, 1);
-    vm_names_list(NULL, &directories, &ignored);
-    for (size_t i = 0; i < directories.count && why->length == 0; i++) {
-        if (!vm_load(&other, directories.each[i], &ignored))
-            continue;
-        if (strcmp(other.directory, vm->directory) != 0 && names_path_in(other.json, vm->directory))
-            text_add(why, "%s: the VM %s uses a file in this directory; detach or move it first",
-                     vm->directory, other.name);
-        vm_unload(&other);
-    }
-    return why->length == 0;
-}
-
 static bool is_same_directory(int one, int other)
 {
     struct stat a, b;
@@ -99,7 +82,7 @@ static bool move_directory(const struct vm *vm, const char *target, struct text 
 static bool prepare(struct vm *vm, struct text *why)
 {
     return vm_take(vm, why) && (vm_is_saved(vm) || disk_exports_prove_idle(vm, why)) &&
-           check_other_vms(vm, why) &&
+           vm_names_check_unshared(vm, why) &&
            (!names_path_in(vm->json, vm->directory) || vm_save(vm, vm->directory, why));
 }
 

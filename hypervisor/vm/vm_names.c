@@ -191,3 +191,37 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
         text_add(&out, "%s", found.each[0]);
     return found.count == 1;
 }
+
+// NULL if `user` names none.
+static const char *find_file_in(const struct vm *owner, const struct vm *user)
+{
+    const struct boot_options *boot = &user->machine.boot;
+    const char *files[MACHINE_DISKS_MAX + 4] = {boot->kernel, boot->initrd, boot->firmware,
+                                                user->machine.cdrom.file};
+    memcpy(files + 4, user->disks, user->disk_count * sizeof(files[0]));
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        char real[PATH_MAX];
+        if (files[i] != NULL && realpath(files[i], real) != NULL && vm_inside(owner, real) != NULL)
+            return files[i];
+    }
+    return NULL;
+}
+
+bool vm_names_check_unshared(const struct vm *vm, struct text *why)
+{
+    static struct vm other;
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    TEXT(ignored, 1);
+    const char *file = NULL;
+    vm_names_list(NULL, &directories, &ignored);
+    for (size_t i = 0; i < directories.count && file == NULL; i++) {
+        if (!vm_load(&other, directories.each[i], &ignored))
+            continue;
+        file = strcmp(other.directory, vm->directory) != 0 ? find_file_in(vm, &other) : NULL;
+        if (file != NULL)
+            text_add(why, "%s: the VM %s uses a file of %s; detach or move it first", file,
+                     other.name, vm->name);
+        vm_unload(&other);
+    }
+    return file == NULL;
+}

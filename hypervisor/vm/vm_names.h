@@ -9,6 +9,7 @@
 #include "base/host/paths.h"
 
 struct text;
+struct vm;
 
 // The directory that `name` stands for: itself if it is a path, or names a machine in the working
 // directory; else that machine of any volume that is mounted here. If there is none, and `near` is
@@ -21,3 +22,6 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
 // Adds the directories of the machines in `folder`, by name; NULL: of all volumes. False with a
 // sentence in `why`: some may be missing.
 bool vm_names_list(const char *folder, struct paths *machines, struct text *why);
+
+// False with a sentence in `why` if another VM of any volume names a file in this VM's directory.
+bool vm_names_check_unshared(const struct vm *vm, struct text *why);

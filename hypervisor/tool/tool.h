@@ -17,6 +17,9 @@ enum {
 struct json_object;
 struct text;
 
+// tool_vm.c. After a change of the description: warns if the saved state no longer fits.
+void tool_warn_of_saved_state(const struct vm *vm);
+
 // tool_outcome.c. A sentence each, on standard error or output.
 void tool_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 // Returns TOOL_EXIT_USAGE.

@@ -72,6 +72,8 @@ static bool attach_resting(struct vm *vm, const struct tool_options *options, st
     bool is_done = vm_take(vm, why) && attach_all(vm, options, made, &made_count, why);
     while (!is_done && made_count > 0)
         path_named_unlink(made[--made_count]);
+    if (is_done)
+        tool_warn_of_saved_state(vm);
     return is_done;
 }
 
@@ -110,6 +112,7 @@ static bool detach_resting(struct vm *vm, const struct tool_options *options, st
         return false;
     for (unsigned i = 0; i < wanted->card_count; i++)
         vm_release_card(vm, gone[i].mac);
+    tool_warn_of_saved_state(vm);
     return true;
 }
 

@@ -128,9 +128,11 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
     bool is_done = tool_cloud_init_change(cloud_init, vm, &why) &&
                    alter_settings(vm, options, &why) && tool_firmware_change(vm, options, &why) &&
                    vm_save(vm, vm->directory, &why);
-    if (is_done)
-        tool_cloud_init_finish(cloud_init, vm);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    if (!is_done)
+        return tool_fail("%s", why.bytes);
+    tool_cloud_init_finish(cloud_init, vm);
+    tool_warn_of_saved_state(vm);
+    return TOOL_EXIT_OK;
 }
 
 static int set(struct vm *vm, const struct tool_options *options)

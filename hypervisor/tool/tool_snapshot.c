@@ -10,6 +10,7 @@
 #include "base/host/stop_request.h"
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
+#include "hypervisor/moving/saved_state.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/program.h"
@@ -110,7 +111,10 @@ static int list(struct vm *vm, const struct tool_options *options)
 static int revert(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
-    if (!vm_take(vm, &why) || !snapshot_revert(vm, options->second, &why))
+    if (!vm_take(vm, &why) || !snapshot_find(vm, options->second, &why))
+        return tool_fail("%s", why.bytes);
+    saved_state_release_detached(vm);
+    if (!snapshot_revert(vm, options->second, &why))
         return tool_fail("%s", why.bytes);
     return snapshot_has(vm, options->second, SNAPSHOT_STATE)
                ? tool_go_on(vm, options->second, options)

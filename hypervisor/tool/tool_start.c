@@ -13,6 +13,7 @@
 #include "hypervisor/keeper/keeper.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
+#include "hypervisor/moving/saved_state.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm.h"
@@ -82,7 +83,11 @@ static bool settle(struct vm *vm, struct text *why)
 static int take_and_start(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
-    if (!vm_take(vm, &why) || !settle(vm, &why))
+    if (!vm_take(vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (options->is_forced)
+        saved_state_release_detached(vm);
+    if (!settle(vm, &why))
         return tool_fail("%s", why.bytes);
     if (vm_is_saved(vm) && !options->is_forced)
         return tool_fail("%s: the VM is saved; continue it with `lunvm restore`, or discard the "

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
+#include "hypervisor/moving/saved_state.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/machine_files.h"
@@ -69,4 +70,13 @@ int tool_make_machine(const char *target,
         machine_directory_remove(vm.directory, &ignored);
     vm_unload(&vm);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+void tool_warn_of_saved_state(const struct vm *vm)
+{
+    TEXT(why, PATH_MAX + 400);
+    if (!saved_state_fits(vm, &why))
+        tool_say("warning: %s. The VM is saved and cannot be restored like this: undo the change, "
+                 "or boot it with `lunvm start --force`",
+                 why.bytes);
 }

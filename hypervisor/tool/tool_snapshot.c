@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/snapshot.h"
+#include "hypervisor/vm/vm_drives.h"
 
 enum { WHY_BYTES = PATH_MAX + 500 };
 
@@ -108,6 +110,16 @@ static int list(struct vm *vm, const struct tool_options *options)
     return TOOL_EXIT_OK;
 }
 
+// A shared CD image is not part of a snapshot, and may have been removed since.
+static bool eject_missing_medium(struct vm *vm, struct text *why)
+{
+    const char *file = vm->machine.cdrom.file;
+    if (file == NULL || access(file, F_OK) == 0 || errno != ENOENT)
+        return true;
+    tool_say("warning: the CD image %s no longer exists, so the drive is empty", file);
+    return vm_medium_set(vm, NULL, why) && vm_save(vm, vm->directory, why);
+}
+
 static int revert(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
@@ -116,9 +128,15 @@ static int revert(struct vm *vm, const struct tool_options *options)
     saved_state_release_detached(vm);
     if (!snapshot_revert(vm, options->second, &why))
         return tool_fail("%s", why.bytes);
-    return snapshot_has(vm, options->second, SNAPSHOT_STATE)
-               ? tool_go_on(vm, options->second, options)
-               : TOOL_EXIT_OK;
+    if (!eject_missing_medium(vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (!snapshot_has(vm, options->second, SNAPSHOT_STATE) ||
+        tool_go_on(vm, options->second, options) == TOOL_EXIT_OK)
+        return TOOL_EXIT_OK;
+    return tool_fail(
+        "%s: the disks were reverted, but the guest did not continue; remove the cause "
+        "and revert again, or boot it with `lunvm start`",
+        vm->name);
 }
 
 static int remove_one(struct vm *vm, const struct tool_options *options)

@@ -38,17 +38,25 @@ static bool is_installed(const char *path, struct text *why)
     return false;
 }
 
+static bool is_firmware_volume(const char *path)
+{
+    enum { SIGNATURE_AT = 40 };
+    char signature[4];
+    CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
+    return file >= 0 &&
+           pread(file, signature, sizeof(signature), SIGNATURE_AT) == sizeof(signature) &&
+           memcmp(signature, "_FVH", sizeof(signature)) == 0;
+}
+
 // Other builds of OVMF would look for their variables elsewhere, and silently keep none.
 static bool check_code(const char *path, struct text *why)
 {
-    enum { SIGNATURE_AT = 40 };
-    char signature[4] = "";
     CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
-    if (file < 0 || pread(file, signature, sizeof(signature), SIGNATURE_AT) < 0) {
+    if (file < 0) {
         text_add(why, "%s: %s", path, path_beneath_error_text(-errno));
         return false;
     }
-    if (memcmp(signature, "_FVH", sizeof(signature)) != 0 || lseek(file, 0, SEEK_END) == CODE_BYTES)
+    if (!is_firmware_volume(path) || lseek(file, 0, SEEK_END) == CODE_BYTES)
         return true;
     text_add(why, "%s: --uefi needs a 4 MB build of OVMF without its variables, such as " HOST_CODE,
              path);
@@ -98,13 +106,26 @@ bool uefi_files_reset(const char *directory, struct text *why)
            machine_file_take_in(directory, UEFI_HOST_VARIABLES, VM_UEFI_VARIABLES, why);
 }
 
+// A VM may be created with firmware of any kind, but a wrong file must not replace its OVMF.
+static bool check_replacement(const char *directory, const char *name, const char *code,
+                              struct text *why)
+{
+    TEXT(present, VM_PATH_BYTES);
+    text_add(&present, "%s/%s", directory, name);
+    if (!is_firmware_volume(present.bytes) || is_firmware_volume(code))
+        return true;
+    text_add(why, "%s: not UEFI firmware; to boot with it, add `--uefi off`", code);
+    return false;
+}
+
 bool uefi_files_provide(const char *directory, enum hardware_uefi uefi, const char *code,
                         struct text *why)
 {
     const char *name = uefi_code_name(uefi);
     if (code != NULL || is_missing(directory, name)) {
         code = uefi_choose_code(uefi, code, why);
-        if (code == NULL || !machine_file_take_in(directory, code, name, why))
+        if (code == NULL || !check_replacement(directory, name, code, why) ||
+            !machine_file_take_in(directory, code, name, why))
             return false;
     }
     return !is_missing(directory, VM_UEFI_VARIABLES) || uefi_files_reset(directory, why);

@@ -8,6 +8,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "hypervisor/cpu/cpu_features.h"
+#include "hypervisor/nvram/uefi_files.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
@@ -29,8 +30,14 @@ static void print_disk(const char *path)
     escape_printf("disk     %s, %s\n", path, size.bytes);
 }
 
-static void print_start(const struct boot_options *boot)
+static void print_start(const struct vm *vm)
 {
+    const struct boot_options *boot = &vm->machine.boot;
+    enum hardware_uefi uefi = vm->machine.hardware.uefi;
+    if (uefi != HARDWARE_UEFI_OFF) {
+        escape_printf("firmware %s/%s\n", vm->directory, uefi_code_name(uefi));
+        return;
+    }
     if (boot->kernel == NULL) {
         escape_printf("firmware %s\n", boot->firmware != NULL ? boot->firmware : BOOT_FIRMWARE);
         return;
@@ -87,7 +94,7 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     print_settings(&machine->hardware);
     if (vm->on_host_shutdown != VM_HOST_SHUTDOWN_MIGRATE)
         printf("policy   %s at host shutdown\n", vm_host_shutdown_names[vm->on_host_shutdown]);
-    print_start(&machine->boot);
+    print_start(vm);
     for (unsigned i = 0; i < vm->disk_count; i++)
         print_disk(vm->disks[i]);
     if (machine->cdrom.is_present)

@@ -55,7 +55,7 @@ static bool restore(struct tool_options *options, const char *directory)
 }
 
 // One pass over the list. Returns how many VMs still wait for their volume.
-static unsigned restore_due(struct tool_options *options, bool is_last, bool *has_failed)
+static unsigned restore_due(struct tool_options *options, bool is_last, struct paths *failed)
 {
     CLEANUP_PATHS struct paths entries = {.count = 0};
     unsigned waiting = 0;
@@ -66,13 +66,24 @@ static unsigned restore_due(struct tool_options *options, bool is_last, bool *ha
         if (state == RESUME_WAITING && is_last)
             vm_log("%s: not restored: its volume is not mounted", directory);
         if (state == RESUME_DUE && !restore(options, directory))
-            *has_failed = true;
+            paths_add(failed, directory);
         if (state == RESUME_WAITING)
             waiting++;
         else
             unlink(entries.each[i]);
     }
     return waiting;
+}
+
+// For the next host-start. The failed restore has changed what an entry is compared with.
+static void record_again(const struct paths *directories)
+{
+    static struct vm vm;
+    for (size_t i = 0; i < directories->count; i++) {
+        TEXT(why, PATH_MAX + 200);
+        if (!vm_find(&vm, directories->each[i], &why) || !resume_list_add(&vm, &why))
+            vm_log("%s: will need `lunvm restore`: %s", directories->each[i], why.bytes);
+    }
 }
 
 static int run_host_start(const struct cli_call *call)
@@ -84,13 +95,16 @@ static int run_host_start(const struct cli_call *call)
         return status;
     vm_log_begin();
     host_shutdown_forget();
-    bool has_failed = false;
+    CLEANUP_PATHS struct paths failed = {.count = 0};
+    unsigned waiting;
     for (uint64_t deadline_ms = local_now_ms() + timeout_ms;; sleep(1)) {
         bool is_last = local_now_ms() >= deadline_ms;
-        unsigned waiting = restore_due(&options, is_last, &has_failed);
+        waiting = restore_due(&options, is_last, &failed);
         if (waiting == 0 || is_last)
-            return waiting == 0 && !has_failed ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+            break;
     }
+    record_again(&failed);
+    return waiting == 0 && failed.count == 0 ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
 // --- command line --------------------------------------------------------------------------------

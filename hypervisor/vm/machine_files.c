@@ -174,6 +174,23 @@ static bool copy(int from, int to)
     return errno == ENXIO && fsync(to) == 0; // there is no more data
 }
 
+// The copy has no name until it is whole, so that an interruption leaves nothing. False with errno.
+static bool copy_to_name(int source, const char *path)
+{
+    char name[NAME_MAX + 1];
+    TEXT(unnamed, 32);
+    CLEANUP_CLOSE int folder = path_named_parent(path, name);
+    CLEANUP_CLOSE int target =
+        folder >= 0 ? openat(folder, ".", O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600) : -1;
+    if (folder >= 0 && target < 0 && errno == EOPNOTSUPP) {
+        target = path_named_open(path, O_WRONLY | O_CREAT | O_EXCL, 0600);
+        return copy(source, target);
+    }
+    text_add(&unnamed, "/proc/self/fd/%d", target);
+    return copy(source, target) &&
+           linkat(AT_FDCWD, unnamed.bytes, folder, name, AT_SYMLINK_FOLLOW) == 0;
+}
+
 bool machine_file_take_in(const char *directory, const char *from, const char *name,
                           struct text *why)
 {
@@ -185,8 +202,7 @@ bool machine_file_take_in(const char *directory, const char *from, const char *n
     if (source < 0)
         return fail(why, from);
     path_named_unlink(next.bytes);
-    CLEANUP_CLOSE int target = path_named_open(next.bytes, O_WRONLY | O_CREAT | O_EXCL, 0600);
-    if (copy(source, target) && rename_beside(next.bytes, path.bytes, 0))
+    if (copy_to_name(source, next.bytes) && rename_beside(next.bytes, path.bytes, 0))
         return true;
     fail(why, path.bytes);
     path_named_unlink(next.bytes);

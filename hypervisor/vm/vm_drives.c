@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/vm_drives.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -123,6 +124,19 @@ static bool has_file_system(int file)
            (memcmp(name, "CD001", sizeof(name)) == 0 || memcmp(name, "BEA01", sizeof(name)) == 0);
 }
 
+// What the primary volume descriptor of ISO 9660 states; 0 without one.
+static uint64_t find_stated_bytes(int file)
+{
+    enum { DESCRIPTOR_AT = 0x8000, BLOCK_COUNT_AT = 80 };
+    char head[BLOCK_COUNT_AT + sizeof(uint32_t)];
+    uint32_t blocks;
+    if (pread(file, head, sizeof(head), DESCRIPTOR_AT) != sizeof(head) ||
+        strncmp(head, "\001CD001", strlen("\001CD001")) != 0)
+        return 0;
+    memcpy(&blocks, head + BLOCK_COUNT_AT, sizeof(blocks));
+    return (uint64_t)le32toh(blocks) * ATAPI_BLOCK_BYTES;
+}
+
 // NULL if it is not compressed.
 static const char *find_compression(int file)
 {
@@ -158,6 +172,12 @@ bool vm_medium_check(const char *path, struct text *why)
     else if (compression != NULL)
         text_add(why, "%s: the file is compressed with %s; unpack the CD image first", path,
                  compression);
+    else if ((uint64_t)found.st_size < find_stated_bytes(file))
+        text_add(why,
+                 "%s: the CD image is incomplete: it has %" PRIu64 " of %" PRIu64
+                 " bytes; download "
+                 "it again, or pad it with `truncate` to use it as it is",
+                 path, (uint64_t)found.st_size, find_stated_bytes(file));
     else if (found.st_size % ATAPI_BLOCK_BYTES != 0)
         text_add(why,
                  "%s: not a CD image, or an incomplete one: its size (%" PRIu64 " bytes) is not a "

@@ -67,6 +67,8 @@ static const char *advise(int error, unsigned queues)
         return "run as root";
     if (error == EBUSY)
         return "another VM or program is using it";
+    if (error == EINVAL && queues <= 1)
+        return "it is not a tap device with one queue; for a bridge use `--net bridge=NAME`";
     return queues > 1 ? "create one with `ip tuntap add dev NAME mode tap multi_queue`"
                       : "create one with `ip tuntap add dev NAME mode tap`";
 }

@@ -147,6 +147,8 @@ uint8_t screen_key_of_name(const char *name)
 
 bool screen_chord_parse(const char *text, struct screen_chord *chord)
 {
+    if (strlen(text) == 1 && find_name(text, 1) == 0) // a character that needs Shift
+        return screen_chord_of_character((uint8_t)*text, 0, chord);
     for (chord->count = 0; chord->count < SCREEN_CHORD_KEYS_MAX && *text != '\0'; text++) {
         size_t length = 1 + strcspn(text + 1, "-+"); // the minus key may be written as itself
         uint8_t key = find_name(text, length);

@@ -46,6 +46,8 @@ static bool begin(struct unpacking *u)
         return section_stream_fail(u->from, "it does not name a snapshot");
     const char *since = next + length + 1;
     bool is_new = *since == '\0' && path_named_mkdir(u->directory, 0755) == 0;
+    if (*since == '\0' && !is_new && (errno == ENOSPC || errno == EDQUOT))
+        return fail(u);
     CLEANUP_CLOSE int found = path_named_find(u->directory, R_OK | W_OK);
     u->folder = found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
     if (u->folder < 0 || flock(u->folder, LOCK_EX) != 0)

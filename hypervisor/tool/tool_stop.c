@@ -106,10 +106,14 @@ static bool shut_down(const struct vm *vm, uint64_t timeout_ms, struct text *why
 
 // --- the subcommand ------------------------------------------------------------------------------
 
+// The reply of a supervisor on another node can be lost when it exits while corosync is busy.
 static int power_off(const struct vm *vm)
 {
+    struct waiting waiting = {.vm = vm, .timeout_ms = QUIET_MS};
+    struct vm_runner runner;
     TEXT(why, WHY_BYTES);
-    if (!ask(vm, "quit", &why))
+    vm_find_runner(vm, &runner);
+    if (!ask(vm, "quit", &why) && !(runner.is_running && wait_until_off(&waiting, &runner)))
         return tool_fail("%s", why.bytes);
     vm_wait(vm);
     return TOOL_EXIT_OK;

@@ -7,8 +7,8 @@
 void features_say_leaf(uint64_t subleaf_and_leaf)
 {
     uint32_t words[4];
-    __cpuid_count((uint32_t)subleaf_and_leaf, (uint32_t)(subleaf_and_leaf >> 32), words[0], words[1],
-                  words[2], words[3]);
+    __cpuid_count((uint32_t)subleaf_and_leaf, (uint32_t)(subleaf_and_leaf >> 32), words[0],
+                  words[1], words[2], words[3]);
     for (unsigned i = 0; i < 4; i++)
         say_number(" ", words[i]);
 }

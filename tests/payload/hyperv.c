@@ -93,8 +93,9 @@ static uint64_t read_clock_page(void)
     uint64_t time;
     do {
         sequence = clock_page.clock.sequence;
-        time = (uint64_t)((unsigned __int128)__builtin_ia32_rdtsc() * clock_page.clock.scale >> 64) +
-               clock_page.clock.offset;
+        time =
+            (uint64_t)((unsigned __int128)__builtin_ia32_rdtsc() * clock_page.clock.scale >> 64) +
+            clock_page.clock.offset;
     } while (sequence != clock_page.clock.sequence);
     return sequence != 0 ? time : 0;
 }
@@ -106,7 +107,8 @@ void hyperv_report(uint64_t ignored)
     uint64_t before = msr_read(MSR_REFERENCE_COUNT), by_page = read_clock_page();
     uint64_t after = msr_read(MSR_REFERENCE_COUNT);
     (void)ignored;
-    if (before < last || (by_page != 0 && (by_page + ROUNDING < before || by_page > after + ROUNDING)))
+    if (before < last ||
+        (by_page != 0 && (by_page + ROUNDING < before || by_page > after + ROUNDING)))
         wrong("reference time ", by_page);
     last = after;
     if (call(CALL_SEND_IPI | CALL_IS_FAST, VECTOR_IPI, 1) != 0)

@@ -30,7 +30,10 @@ uint64_t clock_ns(void);
 // Inline, because interrupt handlers cannot call functions.
 __attribute__((always_inline)) static inline void msr_write(uint32_t index, uint64_t value)
 {
-    __asm__ volatile("wrmsr" : : "c"(index), "a"((uint32_t)value), "d"((uint32_t)(value >> 32)) : "memory");
+    __asm__ volatile("wrmsr"
+                     :
+                     : "c"(index), "a"((uint32_t)value), "d"((uint32_t)(value >> 32))
+                     : "memory");
 }
 
 static inline uint64_t msr_read(uint32_t index)

@@ -45,8 +45,8 @@ static bool has_text(const struct page *page, const char *text, const uint32_t *
     return true;
 }
 
-// This runs in emulated hosts, so most places are ruled out by two pixels: the corner, which is never
-// a dot, and the first dot.
+// This runs in emulated hosts, so most places are ruled out by two pixels: the corner, which is
+// never a dot, and the first dot.
 static bool find_text(const struct page *page, const char *text, size_t cell)
 {
     size_t width = page->image.width, length = strlen(text) * cell, dot = 0;

@@ -27,15 +27,15 @@ static const int calls[] = {
 static int add_rules(scmp_filter_ctx filter)
 {
     // The other descriptors are shared with other viewers, so only the connection may be changed.
-    const struct scmp_arg_cmp output = SCMP_A0(SCMP_CMP_EQ, SCREEN_FILE_OUTPUT);
+    const struct scmp_arg_cmp output = SCMP_A0(SCMP_CMP_EQ, SCREEN_FILE_OUTPUT, 0);
     const struct {
         int call;
         unsigned count;
         struct scmp_arg_cmp tests[2];
     } rules[] = {
         {SCMP_SYS(mmap), 1, {SCMP_A2(SCMP_CMP_MASKED_EQ, PROT_EXEC, 0)}},
-        {SCMP_SYS(fcntl), 2, {output, SCMP_A1(SCMP_CMP_EQ, F_GETFL)}},
-        {SCMP_SYS(fcntl), 2, {output, SCMP_A1(SCMP_CMP_EQ, F_SETFL)}},
+        {SCMP_SYS(fcntl), 2, {output, SCMP_A1(SCMP_CMP_EQ, F_GETFL, 0)}},
+        {SCMP_SYS(fcntl), 2, {output, SCMP_A1(SCMP_CMP_EQ, F_SETFL, 0)}},
         {SCMP_SYS(setsockopt), 1, {output}},
         {SCMP_SYS(getpeername), 1, {output}},
     };

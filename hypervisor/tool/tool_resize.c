@@ -81,13 +81,13 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     vm_find_runner(vm, &runner);
     if (!runner.is_running && !vm_take(vm, why))
         return false;
+    int index = vm_select_disk(vm, wish, why);
+    if (index < 0)
+        return false;
     if (!runner.is_running && vm_is_saved(vm)) {
         text_add(why, "%s: the VM is saved; restore it before you resize a disk", vm->name);
         return false;
     }
-    int index = vm_select_disk(vm, wish, why);
-    if (index < 0)
-        return false;
     if (stat(vm->disks[index], &found) != 0) {
         text_add(why, "%s: %s", wish, path_beneath_error_text(-errno));
         return false;

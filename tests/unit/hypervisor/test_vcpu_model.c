@@ -33,6 +33,8 @@ static struct vcpus vcpus;
 
 static int transfer_msr(bool sets, struct kvm_msr_entry *entry)
 {
+    if (made_count == 0) // the host's feature MSRs, of which it has none
+        return 0;
     uint64_t *value = &made[made_count - 1].misc_enable;
     if (entry->index == MISC_ENABLE && sets)
         *value = entry->data;

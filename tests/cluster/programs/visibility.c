@@ -305,8 +305,8 @@ static void range_locks_exclude(void **state)
     MUST(lock_range(b, F_OFD_SETLK, F_RDLCK, 0, 100));
     MUST(lock_range(a, F_OFD_SETLK, F_UNLCK, 0, 0));
     MUST(lock_range(b, F_OFD_SETLK, F_WRLCK, 0, 100));
-    close(b);
-    MUST(lock_range(a, F_OFD_SETLK, F_WRLCK, 0, 0));
+    close(b); // as with flock below, the daemon may hear of it later
+    MUST(lock_range(a, F_OFD_SETLKW, F_WRLCK, 0, 0));
     close(a);
     MUST(unlinkat(v->b, "locked", 0));
 }

@@ -6,7 +6,7 @@
 UEFI_LOADERS=/usr/lib/debian-installer/images/12/amd64/text/debian-installer/amd64
 
 # uefi_in_machine COMMAND...: runs it in an emulated host that can run OVMF (tests/vm/in-machine).
-# The command loads kvm_amd itself. Linux needs 512 MiB: with 256 its EFI stub finds no room, and hangs.
+# The command loads kvm_amd itself. Give Linux 512 MiB, because its EFI stub cannot allocate in 256.
 #
 # OVMF writes CR8 at the end of every interrupt, and QEMU aborts if a nested guest does so while the
 # next one is pending. A clock that counts 1 ns for each instruction makes that rare, as long as

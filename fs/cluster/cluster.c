@@ -145,6 +145,8 @@ static void corosync_said(void *context, const struct membership_event *event)
     struct cluster *cluster = context;
     if (cluster->membership == NULL || cluster->has_left)
         return;
+    if (event->type == MEMBERSHIP_EVENT_DRAINED)
+        cluster_history_drained(cluster, &event->drained.node);
     cluster_grace_observe(cluster);
     cluster_event(cluster, event);
 }
@@ -457,6 +459,7 @@ int cluster_join(struct cluster *cluster)
     if (result != 0)
         return result;
     cluster_nodes_report_names(cluster);
+    cluster_history_load(cluster);
     cluster->incarnation = choose_incarnation(cluster);
     watch_guard(cluster);
     result = cluster_reservation_register(cluster);
@@ -530,6 +533,7 @@ static void cluster_free(struct cluster *cluster)
     cluster->is_closing = true;
     wait_for_helpers(cluster);
     cluster_watch_stop(cluster);
+    cluster_history_stop(cluster);
     environment_timer_disarm(cluster->config.environment, &cluster->deadline);
     if (cluster->guard_watch != NULL)
         environment_event_unwatch(cluster->guard_watch);

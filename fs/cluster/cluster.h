@@ -18,6 +18,7 @@
 #include "base/block/reservation.h"
 #include "base/runtime/environment.h"
 #include "fs/cluster/fencing/lease.h"
+#include "fs/format/fence_history.h"
 #include "fs/volume/volume.h"
 
 struct cluster;
@@ -42,7 +43,8 @@ struct cluster_config {
     bool is_multipath;   // some LUN is a device-mapper multipath map
     uint64_t command_ns; // how long this host lets the LUN work on one command
     struct lease_config lease;
-    uint64_t stall_grace_ns; // how long a member whose LUN is stalled may block other nodes
+    uint64_t stall_grace_ns;  // how long a member whose LUN is stalled may block other nodes
+    bool keeps_fence_history; // on the LUN; else `lunfs nodes` shows only what this node has seen
     void *context;
     // This node's life in the cluster is over; the volume has failed by then.
     void (*ended)(void *context, int error);
@@ -121,6 +123,8 @@ struct cluster_status {
     char warnings[CLUSTER_WHY_BYTES]; // why fencing is weaker than it could be, lines
     uint32_t node_count;
     struct cluster_node_status nodes[FORMAT_SLOT_COUNT_MAX * 2];
+    uint32_t fenced_count;
+    struct fenced_host fenced[FENCE_HISTORY_RECORDS_MAX]; // dead hosts that are not in `nodes`
     char why[CLUSTER_WHY_BYTES]; // why the cluster waits, lines; empty: it does not
 };
 // At any time after cluster_new, while it joins above all.

@@ -110,6 +110,7 @@ static int take_first_slot(struct cluster *cluster, uint32_t *slot)
     if (result != 0 || before.incarnation == 0)
         return result;
     cluster->survey.slots[*slot].is_in_use = false;
+    cluster_history_took_over(cluster, *slot);
     return recovery_replay_own(cluster->config.volume, &before);
 }
 

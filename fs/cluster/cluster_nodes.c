@@ -129,6 +129,7 @@ void cluster_nodes_reload(struct cluster *cluster, const struct corosync_config 
         return;
     }
     take_nodes(cluster, fresh);
+    cluster_history_reloaded(cluster, fresh);
     cluster_nodes_report_names(cluster);
     take_key(cluster, fresh);
     cluster_nodes_update_links(cluster);

@@ -74,6 +74,7 @@ void cluster_recovery_fenced(void *context, uint32_t slot, uint64_t incarnation,
     log_notice(cluster->config.log, "%s in slot %u (incarnation %llu) is fenced: %s",
                cluster_node_name(cluster, node.node_id), slot, (unsigned long long)incarnation,
                fence_method_text(method));
+    cluster_history_fenced(cluster, &node, method);
     cluster_node_event(cluster, MEMBERSHIP_EVENT_FENCED, &node);
 }
 
@@ -179,6 +180,11 @@ static const struct recovery_step {
     // 5. The recoverer, under ordinary locks: finish its deletions and truncations, and settle its
     //    quota ledger (rule 14).
     {MEMBERSHIP_EFFECT_RECOVERED, start_orphans},
+
+    // Beside these steps, every member keeps the fence history for `lunfs nodes`.
+    {MEMBERSHIP_EFFECT_VIEW, cluster_history_view},
+    {MEMBERSHIP_EFFECT_FENCE, cluster_history_fencing},
+    {MEMBERSHIP_EFFECT_RECOVERED, cluster_history_recovered},
 };
 
 void cluster_recovery_step(struct cluster *cluster, const struct membership_effect *effect)

@@ -6,6 +6,7 @@
 #include "dlm/transport/transport.h"
 #include "fs/admin/slots.h"
 #include "fs/cluster/cluster.h"
+#include "fs/cluster/cluster_history.h"
 #include "fs/cluster/fencing/claim.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/cluster/fencing/heartbeat.h"
@@ -93,6 +94,7 @@ struct cluster {
     int reservation_delay;   // the transient error that the mount is waiting out; 0: none
     struct cluster_keys keys;
     struct cluster_further_luns further_luns;
+    struct cluster_history history;
     struct slot_survey survey;
     uint64_t incarnation;
     struct cluster_peer peers[CLUSTER_PEERS_MAX];

@@ -98,6 +98,7 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
     *status = (struct cluster_status){.epoch = view->epoch, .is_running = cluster->runs};
     add_members(cluster, status, view);
     add_dead(cluster, status, view);
+    cluster_history_status(cluster, status);
     struct text why, means, warnings;
     text_init(&warnings, status->warnings, sizeof(status->warnings));
     if (cluster->has_view)

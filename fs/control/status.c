@@ -32,6 +32,7 @@
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
+#include "fs/protocol/fenced_json.h"
 #include "fs/protocol/log_daemon.h"
 #include "fs/protocol/mount_options.h"
 #include "fs/volume/gate.h"
@@ -240,6 +241,7 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
     json_object_object_add(result, "warnings", lines_of(status.warnings));
     add_needs_fsck(source, result);
     json_object_object_add(result, "nodes", nodes);
+    fenced_json_add(result, status.fenced, status.fenced_count);
     json_object_object_add(result, "why", lines_of(status.why));
     status_freeze_add(result, source->volume);
     return 0;

@@ -366,6 +366,7 @@ static int join_cluster(struct worker *worker)
         .command_ns = worker->luns.timeouts.command_ms * 1000000,
         .lease = worker->lease,
         .stall_grace_ns = (uint64_t)worker->context->options->stall_grace_ms * 1000000,
+        .keeps_fence_history = true,
         .context = worker,
         .ended = member_ended,
         .node_named = node_named,

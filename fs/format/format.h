@@ -10,6 +10,7 @@
 //   ...
 //   S        slot table: SLOT_BLOCKS blocks a slot              the slot's node, its fencers
 //              +0 heartbeat  +1 mailbox  +2 slot state  +3 quota bucket  +4, +5 quota ledger
+//              +6 fence history
 //   272      superblock copy (1 MiB + 64 KiB)                   as the superblock
 //   J        journals, journal_block_count a slot               the slot's node, its recoverer
 //   A        allocation groups, 2^ag_block_shift blocks each    (the last may be shorter)
@@ -89,6 +90,7 @@ enum block_type {
     BLOCK_TYPE_QUOTA_LEDGER = 12,
     BLOCK_TYPE_LUN_LABEL = 13,
     BLOCK_TYPE_LUN_TABLE = 14,
+    BLOCK_TYPE_FENCE_HISTORY = 15,
 };
 
 #define BLOCK_MAGIC 0x53464e55u // "UNFS" as bytes 55 4e 46 53

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fs/format/fence_history.h"
 #include "fs/format/format_quota.h"
 
 #define WIDTH(type, member) sizeof(((struct type *)0)->member)
@@ -134,6 +135,24 @@ static const struct format_field mailbox_fields[] = {
     FIELD(mailbox_disk, wall_ns, FIELD_UNSIGNED),
     FIELD(mailbox_disk, reason, FIELD_TEXT),
     FIELD(mailbox_disk, reserved, FIELD_RESERVED),
+};
+
+static const struct format_field fence_history_fields[] = {
+    FIELD(fence_history_disk, layout, FIELD_UNSIGNED),
+    FIELD(fence_history_disk, record_count, FIELD_UNSIGNED),
+    COLUMN(fence_history_disk, records, fence_record_disk, incarnation, "records.incarnation",
+           FIELD_UNSIGNED),
+    COLUMN(fence_history_disk, records, fence_record_disk, time_s, "records.time_s",
+           FIELD_UNSIGNED),
+    COLUMN(fence_history_disk, records, fence_record_disk, node_id, "records.node_id",
+           FIELD_UNSIGNED),
+    COLUMN(fence_history_disk, records, fence_record_disk, fencer_node_id, "records.fencer_node_id",
+           FIELD_UNSIGNED),
+    COLUMN(fence_history_disk, records, fence_record_disk, method, "records.method",
+           FIELD_UNSIGNED),
+    COLUMN(fence_history_disk, records, fence_record_disk, cause, "records.cause", FIELD_UNSIGNED),
+    COLUMN(fence_history_disk, records, fence_record_disk, name, "records.name", FIELD_TEXT),
+    FIELD(fence_history_disk, reserved, FIELD_RESERVED),
 };
 
 static const struct format_field slot_state_fields[] = {
@@ -291,6 +310,7 @@ static const struct format_structure structures[] = {
     STRUCTURE(quota_ledger, BLOCK_TYPE_QUOTA_LEDGER),
     STRUCTURE(lun_label, BLOCK_TYPE_LUN_LABEL),
     STRUCTURE(lun_table, BLOCK_TYPE_LUN_TABLE),
+    STRUCTURE(fence_history, BLOCK_TYPE_FENCE_HISTORY),
     STRUCTURE(tree_node, 0),
     STRUCTURE(tree_slot, 0),
     STRUCTURE(extent, 0),

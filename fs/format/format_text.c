@@ -34,6 +34,7 @@ const char *format_block_type_name(unsigned type)
         [BLOCK_TYPE_QUOTA_LEDGER] = "quota ledger",
         [BLOCK_TYPE_LUN_LABEL] = "LUN label",
         [BLOCK_TYPE_LUN_TABLE] = "LUN table",
+        [BLOCK_TYPE_FENCE_HISTORY] = "fence history",
     };
     return NAME_IN(names, type);
 }

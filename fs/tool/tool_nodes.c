@@ -14,10 +14,12 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
+#include "fs/format/fence_history_store.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_text.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/control_protocol.h"
+#include "fs/protocol/fenced_json.h"
 #include "fs/protocol/supervisor_link.h"
 #include "fs/tool/client/tool.h"
 
@@ -99,6 +101,47 @@ static void add_reading(struct json_object *nodes, uint32_t slot, const struct s
     json_object_array_add(nodes, row);
 }
 
+// The heartbeat of a host's latest mount; NULL if no slot has one.
+static const struct format_heartbeat *heartbeat_of(const struct slot_reading *readings,
+                                                   uint32_t count, uint32_t node_id)
+{
+    const struct format_heartbeat *latest = NULL;
+    for (uint32_t slot = 0; slot < count && node_id != 0; slot++) {
+        const struct format_heartbeat *heartbeat = &readings[slot].heartbeat;
+        if (readings[slot].error == 0 && heartbeat->node_id == node_id &&
+            (latest == NULL || heartbeat->incarnation > latest->incarnation))
+            latest = heartbeat;
+    }
+    return latest;
+}
+
+static void add_fenced(struct json_object *result, struct fence_history *history,
+                       const struct slot_reading *readings, uint32_t slot_count)
+{
+    struct fenced_host hosts[FENCE_HISTORY_RECORDS_MAX];
+    uint32_t count = 0;
+    for (uint32_t slot = 0; slot < slot_count; slot++) {
+        const struct format_heartbeat *beat = &readings[slot].heartbeat;
+        if (readings[slot].error == 0)
+            fence_history_note_heartbeat(history, beat->node_id, beat->incarnation,
+                                         beat->recovered_incarnation);
+    }
+    for (uint32_t i = 0; i < history->count; i++) {
+        const struct fence_record *record = &history->records[i];
+        const struct format_heartbeat *own = heartbeat_of(readings, slot_count, record->node_id);
+        const struct format_heartbeat *fencer =
+            heartbeat_of(readings, slot_count, record->fencer_node_id);
+        if (record->method == FENCE_RECORD_CLEARED || (own != NULL && own->state != HEARTBEAT_FREE))
+            continue;
+        struct fenced_host *host = &hosts[count++];
+        host->record = *record;
+        text_copy(host->name, sizeof(host->name), own != NULL ? own->node_name : record->name);
+        text_copy(host->fencer_name, sizeof(host->fencer_name),
+                  fencer != NULL ? fencer->node_name : "");
+    }
+    fenced_json_add(result, hosts, count);
+}
+
 static struct json_object *nodes_of_device(const struct tool_target *target)
 {
     static struct slot_reading first[FORMAT_SLOT_COUNT_MAX], second[FORMAT_SLOT_COUNT_MAX];
@@ -111,12 +154,17 @@ static struct json_object *nodes_of_device(const struct tool_target *target)
     struct timespec wait = {wait_ms / 1000, (long)(wait_ms % 1000) * 1000000};
     nanosleep(&wait, NULL);
     read_slots(device, geometry, second);
+    struct fence_history history = {0};
+    int error = fence_history_load(&history, device, NULL, geometry);
+    if (error != 0)
+        tool_fail(0, "%s: cannot read the fence history: %s", target->name, error_text(error));
     block_device_close(device);
     struct json_object *result = json_object_new_object(), *nodes = json_object_new_array();
     for (uint32_t slot = 0; slot < geometry->slot_count; slot++)
         add_reading(nodes, slot, &first[slot], &second[slot]);
     status_add_flag(result, "needs_fsck", geometry->state != 0);
     json_object_object_add(result, "nodes", nodes);
+    add_fenced(result, &history, second, geometry->slot_count);
     return result;
 }
 
@@ -156,6 +204,7 @@ static struct json_object *nodes_of_mount(const struct tool_target *target)
     json_object_object_add(result, "warnings", json_object_new_array());
     status_add_flag(result, "needs_fsck", false);
     json_object_object_add(result, "nodes", json_object_new_array());
+    fenced_json_add(result, NULL, 0);
     json_object_object_add(result, "why", why);
     return result;
 }
@@ -183,6 +232,35 @@ static void add_node(struct cli_table *table, struct json_object *node)
                   tool_flag(node, "self") ? "  (this node)" : "");
 }
 
+static void add_fenced_host(struct cli_table *table, struct json_object *host)
+{
+    cli_table_add(table, "-");
+    cli_table_add(table, "%s", tool_text(host, "name"));
+    cli_table_add(table, "%llu", tool_number(host, "node_id"));
+    cli_table_add(table, "dead, fenced");
+    cli_table_add(table, "-");
+}
+
+// "n3 was fenced at 2025-03-01 14:02:11 CET by n1 (method: lease): it is no longer in the cluster"
+static void print_fence(struct json_object *host)
+{
+    time_t seconds = (time_t)tool_number(host, "time");
+    struct tm local;
+    char when[64] = "an unknown time";
+    TEXT(line, 512);
+    if (localtime_r(&seconds, &local) != NULL)
+        strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S %Z", &local);
+    text_add(&line, "%s was fenced at %s", tool_text(host, "name"), when);
+    if (tool_text(host, "by")[0] != '\0')
+        text_add(&line, " by %s", tool_text(host, "by"));
+    else if (tool_number(host, "by_node_id") != 0)
+        text_add(&line, " by node %llu", tool_number(host, "by_node_id"));
+    text_add(&line, " (method: %s)", tool_text(host, "method"));
+    if (tool_text(host, "reason")[0] != '\0')
+        text_add(&line, ": %s", tool_text(host, "reason"));
+    escape_printf("%s\n", line.bytes);
+}
+
 static void print_nodes(struct json_object *result, bool is_mounted)
 {
     unsigned count = tool_count(result, "nodes");
@@ -190,10 +268,14 @@ static void print_nodes(struct json_object *result, bool is_mounted)
     cli_table_init(&table, ">slot\tnode\t>node id\tstate\theartbeat");
     for (unsigned i = 0; i < count; i++)
         add_node(&table, tool_element(result, "nodes", i));
+    for (unsigned i = 0; i < tool_count(result, "fenced"); i++)
+        add_fenced_host(&table, tool_element(result, "fenced", i));
     cli_table_finish(&table, stdout);
     if (count == 0)
         puts(is_mounted ? "this node is joining the cluster and does not know any members yet"
                         : "no slot is in use");
+    for (unsigned i = 0; i < tool_count(result, "fenced"); i++)
+        print_fence(tool_element(result, "fenced", i));
     if (tool_text(result, "fenced_by")[0] != '\0')
         escape_printf("failed nodes are fenced by: %s\n", tool_text(result, "fenced_by"));
     for (unsigned i = 0; i < tool_count(result, "warnings"); i++)

@@ -393,6 +393,11 @@ tests/unit/test_claim_rivals_SOURCES   := tests/unit/fs/cluster/test_claim_rival
 tests/unit/test_claim_rivals_LIBRARIES := mkfs fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_claim_rivals_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_fence_history
+tests/unit/test_fence_history_SOURCES   := tests/unit/fs/format/test_fence_history.c
+tests/unit/test_fence_history_LIBRARIES := fs/format base
+tests/unit/test_fence_history_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_cluster_watch
 tests/unit/test_cluster_watch_SOURCES   := tests/unit/fs/cluster/test_cluster_watch.c fs/cluster/cluster_watch.c fs/cluster/cluster_stall.c fs/cluster/fencing/lease.c
 tests/unit/test_cluster_watch_LIBRARIES := base

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/siphash.h"
+#include "fs/format/fence_history.h"
 #include "fs/format/format_decode.h"
 
 // Where the tree stands in a block of an inode.
@@ -215,6 +216,7 @@ static void scramble_texts(const struct image_keys *keys, uint8_t *block)
     struct claim_disk *claim = (struct claim_disk *)block;
     struct heartbeat_disk *heartbeat = (struct heartbeat_disk *)block;
     struct mailbox_disk *mailbox = (struct mailbox_disk *)block;
+    struct fence_history_disk *history = (struct fence_history_disk *)block;
     switch (le16_get(superblock->header.type)) {
     case BLOCK_TYPE_SUPERBLOCK:
         scramble_text(keys, superblock->label, sizeof(superblock->label));
@@ -229,6 +231,10 @@ static void scramble_texts(const struct image_keys *keys, uint8_t *block)
         break;
     case BLOCK_TYPE_MAILBOX:
         scramble_text(keys, mailbox->reason, sizeof(mailbox->reason));
+        break;
+    case BLOCK_TYPE_FENCE_HISTORY:
+        for (size_t i = 0; i < FENCE_HISTORY_RECORDS_MAX; i++)
+            scramble_text(keys, history->records[i].name, sizeof(history->records[i].name));
         break;
     default:
         break;

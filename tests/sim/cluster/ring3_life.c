@@ -176,6 +176,7 @@ static int join(struct ring3_life *life)
         .lease = life->lease,
         .stall_grace_ns = life->ring3->stall_grace_ns,
         .network_grace_ns = ring3_network_grace_ns(life->ring3),
+        .keeps_fence_history = life->ring3->options.has_fence_history,
         .context = life,
         .ended = member_ended,
     };

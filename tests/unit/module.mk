@@ -540,6 +540,11 @@ tests/unit/test_export_SOURCES   := tests/unit/fs/export/test_export.c tests/uni
 tests/unit/test_export_LIBRARIES := fs vhd base
 tests/unit/test_export_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_shares
+tests/unit/test_shares_SOURCES   := tests/unit/fs/export/test_shares.c tests/unit/fs/export/lun_model.c
+tests/unit/test_shares_LIBRARIES := fs/export/shares base
+tests/unit/test_shares_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_ublk_handover
 tests/unit/test_ublk_handover_SOURCES   := tests/unit/fs/export/test_ublk_handover.c fs/export/ublk/ublk_handover.c fs/export/ublk/ublk_users.c
 tests/unit/test_ublk_handover_LIBRARIES := base

@@ -13,6 +13,7 @@
 //                   still wait when `fail` comes fail for good, as when a device's timeout ends
 //     full          writes that need new space in a sparse BACKING get ENOSPC, as from a thin LUN
 //     delay MS      each write waits MS before it goes to BACKING
+//     rate N        reads and writes are served in order, N a second: a LUN of that capacity
 //     hold BYTES    writes of exactly BYTES wait until the next command; each logs `held MS OFFSET`
 //     rescan        `lun` has the size that BACKING has now; until then, the one of the start
 //
@@ -59,6 +60,8 @@ struct proxy {
     unsigned long failures; // how often `fail` was said
     long delay_ms;
     size_t held_bytes;
+    long requests_per_s; // 0: no limit
+    int64_t busy_until_ns;
 };
 
 static struct proxy *proxy_of(fuse_req_t request)
@@ -72,6 +75,25 @@ static int64_t clock_ms(void)
 
     clock_gettime(CLOCK_BOOTTIME, &now);
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static void wait_for_turn(struct proxy *proxy)
+{
+    struct timespec time;
+
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    int64_t done_ns = (int64_t)time.tv_sec * 1000000000 + time.tv_nsec;
+    pthread_mutex_lock(&proxy->lock);
+    bool is_limited = proxy->requests_per_s > 0;
+    if (is_limited) {
+        done_ns = done_ns > proxy->busy_until_ns ? done_ns : proxy->busy_until_ns;
+        done_ns += 1000000000 / proxy->requests_per_s;
+        proxy->busy_until_ns = done_ns;
+    }
+    pthread_mutex_unlock(&proxy->lock);
+    time = (struct timespec){done_ns / 1000000000, done_ns % 1000000000};
+    if (is_limited)
+        clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &time, NULL);
 }
 
 // Waits while the path hangs. False: the path fails and the request gets EIO.
@@ -144,7 +166,7 @@ static int rescan(struct proxy *proxy)
 static int command_carry_out(struct proxy *proxy, const char *command)
 {
     enum mode mode = MODE_PASS;
-    long delay_ms = 0;
+    long delay_ms = 0, requests_per_s = 0;
     size_t held_bytes = 0;
     char line[128];
 
@@ -157,6 +179,7 @@ static int command_carry_out(struct proxy *proxy, const char *command)
     else if (strcmp(command, "full") == 0)
         mode = MODE_FULL;
     else if (strcmp(command, "pass") != 0 && sscanf(command, "delay %ld", &delay_ms) != 1 &&
+             sscanf(command, "rate %ld", &requests_per_s) != 1 &&
              sscanf(command, "hold %zu", &held_bytes) != 1)
         return -EINVAL;
     pthread_mutex_lock(&proxy->lock);
@@ -164,6 +187,7 @@ static int command_carry_out(struct proxy *proxy, const char *command)
     proxy->failures += mode == MODE_FAIL;
     proxy->delay_ms = delay_ms;
     proxy->held_bytes = held_bytes;
+    proxy->requests_per_s = requests_per_s;
     pthread_cond_broadcast(&proxy->mode_changed);
     pthread_mutex_unlock(&proxy->lock);
     log_append(proxy, line,
@@ -248,6 +272,7 @@ static void op_read(fuse_req_t request, fuse_ino_t inode, size_t size, off_t off
         fuse_reply_err(request, EIO);
         return;
     }
+    wait_for_turn(proxy);
     if (posix_memalign(&buffer, ALIGNMENT_BYTES, size) != 0)
         abort();
     done = pread(proxy->backing, buffer, size, offset);
@@ -295,6 +320,7 @@ static void op_write(fuse_req_t request, fuse_ino_t inode, const char *data, siz
         return;
     }
     usleep((useconds_t)delay_ms * 1000);
+    wait_for_turn(proxy);
     if (posix_memalign(&buffer, ALIGNMENT_BYTES, size) != 0)
         abort();
     memcpy(buffer, data, size);

@@ -196,4 +196,6 @@ void damage_superblock_forget(struct volume *volume, struct cluster_lock *lock)
     (void)lock;
     if (volume->damage != NULL)
         start(volume->damage);
+    if (volume->settings_changed != NULL)
+        volume->settings_changed(volume->settings_context);
 }

@@ -23,6 +23,7 @@
 #include "fs/control/status_export.h"
 #include "fs/control/status_file_job.h"
 #include "fs/control/status_freeze.h"
+#include "fs/control/status_io_control.h"
 #include "fs/control/status_quota.h"
 #include "fs/control/status_remount.h"
 #include "fs/control/status_scrub.h"
@@ -549,6 +550,7 @@ EXPORT_HANDLER(offer)
 EXPORT_HANDLER(expect)
 EXPORT_HANDLER(delete)
 EXPORT_HANDLER(resize)
+EXPORT_HANDLER(set)
 EXPORT_HANDLER(list)
 
 // --- quotas ------------------------------------------------------------------------------------
@@ -680,6 +682,9 @@ static const struct {
     {"export-delete", handle_export_delete, NEEDS_VOLUME},
     {"export-resize", handle_export_resize, NEEDS_VOLUME},
     {"export-list", handle_export_list, NEEDS_VOLUME},
+    {"export-set", handle_export_set, NEEDS_VOLUME},
+    {"io-control", status_io_control, NEEDS_VOLUME},
+    {"io-control-set", status_io_control_set, NEEDS_WRITABLE},
     {"label", handle_label, NEEDS_WRITABLE},
     {"grow", handle_grow, NEEDS_WRITABLE},
     {"slots", handle_slots, NEEDS_WRITABLE},

@@ -29,6 +29,10 @@ static void add_export(struct json_object *row, const struct export_status *stat
     status_add_number(row, "core_requests", status->core_requests);
     status_add_number(row, "waiting_for_space", status->waiting_count);
     status_add_number(row, "waiting_since", status->waiting_since_s);
+    status_add_flag(row, "io_controlled", status->is_controlled);
+    status_add_flag(row, "throttled", status->is_throttled);
+    status_add_number(row, "latency_us", status->latency_ns / 1000);
+    status_add_number(row, "delayed_requests", status->delayed_requests);
 }
 
 // --- verbs ---------------------------------------------------------------------------------------
@@ -122,6 +126,35 @@ int status_export_resize(struct exports *exports, struct json_object *arguments,
     return error;
 }
 
+int status_export_set(struct exports *exports, struct json_object *arguments,
+                      struct json_object *result, const char **why)
+{
+    uint64_t inode, shares;
+    (void)result;
+    if (!status_export_take_inode(arguments, &inode, why) ||
+        !status_export_take_shares(arguments, &shares, why))
+        return -EINVAL;
+    *why = "missing argument: shares";
+    if (shares == 0)
+        return -EINVAL;
+    const char *socket = json_object_get_string(json_object_object_get(arguments, "socket"));
+    int error = exports_set_shares(exports, inode, socket, shares);
+    *why = error != -ENOENT ? NULL
+           : socket != NULL ? "the file is not exported at that socket by this node"
+                            : "the file is not exported by this node";
+    return error;
+}
+
+static void add_io_control(struct json_object *result, struct exports_io_control control)
+{
+    struct json_object *object = json_object_new_object();
+    status_add_number(object, "threshold_ms", control.threshold_ms);
+    status_add_number(object, "latency_us", control.latency_ns / 1000);
+    status_add_number(object, "hosts", control.host_count);
+    status_add_flag(object, "throttling", control.is_throttling);
+    json_object_object_add(result, "io_control", object);
+}
+
 static void add_row(void *context, const struct export_status *status)
 {
     struct json_object *row = json_object_new_object();
@@ -136,5 +169,6 @@ int status_export_list(struct exports *exports, struct json_object *arguments,
     (void)arguments, (void)why;
     exports_visit(exports, add_row, rows);
     json_object_object_add(result, "exports", rows);
+    add_io_control(result, exports_io_control(exports));
     return 0;
 }

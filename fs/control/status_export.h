@@ -10,6 +10,7 @@
 //                  "no_space": "wait" or "fail"}                   all but the first may be missing
 //   export-delete {"inode": 8241}
 //   export-resize {"inode": 8241, "size_bytes": 21474836480}  the file and the disk grow
+//   export-set    {"inode": 8241, "shares": 2000}             also "socket", to choose one export
 //   export-list                                               "exports": one object each
 //
 // In the place of "inode" may stand "device", the number of a block device whose path is "file".
@@ -32,5 +33,7 @@ int status_export_delete(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);
 int status_export_resize(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);
+int status_export_set(struct exports *exports, struct json_object *arguments,
+                      struct json_object *result, const char **why);
 int status_export_list(struct exports *exports, struct json_object *arguments,
                        struct json_object *result, const char **why);

@@ -20,6 +20,7 @@
 #include "base/runtime/environment_event.h"
 #include "base/sabotage.h"
 #include "base/text.h"
+#include "fs/admin/io_control.h"
 #include "fs/admin/scrubber.h"
 #include "fs/admin/volume_luns.h"
 #include "fs/admin/volume_start.h"
@@ -86,6 +87,7 @@ struct worker {
     struct scrubber *scrubber;
     struct file_jobs *file_jobs;
     struct exports *exports;
+    struct io_control *io_control;
     struct fuse_server *fuse; // once it serves
     struct worker_mount mount;
     struct control_server *control;
@@ -455,6 +457,19 @@ static bool node_is_gone(void *context, uint32_t node_id)
     return worker->cluster != NULL && !cluster_sees_node(worker->cluster, node_id);
 }
 
+static void follow_io_control(void *context)
+{
+    struct worker *worker = context;
+    io_control_follow(worker->io_control);
+}
+
+static void apply_io_control(void *context, uint32_t threshold_ms)
+{
+    struct worker *worker = context;
+    if (worker->exports != NULL)
+        exports_set_io_threshold(worker->exports, threshold_ms);
+}
+
 static int start_volume(struct worker *worker)
 {
     uint32_t slot = 0;
@@ -486,12 +501,15 @@ static int start_volume(struct worker *worker)
     worker->status.scrubber = worker->scrubber;
     worker->file_jobs = file_jobs_new(worker->volume);
     worker->status.file_jobs = worker->file_jobs;
+    worker->io_control = io_control_new(worker->volume, apply_io_control, worker);
     worker->exports = exports_new(&(struct exports_config){
         .volume = worker->volume,
         .luns = block_device_aio_luns(worker->device),
         .range_locks = worker->range_locks,
         .node_id = node_id,
         .is_gone = worker->cluster != NULL ? node_is_gone : NULL,
+        .is_clustered = worker->cluster != NULL,
+        .needs_io_threshold = follow_io_control,
         .context = worker,
         .rings = worker->context->rings,
         .block_helper = worker->context->block_socket,
@@ -681,6 +699,8 @@ static void end_exports(struct worker *worker)
     exports_stop(worker->exports);
     exports_free(worker->exports);
     worker->exports = NULL;
+    io_control_free(worker->io_control);
+    worker->io_control = NULL;
 }
 
 static void leave(struct worker *worker)

@@ -165,6 +165,7 @@ static int export_free(struct export *export)
     int result = export->migration != NULL ? export_migration_close(export) : export_close(export);
     LIST_REMOVE(export, link);
     free(export);
+    export_shares_update(exports);
     wait_queue_wake_all(exports->volume->scheduler, &exports->ended);
     return result;
 }
@@ -315,6 +316,7 @@ static void status_of(const struct export *export, struct export_status *status)
         .core_requests = atomic_load(&export->served.core.requests),
         .waiting_count = atomic_load(&export->served.disk.space.waiting_count),
     };
+    export_shares_status(export, status);
     if (status->waiting_count > 0)
         status->waiting_since_s = atomic_load(&export->served.disk.space.waiting_since_s);
     for (unsigned i = 0; i < export->options.queues; i++) {
@@ -469,6 +471,9 @@ static int create(struct exports *exports, const struct export_options *options,
         result =
             (export_is_block(options) ? start_block : start_server)(export, resumed != NULL, why);
     if (result == 0) {
+        if (exports->config.needs_io_threshold != NULL)
+            exports->config.needs_io_threshold(exports->config.context);
+        export_shares_update(exports);
         status_of(export, status);
         return 0;
     }

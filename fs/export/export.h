@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/cli/value_shares.h"
 #include "base/host/device_users.h"
 #include "base/host/local_socket.h"
 #include "fs/export/export_format.h"
@@ -40,8 +41,11 @@ struct exports_config {
     const struct lun_map *luns;      // the worker's description of each LUN, O_DIRECT; not owned
     struct range_locks *range_locks; // those of the mount; NULL: it has none
     uint32_t node_id;                // this one's, in the cluster
+    bool is_clustered;
     // Whether a node is out of the cluster; NULL: nobody knows.
     bool (*is_gone)(void *context, uint32_t node_id);
+    // A disk has been exported, so exports_set_io_threshold is needed from now on. May be NULL.
+    void (*needs_io_threshold)(void *context);
     void *context;
     struct ublk_spare_ring *rings; // for block exports, one for each I/O thread; not owned
     int block_helper;              // the socket of fs/export/ublk/ublk_helper.h; not owned
@@ -65,6 +69,7 @@ struct export_options {
     uint64_t inode_generation; // of a migratable export's file, once it is known; else 0
     uint64_t requests_per_s, bytes_per_s; // 0: no limit
     uint64_t burst_ms;                    // of time that was not used; 0: a second
+    uint64_t shares;                      // 0: VALUE_SHARES_NORMAL
     bool is_forced;       // take the disk over from a node whose claim has not ended
     uint64_t after;       // only the offer of this generation is taken (exports_offer); 0: any
     uint64_t ticket;      // of that wish: with the same one it may be repeated
@@ -89,6 +94,11 @@ static inline uint64_t export_key(const struct export_options *options)
     return options->own_key != 0 ? options->own_key : options->inode;
 }
 
+static inline uint64_t export_shares_of(const struct export_options *options)
+{
+    return options->shares != 0 ? options->shares : VALUE_SHARES_NORMAL;
+}
+
 enum export_ownership {
     EXPORT_UNOWNED, // read-only, or a device
     EXPORT_OWNER,
@@ -107,6 +117,18 @@ struct export_status {
     uint64_t core_requests;
     unsigned waiting_count;   // requests that wait for space
     uint64_t waiting_since_s; // of CLOCK_REALTIME, the first of them; 0: none waits
+
+    bool is_controlled;        // I/O control is on, and the disk is on the volume
+    bool is_throttled;         // in the last period
+    uint64_t latency_ns;       // mean of that period; 0: no I/O
+    uint64_t delayed_requests; // so far
+};
+
+struct exports_io_control {
+    uint32_t threshold_ms; // 0: it is off, or this node exports no disk of the volume
+    uint64_t latency_ns;   // mean of the last period; 0: no I/O
+    unsigned host_count;   // whose I/O that covers
+    bool is_throttling;
 };
 
 // Never NULL.
@@ -146,6 +168,13 @@ void exports_stop(struct exports *exports);
 // Before exports_stop, for a restart: the next worker also serves those that nobody is using,
 // and finds the connected front ends in `depot`.
 void exports_keep_all(struct exports *exports, int depot);
+
+// I/O shares (export_shares.h). A threshold of 0 turns them off.
+void exports_set_io_threshold(struct exports *exports, uint32_t threshold_ms);
+struct exports_io_control exports_io_control(const struct exports *exports);
+// Of the export at `socket`, or of all the disk's exports if that is NULL. -ENOENT.
+int exports_set_shares(struct exports *exports, uint64_t inode, const char *socket,
+                       uint64_t shares);
 
 // Whether a disk on the volume is exported for writing, or about to be.
 bool exports_may_write(const struct exports *exports);

@@ -48,6 +48,7 @@ void status_export_add_options(struct json_object *object, const struct export_o
     status_add_number(object, "requests_per_s", options->requests_per_s);
     status_add_number(object, "bytes_per_s", options->bytes_per_s);
     status_add_number(object, "burst_ms", options->burst_ms);
+    status_add_number(object, "shares", export_shares_of(options));
     status_add_text(object, "no_space", options->fails_when_full ? "fail" : "wait");
 }
 
@@ -125,6 +126,17 @@ static bool take_access(struct json_object *arguments, struct export_options *op
     return owner < UINT32_MAX && group < UINT32_MAX && mode <= 0777;
 }
 
+bool status_export_take_shares(struct json_object *arguments, uint64_t *shares, const char **why)
+{
+    struct json_object *member;
+    *shares = 0;
+    if (!json_object_object_get_ex(arguments, "shares", &member))
+        return true;
+    *shares = json_object_is_type(member, json_type_int) ? json_object_get_uint64(member) : 0;
+    *why = "invalid shares: use a number from 1 to 1000000";
+    return *shares >= 1 && *shares <= VALUE_SHARES_MAX;
+}
+
 bool status_export_take_options(struct json_object *arguments, struct export_options *options,
                                 const char **why)
 {
@@ -134,7 +146,8 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
     *why = "the path given with --block is too long: the limit is 1023 bytes";
     if (!take_text(arguments, "block", options->block, sizeof(options->block)) ||
         !status_export_take_inode(arguments, &options->inode, why) ||
-        !take_no_space(arguments, options, why) || !take_access(arguments, options, why))
+        !take_no_space(arguments, options, why) || !take_access(arguments, options, why) ||
+        !status_export_take_shares(arguments, &options->shares, why))
         return false;
     if (json_object_object_get_ex(arguments, "queues", &member))
         options->queues = (unsigned)json_object_get_int(member);

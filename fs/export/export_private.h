@@ -8,6 +8,7 @@
 #include "fs/export/export.h"
 #include "fs/export/export_core.h"
 #include "fs/export/export_image.h"
+#include "fs/export/export_shares.h"
 #include "fs/operations/operation.h"
 
 struct vhost_handover;
@@ -27,6 +28,7 @@ struct export
     struct disk_claim claim;                        // of node 0: a read-only disk has none
     struct receipts *receipts;                      // nor these
     struct export_migration *migration; // NULL: it owns its disk for as long as it exists
+    struct share_disk share;
     struct environment_post ended_post;
     bool is_noted; // its file, as open
     bool has_ended, is_ending;
@@ -55,6 +57,7 @@ struct exports {
     struct export_lane *lanes[EXPORT_LANES_MAX]; // started with the first export
     unsigned lane_count, next_lane;
     LIST_HEAD(, export) all;
+    struct export_shares shares;
     struct wait_queue ended;
     unsigned job_count; // export_jobs.h
     struct environment_post shut_out_post;

@@ -27,3 +27,5 @@ enum {
 #define CONTROL_READERS_SUFFIX ".readers" // appended to the path of the first socket
 #define CONTROL_GROUP          "lunfs"
 #define CONTROL_NOT_A_MEMBER   "permission denied: run as root or as a member of group " CONTROL_GROUP
+
+enum { CONTROL_IO_THRESHOLD_MS_MAX = 1000 }; // of io-control-set

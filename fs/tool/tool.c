@@ -19,6 +19,7 @@ extern const struct cli_command tool_grow_command;
 extern const struct cli_command tool_image_command;
 extern const struct cli_command tool_info_command;
 extern const struct cli_command tool_label_command;
+extern const struct cli_command tool_io_control_command;
 extern const struct cli_command tool_locks_command;
 extern const struct cli_command tool_loop_command;
 extern const struct cli_command tool_nodes_command;
@@ -49,6 +50,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_clone_command,
     &tool_snapshot_command,
     &tool_export_command,
+    &tool_io_control_command,
     &tool_loop_command,
     &tool_stat_command,
     &tool_du_command,

@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/cli/value_shares.h"
 #include "base/escape.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
@@ -221,6 +222,9 @@ static int create(struct request *request)
         json_object_put(result);
         return TOOL_EXIT_FAILURE;
     }
+    if (cli_has(request->call, "shares") && tool_number(result, "shares") == 0)
+        tool_fail(0, "warning: the running daemon is too old for --shares: run `lunfs restart`, "
+                     "then `lunfs export set`");
     if (!cli_has(request->call, "format") && request->block == NULL)
         tool_export_warn_of_format(request->file);
     if (cli_has(request->call, "json"))
@@ -350,6 +354,13 @@ static int resize(struct request *request)
     return change(request, "export-resize");
 }
 
+static int set(struct request *request)
+{
+    if (!cli_has(request->call, "shares"))
+        return cli_refuse(request->call, "export set needs --shares");
+    return name_file(request) ? change(request, "export-set") : TOOL_EXIT_FAILURE;
+}
+
 static int offer(struct request *request)
 {
     if (!cli_has(request->call, "generation"))
@@ -369,6 +380,39 @@ static void print_ownership(const char *ownership)
         if (strcmp(ownership, sentences[i][0]) == 0)
             printf("  migratable: %s\n", sentences[i][1]);
     }
+}
+
+static void print_latency(struct json_object *object)
+{
+    if (tool_number(object, "latency_us") == 0)
+        printf("idle");
+    else
+        printf("latency %.1f ms", (double)tool_number(object, "latency_us") / 1000);
+}
+
+static void print_shares(struct json_object *row)
+{
+    unsigned long long shares = tool_number(row, "shares");
+    if (tool_flag(row, "io_controlled")) {
+        printf("  shares %llu, ", shares);
+        print_latency(row);
+        printf(", %s; delayed requests %llu\n",
+               tool_flag(row, "throttled") ? "throttled" : "not throttled",
+               tool_number(row, "delayed_requests"));
+    } else if (shares != 0 && shares != VALUE_SHARES_NORMAL) {
+        printf("  shares %llu, not in effect (see `lunfs io-control`)\n", shares);
+    }
+}
+
+static void print_io_control(struct json_object *control)
+{
+    if (tool_number(control, "threshold_ms") == 0)
+        return;
+    printf("I/O control: threshold %llu ms, ", tool_number(control, "threshold_ms"));
+    print_latency(control);
+    if (tool_number(control, "hosts") > 1)
+        printf(" on %llu hosts", tool_number(control, "hosts"));
+    printf(", %s\n", tool_flag(control, "throttling") ? "throttling" : "not throttling");
 }
 
 static void print_export(struct json_object *row)
@@ -392,6 +436,7 @@ static void print_export(struct json_object *row)
     printf("  fast path: reads %llu, writes %llu; slow path: requests %llu; errors %llu\n",
            tool_number(row, "lane_reads"), tool_number(row, "lane_writes"),
            tool_number(row, "core_requests"), tool_number(row, "lane_errors"));
+    print_shares(row);
     if (tool_flag(row, "migratable"))
         print_ownership(tool_text(row, "ownership"));
     if (tool_number(row, "waiting_for_space") > 0)
@@ -411,17 +456,18 @@ static int list(struct request *request)
     tool_export_names_update(json_object_object_get(result, "exports"));
     for (unsigned i = 0; i < tool_count(result, "exports"); i++)
         print_export(tool_element(result, "exports", i));
+    print_io_control(json_object_object_get(result, "io_control"));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
 
 // --- the subcommands -----------------------------------------------------------------------------
 
-enum action { CREATE, LIST, RESIZE, DELETE, OFFER, RESOLVE };
+enum action { CREATE, LIST, RESIZE, SET, DELETE, OFFER, RESOLVE };
 
 static int (*const actions[])(struct request *request) = {
-    [CREATE] = create, [LIST] = list,   [RESIZE] = resize,
-    [DELETE] = delete, [OFFER] = offer, [RESOLVE] = resolve,
+    [CREATE] = create, [LIST] = list,       [RESIZE] = resize, [DELETE] = delete,
+    [OFFER] = offer,   [RESOLVE] = resolve, [SET] = set,
 };
 
 static int run_export(const struct cli_call *call)
@@ -480,6 +526,16 @@ static const struct cli_command resize_command = {
     .id = RESIZE,
 };
 
+static const struct cli_command set_command = {
+    .name = "set",
+    .operands = "FILE",
+    .summary = "Change the I/O shares of an exported disk, also while it is in use",
+    .examples = "lunfs export set /vm/guest1.img --shares high\n",
+    .options = {tool_export_set_options, tool_no_result_options},
+    .run = run_export,
+    .id = SET,
+};
+
 static const struct cli_command delete_command = {
     .name = "delete",
     .operands = "[FILE|MOUNT]",
@@ -517,6 +573,6 @@ static const struct cli_command resolve_command = {
 const struct cli_command tool_export_command = {
     .name = "export",
     .summary = "Serve disks to VMs through vhost-user-blk or as block devices",
-    .subcommands = CLI_COMMANDS(&create_command, &list_command, &resize_command, &delete_command,
-                                &offer_command, &resolve_command),
+    .subcommands = CLI_COMMANDS(&create_command, &list_command, &resize_command, &set_command,
+                                &delete_command, &offer_command, &resolve_command),
 };

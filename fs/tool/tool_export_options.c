@@ -11,6 +11,7 @@
 
 #include "base/cli/json.h"
 #include "base/cli/value.h"
+#include "base/cli/value_shares.h"
 #include "base/text.h"
 
 enum {
@@ -29,6 +30,7 @@ enum {
     ID_IOPS,
     ID_BANDWIDTH,
     ID_BURST_MS,
+    ID_SHARES,
     ID_NO_SPACE,
     ID_GENERATION,
     ID_TICKET,
@@ -100,6 +102,12 @@ const struct cli_option tool_export_create_options[] = {
      .help = "How much unused time the limits carry over, in milliseconds if it has no unit "
              "(default: 1000)",
      .id = ID_BURST_MS},
+    {.name = "shares",
+     .value = "low|normal|high|N",
+     .help = "Weight of the disk when the LUN is congested (default: normal)",
+     .details = "The words mean 500, 1000 and 2000, and N is 1 to 1000000. Shares take effect when "
+                "'lunfs io-control' is on.",
+     .id = ID_SHARES},
     {.name = "no-space",
      .value = "wait|fail",
      .help = "What a write does when the volume or a quota has no space (default: wait; with "
@@ -133,6 +141,19 @@ const struct cli_option tool_export_create_options[] = {
 
 const struct cli_option tool_export_resize_options[] = {
     {.name = "size", .value = "SIZE", .help = "New size, or +SIZE to add that much (required)"},
+    {0},
+};
+
+const struct cli_option tool_export_set_options[] = {
+    {.name = "shares",
+     .value = "low|normal|high|N",
+     .help = "Weight of the disk when the LUN is congested (required)",
+     .id = ID_SHARES},
+    {.name = "socket",
+     .value = "PATH",
+     .help = "Change only this one of the file's read-only exports",
+     .id = ID_SOCKET},
+    {.name = "read-only", .id = ID_READ_ONLY, .is_hidden = true},
     {0},
 };
 
@@ -224,6 +245,23 @@ static bool take_mode(const struct cli_call *call, struct json_object *arguments
     return is_valid;
 }
 
+static bool take_shares(const struct cli_call *call, struct json_object *arguments,
+                        const char *value)
+{
+    uint64_t shares;
+    if (!value_parse_shares(value, &shares)) {
+        cli_refuse(call, "invalid --shares '%s': use " VALUE_SHARES_CHOICES, value);
+        return false;
+    }
+    if (cli_has(call, "device")) {
+        cli_refuse(call, "--shares cannot be combined with --device: shares divide only the "
+                         "volume's own LUN");
+        return false;
+    }
+    cli_json_add_number(arguments, "shares", shares);
+    return true;
+}
+
 // The daemon has another working directory.
 static bool take_socket(const struct cli_call *call, struct json_object *arguments,
                         const char *value)
@@ -286,6 +324,8 @@ static bool take_option(const struct cli_call *call, struct json_object *argumen
         return take_owner(call, arguments, given->value);
     if (id == ID_MODE)
         return take_mode(call, arguments, given->value);
+    if (id == ID_SHARES)
+        return take_shares(call, arguments, given->value);
     if (id == ID_NO_SPACE && strcmp(given->value, "wait") != 0 &&
         strcmp(given->value, "fail") != 0) {
         cli_refuse(call, "invalid --no-space '%s': use wait or fail", given->value);

@@ -9,6 +9,7 @@ struct json_object;
 extern const struct cli_option tool_export_device_options[];
 extern const struct cli_option tool_export_create_options[];
 extern const struct cli_option tool_export_resize_options[];
+extern const struct cli_option tool_export_set_options[];
 extern const struct cli_option tool_export_delete_options[];
 extern const struct cli_option tool_export_offer_options[];
 

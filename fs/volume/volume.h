@@ -98,6 +98,9 @@ struct volume {
     struct journal_format_context journal_context;
     LIST_HEAD(, interruptible) interruptibles; // fs/locks/interruptible.h
     int failure;                               // 0, or the negative error that ended this mount
+    // A setting of the volume may have changed (fs/admin/io_control.h). Does not wait. May be NULL.
+    void (*settings_changed)(void *settings_context);
+    void *settings_context;
     // Called once, when the mount fails: the gate is shut by then. May be NULL.
     void (*failed)(void *context, int error);
     void *context;

@@ -75,6 +75,15 @@ static struct export_request *take(struct export_queue *queue)
     return NULL;
 }
 
+bool export_queue_await_turn(struct export_queue *queue)
+{
+    uint64_t until_ns =
+        share_pace_admit(&queue->disk->pace, &queue->meter, export_lane_now_ns(queue->lane));
+    if (until_ns != 0)
+        export_lane_rest(queue->lane, &queue->source, until_ns);
+    return until_ns == 0;
+}
+
 static enum export_turn serve(struct export_source *source)
 {
     struct export_queue *queue = (struct export_queue *)source;
@@ -89,6 +98,11 @@ static enum export_turn serve(struct export_source *source)
             export_lane_rest(queue->lane, source, export_limit_next_ns(&queue->disk->limit));
             return EXPORT_IDLE;
         }
+        // A ring that is catching up delays a pause or a migration.
+        bool is_paced = share_pace_is_on(&queue->disk->pace) && !queue->is_catching_up;
+        if (is_paced && share_pace_is_throttled(&queue->disk->pace) &&
+            virtio_ring_has_more(&queue->ring) && !export_queue_await_turn(queue))
+            return EXPORT_IDLE;
         struct export_request *request = take(queue);
         if (request == NULL && queue->is_catching_up) // the lane must not sleep before stop_step
             return EXPORT_AGAIN;
@@ -97,6 +111,8 @@ static enum export_turn serve(struct export_source *source)
                                                                                   : EXPORT_AGAIN;
         bytes += request->block.length;
         export_limit_charge(&queue->disk->limit, now_ns, request->block.length);
+        if (is_paced)
+            share_pace_start(&queue->disk->pace, &queue->meter, export_request_data_bytes(request));
         export_request_begin(request);
     }
     return EXPORT_AGAIN;
@@ -131,6 +147,11 @@ bool export_queue_is_started(const struct export_queue *queue)
 const struct lane_counters *export_queue_counters(const struct export_queue *queue)
 {
     return &queue->counters;
+}
+
+const struct share_meter *export_queue_meter(const struct export_queue *queue)
+{
+    return &queue->meter;
 }
 
 void export_queue_visit_waits(struct export_queue *queue, uint64_t boot_ns,

@@ -19,6 +19,7 @@
 #include "fs/export/queue/export_limit.h"
 #include "fs/export/queue/export_space.h"
 #include "fs/export/queue/virtio_block.h"
+#include "fs/export/shares/share_pace.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/lanes/lane.h"
 
@@ -38,6 +39,7 @@ struct export_disk {
     atomic_bool is_standby;       // another node may own the disk: no queue is started
     struct virtio_block_disk block;
     struct export_limit limit;
+    struct share_pace pace;
     struct export_space space;
     // On a lane's thread. Hands a request to the core, which returns it with export_request_return.
     void (*forward)(struct export_request *request);
@@ -113,6 +115,7 @@ void export_queue_set_call(struct export_queue *queue, int call);
 
 // Any thread.
 const struct lane_counters *export_queue_counters(const struct export_queue *queue);
+const struct share_meter *export_queue_meter(const struct export_queue *queue);
 
 // The core's thread: each request that was taken from the ring and is not answered yet.
 void export_queue_visit_waits(struct export_queue *queue, uint64_t boot_ns,

@@ -42,6 +42,7 @@ struct export_queue {
     TAILQ_HEAD(, export_request) waiting; // for space, and not in the core's hands
     unsigned waiting_count;               // those in its hands included
     struct lane_counters counters;
+    struct share_meter meter;
 };
 
 // In the place of export_queue_start and export_queue_stop, for a front with at most `depth`
@@ -55,6 +56,12 @@ void export_queue_detach(struct export_queue *queue);
 // For a front: an unused request, which is in flight from now on.
 struct export_request *export_queue_take_request(struct export_queue *queue, unsigned depth);
 
+// While the disk's I/O control is on, for a queue with a request to serve. False: the disk has used
+// its share, and the queue rests until its turn.
+bool export_queue_await_turn(struct export_queue *queue);
+
+// 0 unless it is a read or a write.
+uint64_t export_request_data_bytes(const struct export_request *request);
 // Does what a request asks for, and answers it now or later.
 void export_request_begin(struct export_request *request);
 // Does the rest of one that has found no space.

@@ -149,6 +149,11 @@ static bool has_data(const struct export_request *request)
     return request->block.kind == VIRTIO_BLOCK_READ || request->block.kind == VIRTIO_BLOCK_WRITE;
 }
 
+uint64_t export_request_data_bytes(const struct export_request *request)
+{
+    return has_data(request) ? request->block.length : 0;
+}
+
 static void forward_step(struct export_request *request)
 {
     struct export_disk *disk = request->queue->disk;
@@ -219,6 +224,17 @@ void export_request_return(struct export_request *request)
 
 // --- straight to the LUN -------------------------------------------------------------------------
 
+// Only here is the latency the LUN's: the slow path also waits for locks and commits.
+static void note_latency(const struct export_request *request)
+{
+    struct export_queue *queue = request->queue;
+    if (!share_pace_is_on(&queue->disk->pace))
+        return;
+    uint64_t began_ns = atomic_load_explicit(&request->wait->since_ns, memory_order_relaxed);
+    share_pace_complete(&queue->disk->pace, &queue->meter, request->block.length,
+                        export_lane_now_ns(queue->lane) - began_ns);
+}
+
 // The last transfer of the request has completed.
 static void transferred(struct export_request *request)
 {
@@ -253,6 +269,7 @@ static void transferred(struct export_request *request)
         disk->volume->failed(disk->volume->context, error);
     } else {
         count_done(request->queue, &request->block);
+        note_latency(request);
     }
     export_request_answer(request, error == 0 ? VIRTIO_BLK_S_OK : VIRTIO_BLK_S_IOERR,
                           is_read && error == 0 ? (uint32_t)request->block.length : 0);

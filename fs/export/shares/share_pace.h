@@ -42,6 +42,12 @@ static inline bool share_pace_is_on(const struct share_pace *pace)
     return atomic_load_explicit(&pace->is_on, memory_order_relaxed);
 }
 
+// If not, share_pace_admit need not be called.
+static inline bool share_pace_is_throttled(const struct share_pace *pace)
+{
+    return atomic_load_explicit(&pace->request_ns, memory_order_relaxed) != 0;
+}
+
 // --- the queue's thread, if share_pace_is_on -----------------------------------------------------
 
 // A request is waiting in the queue. Returns 0 if it may start, or else when to ask again. The

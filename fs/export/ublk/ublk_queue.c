@@ -265,9 +265,14 @@ static enum export_turn serve(struct export_source *source)
             export_lane_rest(requests->lane, source, export_limit_next_ns(limit));
             break;
         }
+        bool is_paced = is_charged && share_pace_is_on(&requests->disk->pace);
+        if (is_paced && !export_queue_await_turn(requests))
+            break;
         uint64_t length = has_data(slot) ? slot->block.length : 0;
         if (is_charged)
             export_limit_charge(limit, now_ns, length);
+        if (is_paced)
+            share_pace_start(&requests->disk->pace, &requests->meter, length);
         bytes += length;
         begin(pop(&queue->ready));
     }

@@ -253,6 +253,19 @@ static void test_stall_of_the_lun(void **state)
     free(model);
 }
 
+// Too short to end the throttling, which would forgive the disks' debts.
+static void test_charge_for_a_short_stall_is_bounded(void **state)
+{
+    (void)state;
+    struct model *model = one_to_three(800);
+    expect_controlled(model);
+    struct model_disk *disk = &model->disks[0];
+    uint64_t before_ns = disk->pace.spent_ns;
+    share_pace_complete(&disk->pace, &disk->queues[0].meter, 0, 40 * disk->pace.latency_ns);
+    assert_in_range(disk->pace.spent_ns - before_ns, 1, 8 * disk->pace.request_ns);
+    free(model);
+}
+
 static void test_smallest_share_still_runs(void **state)
 {
     (void)state;
@@ -295,6 +308,7 @@ int main(void)
         cmocka_unit_test(test_reports_are_lost),
         cmocka_unit_test(test_old_host_does_not_starve_the_others),
         cmocka_unit_test(test_stall_of_the_lun),
+        cmocka_unit_test(test_charge_for_a_short_stall_is_bounded),
         cmocka_unit_test(test_smallest_share_still_runs),
         cmocka_unit_test(test_invalid_reports),
     };

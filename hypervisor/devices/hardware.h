@@ -54,6 +54,7 @@ struct hardware {
     unsigned ahci_disks; // a bit for each disk, by its index; the others are virtio disks
     unsigned boots_cdrom_first;
     unsigned has_small_sectors; // a disk's physical sector is its logical one, not 4096 bytes
+    unsigned disk_shares;       // I/O shares of each disk; 0: normal
 
     // Firmware
     unsigned uefi; // enum hardware_uefi

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
+#include "hypervisor/keeper/keeper_shares.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/orders.h"
@@ -252,6 +253,7 @@ static const struct {
     {"system_powerdown", press_button, NULL},
     {"quit", quit, NULL},
     {"set-host-shutdown", NULL, set_host_shutdown},
+    {"set-disk-shares", NULL, keeper_shares_set},
     {"query-vnc", keeper_screen_query, NULL},
     {"send-key", NULL, keeper_screen_send_key},
     {"query-balloon", query_balloon, NULL},

@@ -37,6 +37,8 @@ bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations
 void hand_over_init(struct hand_over *hand_over, const struct disk_exports *exports,
                     const uint64_t *generations, uint64_t ticket)
 {
+    char buffer[DISK_SHARES_OPTION_BYTES];
+    const char *shares = disk_exports_shares_option(&exports->vm->machine.hardware, buffer);
     TEXT(ticket_text, 24);
     text_add(&ticket_text, "%" PRIu64, ticket);
     *hand_over = (struct hand_over){.count = exports->count, .takes = ticket != 0};
@@ -48,7 +50,7 @@ void hand_over_init(struct hand_over *hand_over, const struct disk_exports *expo
         hand_over->disks[i] = program_ask((const char *const[]){
             "lunfs", "export", "resolve", exports->vm->disks[i], "--socket", exports->used[i],
             "--generation", generation.bytes, "--ticket", ticket_text.bytes, "--while-locked",
-            exports->folder, "--serial", serial, NULL});
+            exports->folder, "--serial", serial, shares, NULL});
     }
 }
 

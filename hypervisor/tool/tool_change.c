@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verbs that change what a machine is, while it is off: nobody can start it meanwhile.
 #include <json-c/json.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
@@ -90,31 +91,44 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
     return true;
 }
 
-// The one setting that can change while the VM runs, and its supervisor owns vm.json.
+// Two settings can change while the VM runs, and its supervisor owns vm.json.
 static bool is_for_supervisor(const struct vm *vm, const struct cli_call *call)
 {
     struct vm_runner runner;
     for (int i = 0; i < call->given_count; i++) {
-        int id = call->given[i].option->id;
-        if (id != TOOL_OPTION_ON_HOST_SHUTDOWN && id != TOOL_OPTION_OUTCOME)
+        const struct cli_option *option = call->given[i].option;
+        if (option->id != TOOL_OPTION_ON_HOST_SHUTDOWN && option->id != TOOL_OPTION_OUTCOME &&
+            strcmp(option->name, "disk-shares") != 0)
             return false;
     }
     vm_find_runner(vm, &runner);
-    return runner.is_running && cli_has(call, "on-host-shutdown");
+    return runner.is_running && (cli_has(call, "on-host-shutdown") || cli_has(call, "disk-shares"));
 }
 
-static int tell_supervisor(const struct vm *vm, enum vm_host_shutdown policy)
+static int tell_supervisor(const struct vm *vm, const char *command, const char *name,
+                           const char *value)
 {
     TEXT(why, PATH_MAX + 200);
     int socket = vm_connect(vm, "control", &why);
     if (socket < 0)
         return tool_fail("%s", why.bytes);
     struct json_object *arguments = json_object_new_object();
-    json_object_object_add(arguments, "policy",
-                           json_object_new_string(vm_host_shutdown_names[policy]));
-    bool is_done = control_call(socket, "set-host-shutdown", arguments, NULL, &why);
+    json_object_object_add(arguments, name, json_object_new_string(value));
+    bool is_done = control_call(socket, command, arguments, NULL, &why);
     json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s: %s", vm->name, why.bytes);
+}
+
+static int set_running(const struct vm *vm, const struct tool_options *options)
+{
+    const char *shares = cli_value(options->call, "disk-shares");
+    int status = TOOL_EXIT_OK;
+    if (shares != NULL)
+        status = tell_supervisor(vm, "set-disk-shares", "shares", shares);
+    if (status == TOOL_EXIT_OK && cli_has(options->call, "on-host-shutdown"))
+        status = tell_supervisor(vm, "set-host-shutdown", "policy",
+                                 vm_host_shutdown_names[options->on_host_shutdown]);
+    return status;
 }
 
 static int set_stopped(struct vm *vm, const struct tool_options *options,
@@ -140,7 +154,7 @@ static int set(struct vm *vm, const struct tool_options *options)
     struct tool_cloud_init cloud_init;
     TEXT(why, PATH_MAX + 200);
     if (is_for_supervisor(vm, options->call))
-        return tell_supervisor(vm, options->on_host_shutdown);
+        return set_running(vm, options);
     if (!tool_cloud_init_parse(&cloud_init, options->call, &why))
         return tool_refuse("%s", why.bytes);
     int status = set_stopped(vm, options, &cloud_init);
@@ -160,7 +174,7 @@ const struct cli_command tool_set_command = {
     .operands = "NAME",
     .summary = "Change the settings of a stopped VM",
     .notes = "Settings that are not given stay as they are; the defaults are those of a new VM. "
-             "--on-host-shutdown alone can also be set while the VM runs.",
+             "--on-host-shutdown and --disk-shares can also be set while the VM runs.",
     .examples = "lunvm set web --memory 4G --vcpus 4\n",
     .options = {tool_hardware_options, tool_setting_options, tool_firmware_reset_options,
                 tool_policy_options, tool_cloud_init_options, tool_outcome_options},

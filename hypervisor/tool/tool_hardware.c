@@ -37,6 +37,10 @@ const struct cli_option tool_setting_options[] = {
     {.name = "physical-sector",
      .value = "4096|512",
      .help = "Physical sector size that disks with 512-byte sectors report (default: 4096)"},
+    {.name = "disk-shares",
+     .value = "low|normal|high|N",
+     .help = "Weight of each disk when the LUN is congested; see 'lunfs io-control' (default: "
+             "normal, which is 1000)"},
     {.name = "cdrom",
      .value = "FILE|empty|none",
      .id = TOOL_OPTION_CDROM,

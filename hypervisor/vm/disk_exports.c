@@ -139,14 +139,15 @@ static bool serve_foreign(const struct disk_exports *exports, const char *disk, 
 bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct text *why)
 {
     const char *disk = exports->vm->disks[index], *socket = exports->used[index];
-    char serial[DISK_SERIAL_BYTES];
+    char serial[DISK_SERIAL_BYTES], buffer[DISK_SHARES_OPTION_BYTES];
+    const char *shares = disk_exports_shares_option(&exports->vm->machine.hardware, buffer);
     enum vm_access access = vm_access_check(exports->vm, disk, why);
     if (access == VM_ACCESS_DENIED)
         return false;
     disk_serials_find(exports->vm, disk, serial);
-    const char *const arguments[] = {
-        "lunfs",          "export",        "create",   disk,   "--socket", socket,
-        "--while-locked", exports->folder, "--serial", serial, NULL};
+    const char *const arguments[] = {"lunfs",    "export", "create",         disk,
+                                     "--socket", socket,   "--while-locked", exports->folder,
+                                     "--serial", serial,   shares,           NULL};
     // The daemon opens a foreign disk by its path, which a user must not be able to redirect.
     exports->is_foreign[index] = access == VM_ACCESS_GRANTED && mount_type_is_foreign(disk) &&
                                  !mount_type_is_foreign(exports->vm->directory);
@@ -372,4 +373,30 @@ struct json_object *disk_exports_find(const struct disk_exports *exports, unsign
     }
     json_object_put(answer);
     return found;
+}
+
+const char *disk_exports_shares_option(const struct hardware *hardware,
+                                       char option[DISK_SHARES_OPTION_BYTES])
+{
+    snprintf(option, DISK_SHARES_OPTION_BYTES, "--shares=%u", hardware->disk_shares);
+    return hardware->disk_shares != 0 ? option : NULL;
+}
+
+bool disk_exports_set_shares(const struct disk_exports *exports, struct text *why)
+{
+    char buffer[DISK_SHARES_OPTION_BYTES];
+    const char *option = disk_exports_shares_option(&exports->vm->machine.hardware, buffer);
+    for (unsigned i = 0; i < exports->count; i++) {
+        const char *const arguments[] = {"lunfs",
+                                         "export",
+                                         "set",
+                                         exports->vm->disks[i],
+                                         "--socket",
+                                         exports->used[i],
+                                         option != NULL ? option : "--shares=normal",
+                                         NULL};
+        if (!exports->is_foreign[i] && !program_run_quietly(arguments, why))
+            return false;
+    }
+    return true;
 }

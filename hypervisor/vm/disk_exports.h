@@ -55,3 +55,11 @@ bool disk_exports_resize(const struct disk_exports *exports, const char *file, c
 struct json_object *disk_exports_count(const struct disk_exports *exports);
 // What `lunfs export list` says of one, the caller's; NULL: it is not served.
 struct json_object *disk_exports_find(const struct disk_exports *exports, unsigned index);
+
+enum { DISK_SHARES_OPTION_BYTES = 24 };
+
+// The last argument for `lunfs export create`: `option`, or NULL for the default shares.
+const char *disk_exports_shares_option(const struct hardware *hardware,
+                                       char option[DISK_SHARES_OPTION_BYTES]);
+// Gives the VM's present shares to all its exports. False with the first problem in `why`.
+bool disk_exports_set_shares(const struct disk_exports *exports, struct text *why);

@@ -13,6 +13,7 @@
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/cli/value_shares.h"
 #include "base/crc32c.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
@@ -294,4 +295,21 @@ uint64_t vm_medium_identify(const struct vm *vm)
         return 0;
     const char *name = vm_inside(vm, file) != NULL ? vm_inside(vm, file) : file;
     return (uint64_t)strlen(name) << 32 | crc32c(0, name, strlen(name));
+}
+
+bool vm_parse_disk_shares(struct hardware *hardware, const char *value, struct text *why)
+{
+    uint64_t shares;
+    if (!value_parse_shares(value, &shares)) {
+        text_add(why, "use " VALUE_SHARES_CHOICES);
+        return false;
+    }
+    hardware->disk_shares = shares != VALUE_SHARES_NORMAL ? (unsigned)shares : 0;
+    return true;
+}
+
+void vm_format_disk_shares(const struct hardware *hardware, struct text *value)
+{
+    if (hardware->disk_shares != 0)
+        text_add(value, "%u", hardware->disk_shares);
 }

@@ -30,3 +30,7 @@ bool vm_medium_take_in(const char *directory, const char *wish, char name[PATH_M
 bool vm_medium_set(struct vm *vm, const char *name, struct text *why);
 // For machine_cdrom.medium.
 uint64_t vm_medium_identify(const struct vm *vm);
+
+// The I/O shares of each disk: low, normal, high or a number.
+bool vm_parse_disk_shares(struct hardware *hardware, const char *value, struct text *why);
+void vm_format_disk_shares(const struct hardware *hardware, struct text *value);

@@ -46,6 +46,8 @@ const struct vm_setting vm_settings[] = {
      .format = vm_format_disk_bus, .level = 2},
     {"physical_sector", "physical-sector", VM_SETTING_TEXT, .parse = vm_parse_physical_sector,
      .format = vm_format_physical_sector, .level = 2},
+    {"disk_shares", "disk-shares", VM_SETTING_TEXT, .parse = vm_parse_disk_shares,
+     .format = vm_format_disk_shares, .is_free_to_change = true},
     {"boot", "boot", VM_SETTING_TEXT, .parse = vm_parse_boot_order, .format = vm_format_boot_order,
      .level = 2, .is_free_to_change = true},
 

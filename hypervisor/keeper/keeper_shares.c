@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_shares.h"
+
+#include <errno.h>
+#include <json-c/json.h>
+
+#include "base/cli/value_shares.h"
+#include "base/text.h"
+#include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/vm_drives.h"
+
+int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const char *value = json_object_get_string(json_object_object_get(arguments, "shares"));
+    struct hardware *hardware = &keeper->vm->machine.hardware;
+    unsigned before = hardware->disk_shares;
+    struct text problem;
+    TEXT(ignored, 1);
+    *why = keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -EBUSY;
+    *why = "expected the argument shares: " VALUE_SHARES_CHOICES;
+    if (value == NULL || !vm_parse_disk_shares(hardware, value, &ignored))
+        return -EINVAL;
+    text_init(&problem, keeper->why, sizeof(keeper->why));
+    if (disk_exports_set_shares(&keeper->exports, &problem) &&
+        vm_save(keeper->vm, keeper->vm->directory, &problem))
+        return 0;
+    hardware->disk_shares = before;
+    disk_exports_set_shares(&keeper->exports, &ignored);
+    *why = keeper->why;
+    return -EIO;
+}

@@ -113,6 +113,8 @@ struct cluster_node_status {
     uint64_t heartbeat_age_ms;
     bool is_self;
     bool is_member;
+    bool is_absent;              // a member that corosync does not see
+    uint64_t connected_ms;       // since another member joined or returned; 0: unknown
     bool is_stalled;             // a member that cannot reach the LUN
     uint16_t port, protocol_max; // of a member: its lock port and its newest cluster protocol
 };

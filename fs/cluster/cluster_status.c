@@ -46,6 +46,16 @@ static const char *member_state(struct cluster *cluster, const struct cluster_no
                : "member";
 }
 
+static void add_contact(struct cluster *cluster, struct cluster_node_status *node)
+{
+    const struct cluster_peer *peer = cluster_peer_find(cluster, node->node_id, node->incarnation);
+    if (node->is_self || peer == NULL)
+        return;
+    node->is_absent = cluster->corosync != NULL && !corosync_sees(cluster->corosync, node->node_id);
+    node->connected_ms =
+        1 + (environment_boot_ns(cluster->config.environment) - peer->returned_ns) / 1000000;
+}
+
 static void add_members(struct cluster *cluster, struct cluster_status *status,
                         const struct membership_view *view)
 {
@@ -58,6 +68,7 @@ static void add_members(struct cluster *cluster, struct cluster_status *status,
         node->protocol_max = member->version_max;
         node->is_self = member->node_id == cluster_node_id(cluster) &&
                         member->incarnation == cluster->incarnation;
+        add_contact(cluster, node);
         node->heartbeat_age_ms = node->is_self ? 0 : node->heartbeat_age_ms;
         node->is_stalled = cluster->presence != NULL && cluster->failure == 0 &&
                            cluster_stall_is_stalled(cluster, node->node_id, node->incarnation);

@@ -185,6 +185,10 @@ static void add_node(struct json_object *nodes, const struct cluster_node_status
     status_add_number(row, "heartbeat_age_ms", node->heartbeat_age_ms);
     status_add_flag(row, "self", node->is_self);
     status_add_flag(row, "member", node->is_member);
+    if (node->connected_ms != 0) {
+        status_add_flag(row, "absent", node->is_absent);
+        status_add_number(row, "connected_ms", node->connected_ms);
+    }
     if (node->port != 0) {
         status_add_number(row, "port", node->port);
         status_add_number(row, "protocol_max", node->protocol_max);

@@ -17,6 +17,7 @@ extern const struct cli_command tool_fence_command;
 extern const struct cli_command tool_freeze_command;
 extern const struct cli_command tool_grow_command;
 extern const struct cli_command tool_image_command;
+extern const struct cli_command tool_health_command;
 extern const struct cli_command tool_info_command;
 extern const struct cli_command tool_label_command;
 extern const struct cli_command tool_io_control_command;
@@ -42,6 +43,7 @@ static const struct cli_command *const subcommands[] = {
     CLI_HEADING("Show status"),
     &tool_info_command,
     &tool_nodes_command,
+    &tool_health_command,
     &tool_df_command,
     &tool_locks_command,
 

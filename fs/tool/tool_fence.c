@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "fs/control/status_volume.h"
+#include "fs/tool/client/fence_wait.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/tool_fence_test.h"
 
@@ -141,6 +142,18 @@ static int run_test(const struct cli_call *call)
     return tool_fence_test(call, &target, node);
 }
 
+static int fence_and_wait(const struct cli_call *call, const struct tool_target *target,
+                          const char *node)
+{
+    if (!cli_has(call, "yes") && !is_sure(false, node))
+        return tool_fail(TOOL_EXIT_FAILURE, "not confirmed; nothing was changed");
+    if (tool_fence_wait(target, node, cli_has(call, "grace")) != TOOL_EXIT_OK)
+        return TOOL_EXIT_FAILURE;
+    struct json_object *result = tool_result_text("node", node);
+    status_add_text(result, "state", "fenced");
+    return tool_report(call, result, "%s is fenced, or does not have the volume mounted", node);
+}
+
 enum { FENCE, CONFIRM };
 
 static int run_fence(const struct cli_call *call)
@@ -149,11 +162,21 @@ static int run_fence(const struct cli_call *call)
     TEXT(why, 512);
     if (!find_target(call, 1, &target, &why))
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    if (cli_has(call, "wait") || cli_has(call, "grace"))
+        return fence_and_wait(call, &target, call->operands[0]);
     return fence(call, &target, call->operands[0], call->command->id == CONFIRM);
 }
 
 static const struct cli_option yes_options[] = {
     {.name = "yes", .help = "Do not ask for the node's name as confirmation"},
+    {0},
+};
+
+static const struct cli_option wait_options[] = {
+    {.name = "wait", .help = "Return when the node can no longer write, or if it has no mount"},
+    {.name = "grace",
+     .help = "As --wait, but give a node that has left corosync its network-grace, and fail if it "
+             "has just returned"},
     {0},
 };
 
@@ -187,7 +210,7 @@ const struct cli_command tool_fence_command = {
     .notes = "The node rejoins automatically unless it was mounted with norejoin. MOUNT is needed "
              "only if this node has several lunfs mounts.",
     .examples = "lunfs fence n2\n",
-    .options = {yes_options, cli_json_options},
+    .options = {yes_options, wait_options, cli_json_options},
     .subcommands = CLI_COMMANDS(&confirm_command, &test_command),
     .run = run_fence,
     .id = FENCE,

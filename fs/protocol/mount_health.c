@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/protocol/mount_health.h"
+
+#include <json-c/json.h>
+#include <string.h>
+
+#include "base/host/mount_type.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "fs/protocol/control_client.h"
+#include "fs/protocol/run_lock.h"
+
+const char *mount_state_name(enum mount_state state)
+{
+    static const char *const names[] = {
+        [MOUNT_RUNNING] = "running", [MOUNT_WAITING] = "waiting", [MOUNT_STALLED] = "stalled",
+        [MOUNT_JOINING] = "joining", [MOUNT_DEAD] = "dead",       [MOUNT_ABSENT] = "unmounted"};
+    return names[state];
+}
+
+static bool find_socket(const char *directory, char path[RUN_PATH_BYTES])
+{
+    uint8_t volume_id[16];
+    if (!run_lock_find(directory, volume_id))
+        return false;
+    run_path(volume_id, CONTROL_SOCKET_SUFFIX, path);
+    return true;
+}
+
+static bool is_in_mount_table(const char *directory)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (strcmp(volumes.each[i], directory) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool flag_of(struct json_object *object, const char *name)
+{
+    return json_object_get_boolean(json_object_object_get(object, name));
+}
+
+static enum mount_state state_of(const char *state)
+{
+    if (strcmp(state, "running") == 0)
+        return MOUNT_RUNNING;
+    if (strcmp(state, "stalled") == 0)
+        return MOUNT_STALLED;
+    return strcmp(state, "running without quorum") == 0 || strcmp(state, "suspended") == 0
+               ? MOUNT_WAITING
+               : MOUNT_JOINING;
+}
+
+static void interpret(struct json_object *answer, struct mount_health *health)
+{
+    struct json_object *nodes = json_object_object_get(answer, "nodes");
+    struct json_object *why = json_object_object_get(answer, "why");
+    bool all_respond = true;
+    for (size_t i = 0; nodes != NULL && i < json_object_array_length(nodes); i++) {
+        struct json_object *node = json_object_array_get_idx(nodes, i);
+        const char *state = json_object_get_string(json_object_object_get(node, "state"));
+        if (state == NULL)
+            continue;
+        if (flag_of(node, "self"))
+            health->state = state_of(state);
+        if (!flag_of(node, "member") || flag_of(node, "absent") || strcmp(state, "stalled") == 0)
+            all_respond = false;
+    }
+    if (why != NULL && json_object_array_length(why) > 0)
+        text_copy(health->reason, sizeof(health->reason),
+                  json_object_get_string(json_object_array_get_idx(why, 0)));
+    health->needs_fsck = flag_of(answer, "needs_fsck");
+    health->is_fully_responsive = health->state == MOUNT_RUNNING && all_respond;
+}
+
+void mount_health_read(const char *directory, struct mount_health *health)
+{
+    char socket[RUN_PATH_BYTES];
+    struct json_object *answer = NULL;
+    TEXT(ignored, 1);
+    *health = (struct mount_health){.state = MOUNT_JOINING};
+    if (!find_socket(directory, socket)) {
+        health->state = is_in_mount_table(directory) ? MOUNT_DEAD : MOUNT_ABSENT;
+        return;
+    }
+    // Between two workers nothing listens.
+    if (control_client_call(socket, "nodes", NULL, &answer, &ignored) == 0)
+        interpret(answer, health);
+    json_object_put(answer);
+    if (health->state != MOUNT_JOINING && !is_in_mount_table(directory))
+        *health = (struct mount_health){.state = MOUNT_JOINING};
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// Whether a mount can be used, as its daemon sees it. This never touches the volume, so it also
+// answers while the LUN or another node does not.
+#pragma once
+
+#include <stdbool.h>
+
+enum mount_state {
+    MOUNT_RUNNING,
+    MOUNT_WAITING, // has the LUN, but waits for quorum or for another node
+    MOUNT_STALLED, // the LUN does not respond
+    MOUNT_JOINING, // is no member yet, or has been fenced and rejoins
+    MOUNT_DEAD,    // in the kernel's table, without a daemon
+    MOUNT_ABSENT,
+};
+
+enum { MOUNT_REASON_BYTES = 256 };
+
+struct mount_health {
+    enum mount_state state;
+    bool needs_fsck;
+    bool is_fully_responsive;        // running, and no node is stalled or being recovered
+    char reason[MOUNT_REASON_BYTES]; // what the daemon waits for; may be empty
+};
+
+// `directory` is a mount point as the kernel's table spells it. Needs root.
+void mount_health_read(const char *directory, struct mount_health *health);
+const char *mount_state_name(enum mount_state state);

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunfs health: one word about a mount, for cluster managers and scripts.
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "fs/control/status_volume.h"
+#include "fs/protocol/mount_health.h"
+#include "fs/tool/client/tool.h"
+
+static int run_health(const struct cli_call *call)
+{
+    struct mount_health health;
+    char directory[PATH_MAX];
+    // Resolving the path would touch the volume, which may hang.
+    if (call->operands[0][0] != '/')
+        return cli_refuse(call, "'%s' is not the absolute path of a mount point",
+                          call->operands[0]);
+    if (geteuid() != 0)
+        return tool_fail(TOOL_EXIT_FAILURE, "permission denied: run as root");
+    text_copy(directory, sizeof(directory), call->operands[0]);
+    for (size_t end = strlen(directory); end > 1 && directory[end - 1] == '/'; end--)
+        directory[end - 1] = '\0';
+    mount_health_read(directory, &health);
+    struct json_object *result = tool_result_text("state", mount_state_name(health.state));
+    status_add_flag(result, "needs_fsck", health.needs_fsck);
+    status_add_text(result, "reason", health.reason);
+    tool_report(call, result, "%s%s", mount_state_name(health.state),
+                health.needs_fsck ? " needs-fsck" : "");
+    return health.state == MOUNT_RUNNING ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+}
+
+const struct cli_command tool_health_command = {
+    .name = "health",
+    .operands = "MOUNT",
+    .summary = "Print the state of a mount in one word",
+    .notes = "The word is running, waiting (for quorum or another node), stalled (the LUN does not "
+             "respond), joining, dead (the daemon is gone) or unmounted. The exit status is 0 only "
+             "for running. The volume is not accessed.",
+    .examples = "lunfs health /vm\n",
+    .options = {cli_json_options},
+    .run = run_health,
+};

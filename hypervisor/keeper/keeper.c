@@ -74,10 +74,8 @@ static void on_signal(int signals, short what, void *context)
     (void)what;
     if (read(signals, &signal, sizeof(signal)) != sizeof(signal))
         return;
-    if (signal.ssi_signo == SIGTERM) {
-        keeper->begins = false;
-        keeper_cut(keeper);
-    }
+    if (signal.ssi_signo == SIGTERM)
+        keeper_outcome_crash(keeper, RUN_CRASHED, "its supervisor was terminated");
     if (keeper->life > 0 && waitpid(keeper->life, &waited, WNOHANG) == keeper->life) {
         keeper->status = life_status(waited);
         if (WIFSIGNALED(waited) && !keeper->is_cut)
@@ -116,7 +114,7 @@ static void on_disk_gone(struct keeper *keeper)
     if (policy == VM_LOSS_PAUSE && !keeper->is_stopped)
         keeper->is_held = keeper_order(keeper, ORDER_PAUSE, 0);
     if (policy == VM_LOSS_STOP)
-        keeper_cut(keeper);
+        keeper_outcome_crash(keeper, RUN_CRASHED, "it lost a disk");
 }
 
 static void on_disks_back(struct keeper *keeper)
@@ -134,6 +132,8 @@ static void take_state(struct keeper *keeper, uint8_t report)
     if (before == KEEPER_STARTS)
         keeper->is_stopped = report == REPORT_PAUSED;
     keeper_move_hear_state(keeper);
+    if (keeper->move.arrival == NULL)
+        keeper_outcome_begin(keeper);
     if (keeper->started >= 0) {
         send(keeper->started, "", 1, MSG_NOSIGNAL); // he may not have waited
         close(keeper->started);
@@ -144,6 +144,22 @@ static void take_state(struct keeper *keeper, uint8_t report)
     control_socket_settle(keeper->control, report, NULL);
 }
 
+// A guest that writes a crash dump is left to finish it.
+static void on_panic(struct keeper *keeper, bool is_dumping)
+{
+    bool ends = keeper->outcome.panic_ends && !is_dumping;
+    announce_action(keeper, "GUEST_PANICKED", ends ? "poweroff" : "run");
+    if (ends)
+        keeper_outcome_crash(keeper, RUN_PANICKED, "the guest's kernel panicked");
+}
+
+static void on_watchdog(struct keeper *keeper)
+{
+    announce_action(keeper, "WATCHDOG", keeper->outcome.watchdog_ends ? "poweroff" : "reset");
+    if (keeper->outcome.watchdog_ends)
+        keeper_outcome_crash(keeper, RUN_WATCHDOG, "the guest's watchdog expired");
+}
+
 static void on_report(int channel, short what, void *context)
 {
     struct keeper *keeper = context;
@@ -151,9 +167,9 @@ static void on_report(int channel, short what, void *context)
     (void)what;
     while (message_receive(channel, &report)) {
         if (report.what == REPORT_PANICKED)
-            announce_action(keeper, "GUEST_PANICKED", "run");
+            on_panic(keeper, report.number != 0);
         else if (report.what == REPORT_WATCHDOG)
-            announce_action(keeper, "WATCHDOG", "reset");
+            on_watchdog(keeper);
         else if (report.what == REPORT_MEMORY && report.index < VIRTIO_MEM_KINDS)
             keeper->memory[report.index] = report.number;
         else if (report.what == REPORT_NVRAM)
@@ -276,6 +292,7 @@ static void keep(struct keeper *keeper)
     keeper_nvram_close(keeper);
     keeper_devices_release(keeper);
     disk_exports_end(&keeper->exports);
+    keeper_outcome_end(keeper);
     keeper_cdrom_end(keeper);
 }
 

@@ -254,6 +254,7 @@ static const struct {
     {"quit", quit, NULL},
     {"set-host-shutdown", NULL, set_host_shutdown},
     {"set-disk-shares", NULL, keeper_shares_set},
+    {"set-action", NULL, keeper_set_action},
     {"query-vnc", keeper_screen_query, NULL},
     {"send-key", NULL, keeper_screen_send_key},
     {"query-balloon", query_balloon, NULL},

@@ -15,6 +15,7 @@
 #include "hypervisor/keeper/keeper_cdrom.h"
 #include "hypervisor/keeper/keeper_move.h"
 #include "hypervisor/keeper/keeper_nvram.h"
+#include "hypervisor/keeper/keeper_outcome.h"
 #include "hypervisor/keeper/keeper_tpm.h"
 
 enum keeper_state { KEEPER_STARTS, KEEPER_RUNS, KEEPER_PAUSED };
@@ -51,6 +52,7 @@ struct keeper {
     struct keeper_move move;
     struct keeper_nvram nvram[NVRAM_KINDS];
     struct keeper_tpm tpm;
+    struct keeper_outcome outcome;
     int guest_patience_s;
     char why[PATH_MAX + 300]; // the answer to the last wish for a device
     bool is_stopped;          // somebody has asked for a pause; `state` follows a moment later

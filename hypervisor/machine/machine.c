@@ -83,7 +83,7 @@ static void on_panic(void *context, enum pvpanic_news news)
 {
     vm_log("guest kernel panic%s",
            news == PVPANIC_DUMPS ? "; the guest is writing a crash dump" : "");
-    machine_report(context, REPORT_PANICKED, 0, 0);
+    machine_report(context, REPORT_PANICKED, 0, news == PVPANIC_DUMPS);
 }
 
 static void on_watchdog_wait(void *context, uint64_t ns)

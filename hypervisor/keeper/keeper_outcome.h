@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the supervisor does when the guest fails, and how it records the end of a run
+// (hypervisor/status/run_record.h).
+#pragma once
+
+#include "hypervisor/status/run_record.h"
+
+struct json_object;
+struct keeper;
+
+struct keeper_outcome {
+    bool watchdog_ends, panic_ends; // else the guest is reset, or left alone
+    bool is_recorded;               // that this supervisor runs the VM
+    enum run_end end;               // of a run that the supervisor has cut short, with `reason`
+    const char *reason;             // NULL: it has not
+};
+
+// The guest runs under this supervisor, which holds the lock.
+void keeper_outcome_begin(struct keeper *keeper);
+// Powers the VM off for good, as a failure.
+void keeper_outcome_crash(struct keeper *keeper, enum run_end end, const char *reason);
+// After the last VM process has ended.
+void keeper_outcome_end(struct keeper *keeper);
+// QMP: {"watchdog": "reset" or "poweroff", "panic": "none" or "shutdown"}; each is optional.
+int keeper_set_action(struct keeper *keeper, struct json_object *arguments, const char **why);

@@ -9,7 +9,7 @@ PURE += $(addprefix hypervisor/devices/ahci/,ahci.c ahci_command.c ahci_dma.c ah
 PURE += $(wildcard hypervisor/devices/display/*.c hypervisor/devices/input/*.c)
 PURE += hypervisor/screen/screen_render.c hypervisor/screen/screen_frame.c
 PURE += hypervisor/devices/nvram/tpm_crb.c hypervisor/nvram/variable_store.c
-PURE += hypervisor/memory/shares.c
+PURE += hypervisor/memory/shares.c $(wildcard hypervisor/placement/*.c)
 PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
 
 # lunvm emulates a PC, and uses the x86 interface of KVM.

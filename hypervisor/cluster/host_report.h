@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a host says about itself, as a JSON object:
+//
+//   memory_bytes    its pool for VMs         cpus       how many it has
+//   shutting_down   it takes no VM
+//   cpu_milli       thousandths of a CPU in use                     } only with a measurement
+//   vms             by directory: cpu_milli, memory_bytes, disk_bytes_per_s }
+#pragma once
+
+#include <stdint.h>
+
+struct json_object;
+
+// The caller's. Takes `measure_ms`; with 0 nothing is measured.
+struct json_object *host_report_make(uint64_t measure_ms);

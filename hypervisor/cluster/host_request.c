@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/cluster/host_request.h"
+
+#include <json-c/json.h>
+#include <limits.h>
+#include <string.h>
+
+#include "base/cli/json.h"
+#include "base/text.h"
+#include "hypervisor/cluster/background.h"
+#include "hypervisor/cluster/command.h"
+#include "hypervisor/cluster/host_report.h"
+#include "hypervisor/host/local_vms.h"
+#include "hypervisor/moving/link.h"
+
+enum { WORKING_EVERY_MS = 5000, WHY_BYTES = 2 * PATH_MAX };
+
+static bool put_json(struct section_stream *stream, const char *name, struct json_object *object)
+{
+    const char *text = json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN);
+    return section_put(stream, name, text, strlen(text));
+}
+
+// --- asking --------------------------------------------------------------------------------------
+
+// Releases `request`.
+static struct json_object *ask(const char *host, struct json_object *request, bool *is_reached,
+                               struct text *why)
+{
+    struct section_stream stream;
+    struct json_object *result = NULL;
+    *is_reached = link_connect(&stream, host, why);
+    bool is_open = *is_reached && put_json(&stream, "request", request) && section_get(&stream);
+    while (is_open && section_is(&stream, "working"))
+        is_open = section_get(&stream);
+    if (is_open && section_require(&stream, "result"))
+        result = json_tokener_parse((const char *)stream.bytes);
+    link_close(&stream);
+    json_object_put(request);
+    return result;
+}
+
+struct json_object *host_request_report(const char *host, uint64_t measure_ms, struct text *why)
+{
+    struct json_object *request = json_object_new_object();
+    bool is_reached;
+    cli_json_add_text(request, "what", "report");
+    cli_json_add_number(request, "measure_ms", measure_ms);
+    struct json_object *report = ask(host, request, &is_reached, why);
+    return report == NULL && is_reached ? json_object_new_object() : report;
+}
+
+bool host_request_start(const char *host, const char *directory, bool is_forced, struct text *why)
+{
+    struct json_object *request = json_object_new_object(), *error = NULL;
+    bool is_reached;
+    cli_json_add_text(request, "what", "start");
+    cli_json_add_text(request, "directory", directory);
+    cli_json_add_flag(request, "force", is_forced);
+    struct json_object *result = ask(host, request, &is_reached, why);
+    if (json_object_object_get_ex(result, "error", &error))
+        text_add(why, "%s: %s", host, json_object_get_string(error));
+    bool has_started = result != NULL && error == NULL;
+    json_object_put(result);
+    return has_started;
+}
+
+// --- serving -------------------------------------------------------------------------------------
+
+static struct json_object *start(struct json_object *request)
+{
+    const char *directory = json_object_get_string(json_object_object_get(request, "directory"));
+    bool is_forced = json_object_get_boolean(json_object_object_get(request, "force"));
+    const char *const arguments[] = {
+        COMMAND_SELF, "start", "--no-ha", directory, is_forced ? "--force" : NULL, NULL};
+    struct json_object *result = json_object_new_object();
+    TEXT(why, WHY_BYTES);
+    if (directory == NULL || directory[0] != '/')
+        cli_json_add_text(result, "error", "the request does not name a VM's directory");
+    else if (!command_run(arguments, NULL, NULL, &why))
+        cli_json_add_text(result, "error", why.bytes);
+    return result;
+}
+
+static struct json_object *work(const void *text)
+{
+    struct json_object *request = json_tokener_parse(text);
+    const char *what = json_object_get_string(json_object_object_get(request, "what"));
+    uint64_t measure_ms = json_object_get_uint64(json_object_object_get(request, "measure_ms"));
+    if (what != NULL && strcmp(what, "report") == 0 && measure_ms <= HOST_MEASURE_MS_MAX)
+        return host_report_make(measure_ms);
+    return what != NULL && strcmp(what, "start") == 0 ? start(request) : NULL;
+}
+
+void host_request_serve(struct section_stream *peer)
+{
+    struct background job;
+    background_begin(&job, work, peer->bytes);
+    while (!background_wait(&job, local_now_ms() + WORKING_EVERY_MS) &&
+           section_say(peer, "working"))
+        continue;
+    struct json_object *result = background_end(&job, 0);
+    if (result != NULL)
+        put_json(peer, "result", result);
+    else
+        section_stream_fail(peer, "its request is unknown");
+    json_object_put(result);
+}

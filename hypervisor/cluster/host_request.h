@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// Requests to `lunvm listen` on another host, over the link of live migration:
+//
+//   "request"  {"what": "report", "measure_ms": N}             ─►
+//              {"what": "start", "directory": D, "force": B}
+//                                                              ◄─  "working" ... every few seconds
+//                                                              ◄─  "result", or "error"
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct json_object;
+struct section_stream;
+struct text;
+
+enum { HOST_MEASURE_MS_MAX = 600000 };
+
+// host_report.h; the caller's. Empty from a listener that is too old to answer. NULL with a
+// sentence in `why` if there is none.
+struct json_object *host_request_report(const char *host, uint64_t measure_ms, struct text *why);
+// `lunvm start --no-ha` on that host. False with a sentence in `why`.
+bool host_request_start(const char *host, const char *directory, bool is_forced, struct text *why);
+
+// The other end, after `peer` has got a section "request".
+void host_request_serve(struct section_stream *peer);

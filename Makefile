@@ -35,7 +35,7 @@ CFLAGS   += -std=gnu11 $(OPTIMISE) $(WARNINGS) -fno-strict-aliasing -fno-common 
 LDFLAGS  += -pthread -Wl,--gc-sections,--as-needed
 # A program depends only on those that it calls.
 LDLIBS   += -lfuse3 -lseccomp -levent_core -ljson-c -laio -luring -lcpg -lquorum -lvotequorum -lcmap -lssl \
-            -lcrypto -lzstd -lblkid
+            -lcrypto -lzstd -lblkid -lexpat
 ifneq ($(SAN),)
 CFLAGS   += -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
 LDFLAGS  += -fsanitize=$(SAN)

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+// The agent's means: the VM's instance on this host, a look at the volume, and notes.
+#include <fcntl.h>
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/host/local_socket.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "hypervisor/cluster/background.h"
+#include "hypervisor/cluster/command.h"
+#include "hypervisor/ha/agent_private.h"
+#include "hypervisor/host/local_vms.h"
+#include "hypervisor/vm/vm_access.h"
+
+#define NOTES_FOLDER VM_RUN "/.notes"
+
+enum { GONE_MS = 3000, NUMBER_BYTES = 24, DECIMAL = 10 };
+
+// --- the instance --------------------------------------------------------------------------------
+
+static struct json_object *find_folder(const void *directory)
+{
+    static struct vm vm;
+    char folder[VM_RUN_PATH_BYTES];
+    TEXT(ignored, 1);
+    if (!vm_find(&vm, directory, &ignored))
+        return NULL;
+    vm_run_path(&vm, "", folder);
+    return json_object_new_string(folder);
+}
+
+// A supervisor of release 559a5fa does not link its folder to the VM's directory.
+static void link_old_instance(const struct agent *agent, const char *folder)
+{
+    struct stat status;
+    TEXT(link, PATH_MAX);
+    TEXT(name, NAME_MAX);
+    text_add(&link, "%s/" VM_RUN_LINK, folder);
+    text_add(&name, "%.40s", basename(agent->directory));
+    if (lstat(link.bytes, &status) == 0 || !local_vm_is_named(folder, name.bytes))
+        return;
+    struct json_object *own = background_run(find_folder, agent->directory, AGENT_ANSWER_MS);
+    if (own != NULL && strcmp(json_object_get_string(own), folder) == 0)
+        (void)!symlink(agent->directory, link.bytes);
+    json_object_put(own);
+}
+
+bool agent_find_instance(struct agent *agent)
+{
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    local_vms_list(&folders);
+    agent->folder[0] = '\0';
+    for (size_t i = 0; i < folders.count; i++) {
+        link_old_instance(agent, folders.each[i]);
+        if (local_vm_is_named(folders.each[i], agent->directory))
+            text_copy(agent->folder, sizeof(agent->folder), folders.each[i]);
+    }
+    return agent->folder[0] != '\0';
+}
+
+// The supervisor leads a process group. Its exit may hang on the volume long after the guest has
+// ended, so the folder is then renamed to no VM.
+void agent_kill(struct agent *agent)
+{
+    struct ucred peer = {0};
+    socklen_t length = sizeof(peer);
+    TEXT(control, PATH_MAX);
+    TEXT(link, PATH_MAX);
+    text_add(&control, "%s/control", agent->folder);
+    text_add(&link, "%s/" VM_RUN_LINK, agent->folder);
+    CLEANUP_CLOSE int socket = local_socket_connect(control.bytes);
+    if (socket >= 0 && getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 &&
+        peer.pid > 1)
+        kill(-peer.pid, SIGKILL);
+    if (!local_vm_wait_gone(agent->folder, local_now_ms() + GONE_MS)) {
+        unlink(link.bytes);
+        (void)!symlink("killed", link.bytes);
+    }
+    agent->folder[0] = '\0';
+}
+
+void agent_pass_policies(const struct agent *agent)
+{
+    struct json_object *actions = json_object_new_object();
+    bool resets = agent->policies[POLICY_ON_WATCHDOG] == POLICY_GUEST_IN_PLACE;
+    bool ignores = agent->policies[POLICY_ON_PANIC] == POLICY_GUEST_IN_PLACE;
+    TEXT(ignored, 1);
+    cli_json_add_text(actions, "watchdog", resets ? "reset" : "poweroff");
+    cli_json_add_text(actions, "panic", ignores ? "none" : "shutdown");
+    local_vm_call(agent->folder, "set-action", actions, local_now_ms() + AGENT_ANSWER_MS, &ignored);
+    json_object_put(actions);
+}
+
+// --- the volume ----------------------------------------------------------------------------------
+
+void agent_read_health(const struct agent *agent, struct mount_health *health)
+{
+    *health = (struct mount_health){.state = MOUNT_ABSENT};
+    if (agent->volume[0] != '\0')
+        mount_health_read(agent->volume, health);
+}
+
+static struct json_object *look(const void *directory)
+{
+    static struct vm vm;
+    struct vm_runner runner;
+    struct run_record record;
+    TEXT(ignored, 1);
+    if (!vm_find(&vm, directory, &ignored))
+        return NULL;
+    vm_find_runner(&vm, &runner);
+    if (runner.error != 0)
+        return NULL;
+    run_record_read(&vm, &record);
+    struct json_object *seen = json_object_new_object();
+    cli_json_add_text(seen, "node", runner.is_running ? runner.node : "");
+    cli_json_add_flag(seen, "saved", vm_is_saved(&vm));
+    // The supervisor of an earlier release records nothing, so its end may have been a crash.
+    cli_json_add_number(seen, "end", record.since_s != 0 ? record.end : RUN_OPEN);
+    cli_json_add_text(seen, "reason", record.reason);
+    return seen;
+}
+
+void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *sighting)
+{
+    char host[HOST_NAME_MAX + 1] = "";
+    struct json_object *seen = background_run(look, agent->directory, limit_ms);
+    *sighting = (struct sighting){.is_known = seen != NULL};
+    if (seen == NULL)
+        return;
+    gethostname(host, sizeof(host) - 1);
+    text_copy(sighting->node, sizeof(sighting->node),
+              json_object_get_string(json_object_object_get(seen, "node")));
+    text_copy(sighting->record.reason, sizeof(sighting->record.reason),
+              json_object_get_string(json_object_object_get(seen, "reason")));
+    sighting->is_running = sighting->node[0] != '\0';
+    sighting->is_here = strcmp(sighting->node, host) == 0;
+    sighting->is_saved = json_object_get_boolean(json_object_object_get(seen, "saved"));
+    sighting->record.end = (enum run_end)json_object_get_int(json_object_object_get(seen, "end"));
+    json_object_put(seen);
+}
+
+bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why)
+{
+    return command_run((const char *[]){COMMAND_SELF, is_saved ? "restore" : "start", "--no-ha",
+                                        agent->directory, NULL},
+                       NULL, NULL, why);
+}
+
+// Pacemaker restarts a VM whose migration fails, which is worse than a long pause.
+bool agent_migrate(const struct agent *agent, const char *host, struct text *why)
+{
+    return command_run((const char *[]){COMMAND_SELF, "migrate", "--no-ha", "--if-busy=force", "--",
+                                        agent->directory, host, NULL},
+                       NULL, NULL, why);
+}
+
+// lunfs refuses this for a disk that is being served. The lock keeps the VM from starting
+// meanwhile.
+void agent_release_disks(const struct agent *agent)
+{
+    static struct vm vm;
+    TEXT(ignored, 1);
+    if (!vm_load(&vm, agent->directory, &ignored) || !vm_take(&vm, &ignored))
+        return;
+    for (unsigned i = 0; i < vm.disk_count && !vm_is_saved(&vm); i++) {
+        const char *const create[] = {"lunfs", "export", "create", "--force", vm.disks[i], NULL};
+        const char *const delete[] = {"lunfs", "export", "delete", vm.disks[i], NULL};
+        if (vm_access_check(&vm, vm.disks[i], &ignored) != VM_ACCESS_DENIED &&
+            command_run(create, NULL, NULL, &ignored))
+            command_run(delete, NULL, NULL, &ignored);
+    }
+    vm_unload(&vm);
+}
+
+// --- notes ---------------------------------------------------------------------------------------
+
+// A note is a symbolic link to the time at which it was made.
+static void name_note(const struct agent *agent, enum agent_note note, struct text *path)
+{
+    static const char *const names[] = {[NOTE_SETTLED] = "settled",
+                                        [NOTE_TROUBLE] = "trouble",
+                                        [NOTE_MOVED] = "moved",
+                                        [NOTE_ENDED] = "ended"};
+    text_add(path, NOTES_FOLDER "/%s.%s", basename(agent->id), names[note]);
+}
+
+uint64_t agent_note_age_ms(const struct agent *agent, enum agent_note note)
+{
+    char made[NUMBER_BYTES] = "";
+    TEXT(path, PATH_MAX);
+    TEXT(now, NUMBER_BYTES);
+    name_note(agent, note, &path);
+    if (readlink(path.bytes, made, sizeof(made) - 1) > 0)
+        return local_now_ms() - strtoull(made, NULL, DECIMAL);
+    mkdir(VM_RUN, S_IRWXU);
+    mkdir(NOTES_FOLDER, S_IRWXU);
+    text_add(&now, "%" PRIu64, local_now_ms());
+    (void)!symlink(now.bytes, path.bytes);
+    return 0;
+}
+
+bool agent_has_note(const struct agent *agent, enum agent_note note)
+{
+    struct stat status;
+    TEXT(path, PATH_MAX);
+    name_note(agent, note, &path);
+    return lstat(path.bytes, &status) == 0;
+}
+
+void agent_drop_note(const struct agent *agent, enum agent_note note)
+{
+    TEXT(path, PATH_MAX);
+    name_note(agent, note, &path);
+    unlink(path.bytes);
+}

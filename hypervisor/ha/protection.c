@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/ha/protection.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "hypervisor/cluster/command.h"
+#include "hypervisor/host/local_vms.h"
+#include "hypervisor/status/run_record.h"
+#include "hypervisor/vm/cpu_baseline.h"
+
+enum { CATCH_UP_MS = 60000, LOOK_EVERY_US = 100000, WHY_BYTES = 400, NAME_BYTES = 256 };
+
+bool protection_open(struct protection *protection, const struct vm *vm, struct text *why)
+{
+    TEXT(problem, WHY_BYTES);
+    *protection = (struct protection){.resource = NULL};
+    if (cib_read(&protection->cib, &problem)) {
+        protection->resource = resources_find_vm(&protection->cib, vm->directory);
+        run_record_set_protected(vm, protection->resource != NULL);
+        return true;
+    }
+    if (!run_record_is_protected(vm))
+        return true;
+    text_add(why, "%s is protected by high availability, but %s; nothing was changed%s", vm->name,
+             problem.bytes,
+             geteuid() == 0 ? ". Use another host, or --no-ha if Pacemaker runs on none" : "");
+    return false;
+}
+
+void protection_close(struct protection *protection)
+{
+    cib_release(&protection->cib);
+    protection->resource = NULL;
+}
+
+// --- adding and removing -------------------------------------------------------------------------
+
+static bool add_volume_of(const struct cib *cib, const char *path, struct paths *volumes,
+                          struct text *why)
+{
+    char volume[PATH_MAX];
+    if (!cpu_volume_of(path, volume)) {
+        text_add(why, "%s is not on a lunfs volume, so a failed host cannot be fenced from it",
+                 path);
+        return false;
+    }
+    if (resources_find_volume(cib, volume) == NULL) {
+        text_add(why, "Pacemaker does not know the volume %s; run `lunvm ha enable` again", volume);
+        return false;
+    }
+    paths_add(volumes, volume);
+    return true;
+}
+
+bool protection_add(struct protection *protection, const struct vm *vm, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    struct cib *cib = &protection->cib;
+    struct vm_runner runner;
+    if (!xml_can_hold(vm->directory)) {
+        text_add(why, "its path has control characters or is not UTF-8; rename the VM");
+        return false;
+    }
+    bool is_safe = add_volume_of(cib, vm->directory, &volumes, why);
+    for (unsigned i = 0; is_safe && i < vm->disk_count; i++)
+        is_safe = add_volume_of(cib, vm->disks[i], &volumes, why);
+    if (!is_safe)
+        return false;
+    if (protection->resource != NULL) {
+        resources_attach_vm(cib, protection->resource, &volumes);
+        return true;
+    }
+    vm_find_runner(vm, &runner);
+    protection->resource = resources_add_vm(cib, vm->directory, &volumes);
+    resources_set_excluded(cib, vm->directory, false);
+    resources_set_started(cib, protection->resource, runner.is_running);
+    return true;
+}
+
+void protection_forget(const char *id)
+{
+    TEXT(ignored, 1);
+    command_run((const char *[]){"crm_resource", "--refresh", "--force", "--resource", id, NULL},
+                NULL, NULL, &ignored);
+}
+
+bool protection_remove(struct protection *protection, struct text *why)
+{
+    char id[NAME_BYTES];
+    text_copy(id, sizeof(id), xml_get(protection->resource, "id"));
+    if (protection->resource != NULL) {
+        cib_set_option(&protection->cib, "stop-orphan-resources", "false");
+        resources_remove(&protection->cib, protection->resource);
+        protection->resource = NULL;
+    }
+    if (!cib_commit(&protection->cib, why))
+        return false;
+    if (*id != '\0')
+        protection_forget(id);
+    return true;
+}
+
+bool protection_grant_ticket(const char *ticket, struct text *why)
+{
+    return command_run(
+        (const char *[]){"crm_ticket", "--grant", "--force", "--ticket", ticket, NULL}, NULL, NULL,
+        why);
+}
+
+// --- telling Pacemaker ---------------------------------------------------------------------------
+
+bool protection_clear_failures(const struct cib *cib, const struct xml *resource)
+{
+    const char *id = xml_get(resource, "id");
+    bool has_failed = false;
+    TEXT(prefix, NAME_BYTES);
+    TEXT(ignored, 1);
+    text_add(&prefix, "fail-count-%s#", id);
+    for (const struct xml *element = cib->status; element != NULL && !has_failed;
+         element = xml_walk(cib->status, element))
+        has_failed = strncmp(xml_get(element, "name"), prefix.bytes, prefix.length) == 0;
+    if (!has_failed)
+        return false;
+    // A cleanup removes the resource from the executor, which must not be running an action of it.
+    const char *const wait[] = {"crm_resource", "--wait", "--timeout=30s", NULL};
+    if (!command_run(wait, NULL, NULL, &ignored))
+        return false;
+    command_run((const char *[]){"crm_resource", "--cleanup", "--resource", id, NULL}, NULL, NULL,
+                &ignored);
+    command_run(wait, NULL, NULL, &ignored);
+    return true;
+}
+
+static bool is_shown_at(const struct xml *monitor, const char *id, const char *host)
+{
+    const struct xml *shown = xml_find(xml_child(monitor, "resources"), "resource", "id", id);
+    if (shown == NULL || *xml_get(shown, "pending") != '\0')
+        return false;
+    if (host == NULL)
+        return xml_has(shown, "active", "false");
+    return xml_has(shown, "role", "Started") && xml_has(shown, "failed", "false") &&
+           xml_has(shown, "nodes_running_on", "1") && xml_has(shown->first, "name", host);
+}
+
+static bool mark_host(const char *id, const char *host, const char *score, struct text *why)
+{
+    TEXT(name, NAME_BYTES);
+    text_add(&name, RESOURCE_AT "%s", id);
+    return cib_set_transient(host, name.bytes, score, why);
+}
+
+// Pacemaker may not have noticed that the VM was off. Then it runs no action that would unmark.
+bool protection_tell_running(struct cib *cib, struct xml *resource, const char *host,
+                             struct text *why)
+{
+    CLEANUP_PATHS struct paths no_volumes = {.count = 0};
+    const char *id = xml_get(resource, "id"), *ticket = resources_get_ticket(cib, resource);
+    TEXT(preference, NAME_BYTES);
+    TEXT(ignored, 1);
+    struct xml *monitor = cib_read_monitor(&ignored);
+    bool is_known = is_shown_at(monitor, id, host);
+    xml_free(monitor);
+    // An earlier `crm_resource --move` would take it back.
+    text_add(&preference, "cli-prefer-%s", id);
+    struct xml *earlier = xml_find(cib->constraints, "rsc_location", "id", preference.bytes);
+    if (!xml_has(earlier, "node", host))
+        cib_remove(cib, earlier);
+    resources_attach_vm(cib, resource, &no_volumes);
+    resources_set_started(cib, resource, true);
+    return (is_known || mark_host(id, host, RESOURCE_AT_SCORE, why)) &&
+           (ticket == NULL || protection_grant_ticket(ticket, why)) && cib_commit(cib, why);
+}
+
+bool protection_tell_stopped(struct cib *cib, struct xml *resource, struct text *why)
+{
+    resources_set_started(cib, resource, false);
+    return cib_commit(cib, why);
+}
+
+static bool has_caught_up(const struct xml *monitor, const char *id, const char *host)
+{
+    TEXT(mark, NAME_BYTES);
+    text_add(&mark, RESOURCE_AT "%s", id);
+    const struct xml *attributes =
+        host != NULL ? xml_find(xml_child(monitor, "node_attributes"), "node", "name", host) : NULL;
+    if (xml_has(xml_find(xml_child(monitor, "resources"), "resource", "id", id), "managed",
+                "false"))
+        return true;
+    return is_shown_at(monitor, id, host) &&
+           xml_find(attributes, "attribute", "name", mark.bytes) == NULL;
+}
+
+bool protection_await(const struct xml *resource, const char *host, struct text *why)
+{
+    for (uint64_t deadline_ms = local_now_ms() + CATCH_UP_MS; local_now_ms() < deadline_ms;
+         usleep(LOOK_EVERY_US)) {
+        struct xml *monitor = cib_read_monitor(why);
+        if (monitor == NULL)
+            return false;
+        bool is_done = has_caught_up(monitor, xml_get(resource, "id"), host);
+        xml_free(monitor);
+        if (is_done)
+            return true;
+    }
+    text_add(why, "Pacemaker has not caught up within a minute; see `lunvm ha status`");
+    return false;
+}

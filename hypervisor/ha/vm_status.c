@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/ha/vm_status.h"
+
+#include <string.h>
+
+#include "base/text.h"
+#include "hypervisor/pacemaker/resources.h"
+#include "hypervisor/status/run_record.h"
+
+static const struct {
+    const char *state, *status, *reason;
+} live_states[] = {
+    {"running", "running", ""},
+    {"paused", "paused", ""},
+    {"io-error", "paused", "its disks are unavailable"},
+    {"prelaunch", "starting", ""},
+    {"finish-migrate", "migrating", ""},
+    {"saved", "saved", ""},
+};
+
+static bool will_restart(struct vm_status_source *source, const struct vm *vm)
+{
+    TEXT(ignored, 1);
+    if (!run_record_is_protected(vm))
+        return false;
+    if (!source->was_asked)
+        cib_read(&source->cib, &ignored);
+    source->was_asked = true;
+    const struct xml *resource = resources_find_vm(&source->cib, vm->directory);
+    return resource != NULL && resources_wants_running(&source->cib, resource);
+}
+
+const char *vm_status_find(struct vm_status_source *source, const struct vm *vm, const char *state,
+                           struct text *reason)
+{
+    struct run_record record;
+    for (size_t i = 0; i < sizeof(live_states) / sizeof(live_states[0]); i++) {
+        if (strcmp(live_states[i].state, state) == 0) {
+            text_add(reason, "%s", live_states[i].reason);
+            return live_states[i].status;
+        }
+    }
+    if (strcmp(state, "off") != 0) {
+        text_add(reason, "its supervisor does not answer");
+        return "unknown";
+    }
+    run_record_read(vm, &record);
+    if (record.end == RUN_STOPPED)
+        return "stopped";
+    if (record.end == RUN_OPEN)
+        text_add(reason, "its host %s failed, or it was killed there", record.node);
+    else
+        text_add(reason, "%s, on %s", record.reason, record.node);
+    return will_restart(source, vm) ? "restarting" : "crashed";
+}

@@ -18,6 +18,9 @@ UDEVDIR      ?= $(if $(is_system),,$(PREFIX))/lib/udev/rules.d
 SYSUSERSDIR  ?= $(PREFIX)/lib/sysusers.d
 BASH_COMPLETION_DIR ?= $(PREFIX)/share/bash-completion/completions
 ZSH_COMPLETION_DIR  ?= $(PREFIX)/share/zsh/$(if $(is_system),vendor-completions,site-functions)
+# Pacemaker searches only /usr/lib/ocf/resource.d and /usr/sbin.
+OCFDIR       ?= $(PREFIX)/lib/ocf/resource.d
+FENCEDIR     ?= $(SBINDIR)
 # libvirt and Proxmox VE search only these directories, whatever PREFIX is.
 LIBVIRT_HOOKDIR   ?= /etc/libvirt/hooks
 PROXMOX_PLUGINDIR ?= /usr/share/perl5/PVE/Storage/Custom
@@ -27,7 +30,7 @@ INSTALL           ?= install
 EMULATOR ?= $(addprefix qemu-,$(filter-out $(shell uname -m),$(TARGET_CPU)))
 
 install_variables := DESTDIR PREFIX SBINDIR MANDIR DOCDIR UNITDIR GENERATORDIR UDEVDIR SYSUSERSDIR \
-    BASH_COMPLETION_DIR ZSH_COMPLETION_DIR LIBVIRT_HOOKDIR PROXMOX_PLUGINDIR INSTALL BUILD EMULATOR
+    OCFDIR FENCEDIR BASH_COMPLETION_DIR ZSH_COMPLETION_DIR LIBVIRT_HOOKDIR PROXMOX_PLUGINDIR INSTALL BUILD EMULATOR
 install_files      = $(foreach name,$(install_variables),$(name)='$($(name))') packaging/install-files
 install_parts     := lunfs lunvm libvirt proxmox
 default_parts     := lunfs $(filter lunvm,$(PROGRAMS))

@@ -48,6 +48,11 @@ static const struct cli_command *const subcommands[] = {
     &tool_cpu_command,
     &tool_move_storage_command,
 
+    CLI_HEADING("High availability and load balancing"),
+    &tool_ha_command,
+    &tool_maintenance_command,
+    &tool_rebalance_command,
+
     CLI_HEADING("Snapshots and backups"),
     &tool_snapshot_command,
     &tool_backup_command,

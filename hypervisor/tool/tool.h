@@ -83,6 +83,8 @@ uint64_t tool_measure(const struct vm *vm);
 
 extern const struct cli_command tool_host_shutdown_command, tool_host_start_command,
     tool_link_command, tool_rename_command;
+// hypervisor/tool/ha
+extern const struct cli_command tool_ha_command, tool_maintenance_command, tool_rebalance_command;
 extern const struct cli_command tool_addresses_command, tool_attach_command, tool_backup_command,
     tool_balance_command, tool_cancel_command, tool_clone_command, tool_console_command,
     tool_create_command, tool_define_command, tool_delete_command, tool_detach_command,

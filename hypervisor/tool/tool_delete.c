@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/disk_writers.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
@@ -87,8 +87,10 @@ static bool should_ask(const struct vm *vm, const struct tool_options *options)
 // The question comes before the lock, which would keep the VM from starting until it is answered.
 static int delete_vm(struct vm *vm, const struct tool_options *options)
 {
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     TEXT(why, WHY_BYTES);
-    if (!vm_names_check_unshared(vm, &why))
+    if (!vm_names_check_unshared(vm, &why) ||
+        (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why)))
         return tool_fail("%s", why.bytes);
     if (should_ask(vm, options) && !is_confirmed(vm))
         return tool_fail("%s was not deleted", vm->name);
@@ -99,8 +101,10 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
         return tool_fail("%s: another program, such as QEMU, has this disk open for writing",
                          written);
     card_pool_release(vm);
-    return machine_directory_remove(vm->directory, &why) ? TOOL_EXIT_OK
-                                                         : tool_fail("%s", why.bytes);
+    if (!machine_directory_remove(vm->directory, &why))
+        return tool_fail("%s", why.bytes);
+    tool_protected_follow(&protection, vm->directory, NULL);
+    return TOOL_EXIT_OK;
 }
 
 static int run_delete(const struct cli_call *call)
@@ -126,6 +130,6 @@ const struct cli_command tool_delete_command = {
     .examples = "lunvm delete web\n",
     .options = {CLI_OPTIONS(
                     {.name = "yes", .alias = "force", .letters = "y", .help = "Do not ask"}),
-                tool_outcome_options},
+                tool_no_ha_options, tool_outcome_options},
     .run = run_delete,
 };

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/moving/nodes.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_names.h"
 
@@ -75,6 +75,10 @@ static int by_calm(const void *a, const void *b)
 static bool send_off(struct drain *drain, const struct vm *vm)
 {
     bool is_tried[NODES_MAX] = {false};
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    if (runner.is_running && nodes_find_host(&drain->nodes, runner.node) != drain->node)
+        return true; // it has left with a VM that it belongs to
     is_tried[drain->node] = true;
     for (unsigned left = drain->nodes.count - 1; left > 0 && !stop_request_has_come(&drain->stop);
          left--) {
@@ -85,8 +89,8 @@ static bool send_off(struct drain *drain, const struct vm *vm)
                 best = i;
         }
         is_tried[best] = true;
-        if (tool_move_to(vm, TOOL_TO_NODE, drain->nodes.each[best].name, &drain->options,
-                         &drain->stop) == TOOL_EXIT_OK) {
+        if (tool_protected_migrate(vm, drain->nodes.each[best].name, &drain->options,
+                                   &drain->stop) == TOOL_EXIT_OK) {
             drain->memory_bytes[best] += vm->machine.memory_bytes;
             return true;
         }

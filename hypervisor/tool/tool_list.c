@@ -7,6 +7,8 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
+#include "hypervisor/ha/troubled_list.h"
+#include "hypervisor/ha/vm_status.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_names.h"
@@ -84,11 +86,15 @@ static void measure(struct json_object *rows)
 
 static void add_state(struct json_object *row, const struct vm *vm)
 {
+    static struct vm_status_source source;
     struct vm_runner runner;
     TEXT(state, 32);
+    TEXT(reason, 400);
     tool_find_state(vm, &runner, &state);
     cli_json_add_text(row, "node", runner.is_running ? runner.node : NULL);
     cli_json_add_text(row, "state", state.bytes);
+    cli_json_add_text(row, "status", vm_status_find(&source, vm, state.bytes, &reason));
+    cli_json_add_text(row, "reason", reason.length > 0 ? reason.bytes : NULL);
 }
 
 static void add_networks(struct json_object *row, const struct vm *vm)
@@ -102,7 +108,7 @@ static void add_networks(struct json_object *row, const struct vm *vm)
     json_object_object_add(row, "networks", networks);
 }
 
-static struct json_object *describe(const char *directory)
+static struct json_object *describe(const void *directory)
 {
     static struct vm vm;
     TEXT(why, PATH_MAX + 300);
@@ -111,6 +117,7 @@ static struct json_object *describe(const char *directory)
     cli_json_add_text(row, "directory", directory);
     if (!vm_load(&vm, directory, &why)) {
         cli_json_add_text(row, "problem", why.bytes);
+        cli_json_add_text(row, "status", "unknown");
         return row;
     }
     add_state(row, &vm);
@@ -121,6 +128,47 @@ static struct json_object *describe(const char *directory)
     add_networks(row, &vm);
     vm_unload(&vm);
     return row;
+}
+
+static struct json_object *describe_unknown(const char *directory, const char *reason)
+{
+    struct json_object *row = json_object_new_object();
+    cli_json_add_text(row, "name", strrchr(directory, '/') + 1);
+    cli_json_add_text(row, "directory", directory);
+    cli_json_add_text(row, "node", NULL);
+    cli_json_add_text(row, "state", "unknown");
+    cli_json_add_text(row, "status", "unknown");
+    cli_json_add_text(row, "reason", reason);
+    return row;
+}
+
+// The rows, or an object with the member "error".
+static struct json_object *describe_in_turn(const void *folder)
+{
+    CLEANUP_PATHS struct paths machines = {.count = 0};
+    TEXT(why, PATH_MAX + 200);
+    if (!vm_names_list(folder, &machines, &why)) {
+        struct json_object *failure = json_object_new_object();
+        cli_json_add_text(failure, "error", why.bytes);
+        return failure;
+    }
+    struct json_object *rows = json_object_new_array();
+    for (size_t i = 0; i < machines.count; i++)
+        json_object_array_add(rows, describe(machines.each[i]));
+    return rows;
+}
+
+// NULL with a sentence in `why`. If some VMs are unknown, `why` has the cause too.
+static struct json_object *describe_all(const char *folder, struct text *why)
+{
+    struct json_object *rows = troubled_list_try(describe_in_turn, folder, why), *error;
+    if (rows == NULL)
+        return troubled_list(folder, why->bytes, describe, describe_unknown);
+    if (!json_object_object_get_ex(rows, "error", &error))
+        return rows;
+    text_add(why, "%s", json_object_get_string(error));
+    json_object_put(rows);
+    return NULL;
 }
 
 // --- the table -----------------------------------------------------------------------------------
@@ -150,10 +198,16 @@ static void add_networks_cell(struct cli_table *table, struct json_object *row)
     cli_table_add(table, "%s", all.length > 0 ? all.bytes : "-");
 }
 
+static const char *problem_member(struct json_object *row)
+{
+    return json_object_object_get(row, "problem") != NULL ? "problem" : "reason";
+}
+
 static bool has_problem(struct json_object *rows)
 {
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
-        if (json_object_object_get(json_object_array_get_idx(rows, i), "problem") != NULL)
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        if (json_object_object_get(row, problem_member(row)) != NULL)
             return true;
     }
     return false;
@@ -172,7 +226,7 @@ static void print_table(struct json_object *rows, bool shows_rates, bool shows_n
         struct json_object *row = json_object_array_get_idx(rows, i);
         add_text_cell(&table, row, "name", "");
         add_text_cell(&table, row, "node", "");
-        add_text_cell(&table, row, "state", "");
+        add_text_cell(&table, row, "status", "");
         add_size_cell(&table, row, "memory_bytes");
         add_text_cell(&table, row, "vcpus", "");
         if (shows_rates) {
@@ -183,7 +237,7 @@ static void print_table(struct json_object *rows, bool shows_rates, bool shows_n
         if (shows_networks)
             add_networks_cell(&table, row);
         if (shows_problems)
-            add_text_cell(&table, row, "problem", "");
+            add_text_cell(&table, row, problem_member(row), "");
     }
     cli_table_finish(&table, stdout);
 }
@@ -191,17 +245,14 @@ static void print_table(struct json_object *rows, bool shows_rates, bool shows_n
 static int run_list(const struct cli_call *call)
 {
     struct tool_options options;
-    CLEANUP_PATHS struct paths machines = {.count = 0};
-    TEXT(why, PATH_MAX + 200);
+    TEXT(why, PATH_MAX + 400);
     int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
-    if (!vm_names_list(options.target, &machines, &why))
+    struct json_object *rows = describe_all(options.target, &why);
+    if (rows == NULL)
         return tool_fail("%s", why.bytes);
-    struct json_object *rows = json_object_new_array();
-    for (size_t i = 0; i < machines.count; i++)
-        json_object_array_add(rows, describe(machines.each[i]));
-    bool has_rates = !cli_has(call, "no-rates");
+    bool has_rates = !cli_has(call, "no-rates") && why.length == 0; // measuring could hang
     if (has_rates)
         measure(rows);
     if (options.json)

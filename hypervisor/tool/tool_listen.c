@@ -7,6 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "hypervisor/cluster/host_request.h"
+#include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/host/host_shutdown.h"
 #include "hypervisor/memory/pool.h"
@@ -45,8 +47,14 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
         arrival_end(&arrival);
         return TOOL_EXIT_OK;
     }
+    if (is_known && section_is(&arrival.from, "request")) {
+        host_request_serve(&arrival.from);
+        arrival_end(&arrival);
+        return TOOL_EXIT_OK;
+    }
     if (!is_known || !arrival_find_machine(&arrival, &vm) || !vm_settle_here(&vm, &arrival.why) ||
-        !is_open(&arrival.why) || !memory_pool_admit(&vm, &arrival.why)) {
+        !is_open(&arrival.why) || !maintenance_admits(&vm, &arrival.why) ||
+        !memory_pool_admit(&vm, &arrival.why)) {
         arrival_end(&arrival);
         return tool_fail("%s", arrival.why.bytes);
     }
@@ -117,7 +125,8 @@ static int run_listen(const struct cli_call *call)
 const struct cli_command tool_listen_command = {
     .name = "listen",
     .summary = "Accept incoming live migrations",
-    .notes = "Also lets other nodes see the screens of this node's VMs. Runs until it is stopped. "
+    .notes = "Also lets other nodes see this node's screens and load, and start VMs here. Runs "
+             "until it is stopped. "
              "Migrated VMs keep running without it.",
     .examples = "systemctl enable --now lunvm-listen\n",
     .run = run_listen,

@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/machine/host_clock.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 
@@ -128,16 +128,23 @@ uint64_t tool_measure(const struct vm *vm)
     return bytes_per_s;
 }
 
-static int move(struct vm *vm, const struct tool_options *options)
+static int save(struct vm *vm, const struct tool_options *options)
 {
     struct stop_request stop;
     stop_request_init(&stop);
-    if (options->second != NULL)
-        return tool_move_to(vm, TOOL_TO_NODE, options->second, options, &stop);
     int status = tool_move_to(vm, TOOL_TO_STATE, "", options, &stop);
     if (status == TOOL_EXIT_OK)
         vm_wait(vm);
     return status;
+}
+
+static int move(struct vm *vm, const struct tool_options *options)
+{
+    struct stop_request stop;
+    if (options->second == NULL)
+        return tool_protected_stop(vm, options, save);
+    stop_request_init(&stop);
+    return tool_protected_migrate(vm, options->second, options, &stop);
 }
 
 static int run_move(const struct cli_call *call)
@@ -156,7 +163,7 @@ const struct cli_command tool_migrate_command = {
              "continues where it was.",
     .examples = "lunvm migrate web n2\n"
                 "lunvm migrate web n2 --bandwidth 5Gbit --downtime 100ms\n",
-    .options = {tool_copy_options, tool_migration_options, tool_event_options},
+    .options = {tool_copy_options, tool_migration_options, tool_no_ha_options, tool_event_options},
     .run = run_move,
 };
 
@@ -166,6 +173,6 @@ const struct cli_command tool_save_command = {
     .summary = "Save the state of a running VM to the volume and stop it",
     .notes = "Its disks cannot be written until it is restored or started.",
     .examples = "lunvm save web\n",
-    .options = {tool_copy_options, tool_event_options},
+    .options = {tool_copy_options, tool_no_ha_options, tool_event_options},
     .run = run_move,
 };

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/name_lock.h"
@@ -109,6 +109,8 @@ static void choose_target(const struct vm *vm, const struct tool_options *option
 
 static int rename_vm(struct vm *vm, const struct tool_options *options)
 {
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    char renamed[PATH_MAX];
     struct name_lock lock;
     struct vm_runner runner;
     TEXT(target, 2 * PATH_MAX);
@@ -119,6 +121,8 @@ static int rename_vm(struct vm *vm, const struct tool_options *options)
     if (runner.is_running && runner.error == 0)
         return tool_fail("%s: the VM is running on %s; stop or save it before you rename it",
                          vm->name, runner.node);
+    if (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why))
+        return tool_fail("%s", why.bytes);
     choose_target(vm, options, &target);
     if (!prepare(vm, &why) || !name_lock_acquire(&lock, target.bytes, &why))
         return tool_fail("%s", why.bytes);
@@ -127,6 +131,7 @@ static int rename_vm(struct vm *vm, const struct tool_options *options)
     if (!is_moved)
         return tool_fail("%s", why.bytes);
     claim_addresses(target.bytes);
+    tool_protected_follow(&protection, vm->directory, realpath(target.bytes, renamed));
     return TOOL_EXIT_OK;
 }
 
@@ -144,6 +149,6 @@ const struct cli_command tool_rename_command = {
     .notes = "NEW is a name in the same directory, or a path on the same volume. The guest sees no "
              "change.",
     .examples = "lunvm rename web web-old\n",
-    .options = {tool_outcome_options},
+    .options = {tool_no_ha_options, tool_outcome_options},
     .run = run_rename,
 };

@@ -8,6 +8,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "hypervisor/cpu/cpu_features.h"
+#include "hypervisor/ha/vm_status.h"
 #include "hypervisor/nvram/uefi_files.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
@@ -127,15 +128,22 @@ static int show(struct vm *vm, const struct tool_options *options)
 {
     struct vm_runner runner;
     TEXT(state, 32);
+    static struct vm_status_source source;
+    TEXT(reason, 400);
     tool_find_state(vm, &runner, &state);
+    const char *status = vm_status_find(&source, vm, state.bytes, &reason);
     if (!options->json) {
         print(vm, &runner, state.bytes);
+        if (reason.length > 0)
+            escape_printf("problem  %s: %s\n", status, reason.bytes);
         return TOOL_EXIT_OK;
     }
     struct json_object *json = vm_describe(vm);
     json_object_object_add(json, "disk_capacity_bytes", tool_disk_capacities(vm));
     cli_json_add_text(json, "directory", vm->directory);
     cli_json_add_text(json, "state", state.bytes);
+    cli_json_add_text(json, "status", status);
+    cli_json_add_text(json, "reason", reason.length > 0 ? reason.bytes : NULL);
     cli_json_add_text(json, "node", runner.is_running ? runner.node : NULL);
     cli_json_print(json);
     json_object_put(json);

@@ -12,8 +12,8 @@
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/moving/saved_state.h"
-#include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
+#include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/snapshot.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -120,6 +120,11 @@ static bool eject_missing_medium(struct vm *vm, struct text *why)
     return vm_medium_set(vm, NULL, why) && vm_save(vm, vm->directory, why);
 }
 
+static int continue_snapshot(struct vm *vm, const struct tool_options *options)
+{
+    return tool_go_on(vm, options->second, options);
+}
+
 static int revert(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
@@ -131,7 +136,7 @@ static int revert(struct vm *vm, const struct tool_options *options)
     if (!eject_missing_medium(vm, &why))
         return tool_fail("%s", why.bytes);
     if (!snapshot_has(vm, options->second, SNAPSHOT_STATE) ||
-        tool_go_on(vm, options->second, options) == TOOL_EXIT_OK)
+        tool_protected_start(vm, options, continue_snapshot, false) == TOOL_EXIT_OK)
         return TOOL_EXIT_OK;
     return tool_fail(
         "%s: the disks were reverted, but the guest did not continue; remove the cause "

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/host/systemd_scope.h"
@@ -14,7 +15,7 @@
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/saved_state.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
@@ -76,8 +77,8 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
 
 static bool settle(struct vm *vm, struct text *why)
 {
-    return vm_access_check_all(vm, why) && vm_settle_here(vm, why) && memory_pool_admit(vm, why) &&
-           card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
+    return vm_access_check_all(vm, why) && maintenance_admits(vm, why) && vm_settle_here(vm, why) &&
+           memory_pool_admit(vm, why) && card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
 }
 
 static int take_and_start(struct vm *vm, const struct tool_options *options)
@@ -112,7 +113,7 @@ int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *o
     return tool_fail("%s", arrival.why.bytes);
 }
 
-int tool_restore(struct vm *vm, const struct tool_options *options)
+static int take_and_restore(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
     if (!vm_take(vm, &why))
@@ -122,9 +123,19 @@ int tool_restore(struct vm *vm, const struct tool_options *options)
     return tool_go_on(vm, NULL, options);
 }
 
+int tool_restore(struct vm *vm, const struct tool_options *options)
+{
+    return tool_protected_start(vm, options, take_and_restore, false);
+}
+
+static int start(struct vm *vm, const struct tool_options *options)
+{
+    return tool_protected_start(vm, options, take_and_start, true);
+}
+
 static int run_start(const struct cli_call *call)
 {
-    return tool_on_vm(call, take_and_start);
+    return tool_on_vm(call, start);
 }
 
 static int run_restore(const struct cli_call *call)
@@ -136,6 +147,7 @@ static int run_restore(const struct cli_call *call)
 
 static const struct cli_option start_options[] = {
     {.name = "force", .help = "Boot a saved VM and discard its saved state"},
+    {.name = "any", .help = "Start it on the least busy host that its rules allow"},
     {0},
 };
 
@@ -145,7 +157,7 @@ const struct cli_command tool_start_command = {
     .summary = "Start a VM in the background",
     .notes = "A VM runs on one node at a time.",
     .examples = "lunvm start web && lunvm console web\n",
-    .options = {start_options, tool_outcome_options},
+    .options = {start_options, tool_no_ha_options, tool_outcome_options},
     .run = run_start,
 };
 
@@ -154,6 +166,6 @@ const struct cli_command tool_restore_command = {
     .operands = "NAME",
     .summary = "Continue a saved VM on this node",
     .examples = "lunvm restore web\n",
-    .options = {tool_restore_options, tool_outcome_options},
+    .options = {tool_restore_options, tool_no_ha_options, tool_outcome_options},
     .run = run_restore,
 };

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/keeper/control_call.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_protected.h"
 
 enum {
     TIMEOUT_MS = 300000,
@@ -146,6 +146,11 @@ static int stop(struct vm *vm, const struct tool_options *options)
     return status;
 }
 
+static int stop_protected(struct vm *vm, const struct tool_options *options)
+{
+    return tool_protected_stop(vm, options, stop);
+}
+
 // Does not look at the volume, which a fenced host may not have.
 static int power_off_here(const struct cli_call *call)
 {
@@ -173,7 +178,7 @@ static int power_off_here(const struct cli_call *call)
 
 static int run_stop(const struct cli_call *call)
 {
-    return cli_has(call, "here") ? power_off_here(call) : tool_on_vm(call, stop);
+    return cli_has(call, "here") ? power_off_here(call) : tool_on_vm(call, stop_protected);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -199,6 +204,6 @@ const struct cli_command tool_stop_command = {
     .notes = "If the guest has not shut down in time, the command fails and the VM keeps running.",
     .examples = "lunvm stop web\n"
                 "lunvm stop web --timeout 1min --force\n",
-    .options = {stop_options, tool_outcome_options},
+    .options = {stop_options, tool_no_ha_options, tool_outcome_options},
     .run = run_stop,
 };

@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm ha, with enable and disable.
+#include <json-c/json.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/cli/value.h"
+#include "base/plural.h"
+#include "base/text.h"
+#include "hypervisor/cluster/command.h"
+#include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/ha/agent.h"
+#include "hypervisor/placement/admission.h"
+#include "hypervisor/status/run_record.h"
+#include "hypervisor/tool/ha/ha_commands.h"
+#include "hypervisor/vm/program.h"
+#include "hypervisor/vm/vm_names.h"
+
+// --- checks --------------------------------------------------------------------------------------
+
+bool ha_check_enabled(const struct cib *cib, struct text *why)
+{
+    if (!resources_are_enabled(cib))
+        text_add(why, "high availability is not enabled; run `lunvm ha enable`");
+    return resources_are_enabled(cib);
+}
+
+bool ha_check_fit(const struct inventory *inventory, int host, struct text *why)
+{
+    const struct model *model = &inventory->model;
+    uint64_t demand = 0;
+    for (size_t i = 0; i < model->vm_count; i++) {
+        if (model->vms[i].host == host && model->vms[i].is_protected)
+            demand += model->vms[i].demand_bytes;
+    }
+    if (host == MODEL_NOWHERE || demand <= model->hosts[host].capacity[MODEL_MEMORY])
+        return true;
+    text_add(why, "the protected VMs on %s would need ", model->hosts[host].name);
+    text_add_size(why, demand);
+    text_add(why, " of memory, but its pool is ");
+    text_add_size(why, model->hosts[host].capacity[MODEL_MEMORY]);
+    text_add(why, "; migrate some, or give overcommitted VMs a smaller --reserve");
+    return false;
+}
+
+static bool check_volume(const char *volume, struct text *why)
+{
+    static const char *const methods[] = {"reservation", "command", "lease"};
+    struct json_object *nodes =
+        program_ask((const char *[]){"lunfs", "nodes", volume, "--json", NULL});
+    const char *means = json_object_get_string(json_object_object_get(nodes, "fenced_by"));
+    bool can_fence = false;
+    for (size_t i = 0; means != NULL && i < sizeof(methods) / sizeof(methods[0]); i++)
+        can_fence = can_fence || strncmp(means, methods[i], strlen(methods[i])) == 0;
+    if (!can_fence)
+        text_add(why,
+                 "%s has no safe fencing, so the VMs of a failed host could not be restarted; "
+                 "mount it in the cluster, from a LUN with persistent reservations or with "
+                 "fence=COMMAND (see `lunfs nodes %s`)",
+                 volume, volume);
+    json_object_put(nodes);
+    return can_fence;
+}
+
+bool ha_check_fencing(struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    shared_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (!check_volume(volumes.each[i], why))
+            return false;
+    }
+    return true;
+}
+
+static bool check_mount_points(const struct paths *volumes, struct text *why)
+{
+    for (size_t i = 0; i < volumes->count; i++) {
+        if (strchr(volumes->each[i], ',') != NULL || !xml_can_hold(volumes->each[i])) {
+            text_add(why, "%s: a mount point must be UTF-8 without commas or control characters",
+                     volumes->each[i]);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool check_agents(struct text *why)
+{
+    static const char *const agents[] = {"ocf:lunfs:volume", "ocf:lunfs:vm", "stonith:fence_lunfs"};
+    for (size_t i = 0; i < sizeof(agents) / sizeof(agents[0]); i++) {
+        TEXT(ignored, 1);
+        if (!command_run((const char *[]){"crm_resource", "--show-metadata", agents[i], NULL}, NULL,
+                         NULL, &ignored)) {
+            text_add(why,
+                     "Pacemaker does not find the agent %s; install lunfs and lunvm with "
+                     "OCFDIR=/usr/lib/ocf/resource.d and FENCEDIR=/usr/sbin",
+                     agents[i]);
+            return false;
+        }
+    }
+    return true;
+}
+
+// Pacemaker would take the VMs of a host that it has not heard from for stopped, and fence it.
+static bool check_hosts(const struct inventory *inventory, const struct cib *cib, struct text *why)
+{
+    for (int i = 0; i < inventory->model.host_count; i++) {
+        const struct model_host *host = &inventory->model.hosts[i];
+        bool is_down = host->unusable != NULL && strcmp(host->unusable, "is down") == 0;
+        if (is_down && resources_are_enabled(cib))
+            continue;
+        if (host->lacks_pacemaker)
+            text_add(why,
+                     "Pacemaker is not running on %s, or has not joined yet; run `systemctl "
+                     "enable --now pacemaker` on all hosts",
+                     host->name);
+        else if ((inventory->reported & model_host_bit(i)) == 0)
+            text_add(why,
+                     "`lunvm listen` is not running on %s, or is of an earlier release; run "
+                     "`systemctl enable --now lunvm-listen` on all hosts",
+                     host->name);
+        else if (!ha_check_fit(inventory, i, why))
+            return false;
+        if (why->length > 0)
+            return false;
+    }
+    return true;
+}
+
+// --- enable --------------------------------------------------------------------------------------
+
+static void protect_all(struct protection *protection, struct inventory *inventory)
+{
+    static struct vm vm;
+    for (size_t i = 0; i < inventory->model.vm_count; i++) {
+        const char *directory = inventory->directories.each[i];
+        TEXT(why, HA_WHY_BYTES);
+        // Templates and other VMs that are off get their resource when they first start.
+        if (inventory->resources[i] != NULL || inventory->model.vms[i].host == MODEL_NOWHERE ||
+            resources_is_excluded(&protection->cib, directory))
+            continue;
+        protection->resource = NULL;
+        bool is_loaded = vm_load(&vm, directory, &why);
+        if (!is_loaded || !protection_add(protection, &vm, &why))
+            tool_fail("warning: %s is not protected: %s", inventory->model.vms[i].name, why.bytes);
+        if (is_loaded)
+            vm_unload(&vm);
+    }
+    inventory_follow(inventory, &protection->cib);
+}
+
+static size_t mark_all(const struct paths *directories, struct xml *const *resources)
+{
+    static struct vm vm;
+    size_t count = 0;
+    for (size_t i = 0; i < directories->count; i++) {
+        bool is_protected = resources != NULL && resources[i] != NULL;
+        TEXT(ignored, 1);
+        if (vm_find(&vm, directories->each[i], &ignored))
+            run_record_set_protected(&vm, is_protected);
+        count += is_protected;
+    }
+    return count;
+}
+
+static bool set_tolerance(const char *value, struct cib *cib, const struct model *model,
+                          struct text *why)
+{
+    const struct value_rule rule = {.name = "--tolerate", .example = "1"};
+    uint64_t hosts = 0;
+    TEXT(text, HA_WHY_BYTES);
+    if (value == NULL)
+        return true;
+    if (!value_parse_number(value, &rule, &hosts, why))
+        return false;
+    if (hosts >= (uint64_t)model->host_count) {
+        text_add(why, "a cluster of %d hosts cannot tolerate %s failed ones", model->host_count,
+                 value);
+        return false;
+    }
+    if (!admission_check(model, (int)hosts, &text)) {
+        text_add(why, "the running VMs do not tolerate %d failed host%s: %s", (int)hosts,
+                 plural_s(hosts), text.bytes);
+        return false;
+    }
+    text_add(&text, "%d", (int)hosts);
+    cib_set_option(cib, RESOURCE_TOLERATE, text.bytes);
+    return true;
+}
+
+static int run_enable(const struct cli_call *call)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    CLEANUP_INVENTORY struct inventory *inventory = NULL;
+    struct cib *cib = &protection.cib;
+    struct tool_options options;
+    TEXT(why, HA_WHY_BYTES);
+    int status = tool_parse(call, &options);
+    if (status != CLI_CONTINUE)
+        return status;
+    shared_volumes(&volumes);
+    CLEANUP_CLOSE int lock = shared_lock_placement(&why);
+    if (lock < 0 || !cib_read(cib, &why) || !check_mount_points(&volumes, &why) ||
+        !ha_check_fencing(&why) || !check_agents(&why))
+        return tool_fail("%s", why.bytes);
+    inventory = inventory_read(cib, &(struct inventory_wish){.directory = NULL}, &why);
+    if (inventory == NULL || !check_hosts(inventory, cib, &why))
+        return tool_fail("%s", why.bytes);
+    resources_enable(cib, &volumes);
+    protect_all(&protection, inventory);
+    inventory_publish(inventory, cib);
+    if (!check_hosts(inventory, cib, &why) ||
+        !set_tolerance(cli_value(call, "tolerate"), cib, &inventory->model, &why) ||
+        !cib_commit(cib, &why))
+        return tool_fail("%s; nothing was changed", why.bytes);
+    size_t count = mark_all(&inventory->directories, inventory->resources);
+    for (size_t i = 0; i < inventory->model.vm_count; i++) {
+        int host = inventory->model.vms[i].host;
+        if (inventory->resources[i] != NULL && host != MODEL_NOWHERE &&
+            !protection_await(inventory->resources[i], inventory->model.hosts[host].name, &why))
+            return tool_fail("%s: %s", inventory->model.vms[i].name, why.bytes);
+    }
+    tool_say("High availability is enabled for %zu VM%s. Others are protected when they start.",
+             count, plural_s(count));
+    return TOOL_EXIT_OK;
+}
+
+// --- disable, and the agent ----------------------------------------------------------------------
+
+static int run_disable(const struct cli_call *call)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    CLEANUP_PATHS struct paths removed = {.count = 0};
+    struct cib *cib = &protection.cib;
+    struct tool_options options;
+    TEXT(why, HA_WHY_BYTES);
+    int status = tool_parse(call, &options);
+    if (status != CLI_CONTINUE)
+        return status;
+    if (!cib_read(cib, &why))
+        return tool_fail("%s", why.bytes);
+    for (const struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;)
+        paths_add(&directories, cib_get(vm, CIB_PARAMETERS, "directory"));
+    resources_disable(cib, &removed);
+    if (!cib_commit(cib, &why))
+        return tool_fail("%s", why.bytes);
+    for (size_t i = 0; i < removed.count; i++)
+        protection_forget(removed.each[i]);
+    mark_all(&directories, NULL);
+    tool_say("High availability is disabled. The VMs keep running.");
+    return TOOL_EXIT_OK;
+}
+
+static int run_agent(const struct cli_call *call)
+{
+    return agent_run(call->operands[0]);
+}
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_command enable_command = {
+    .name = "enable",
+    .summary = "Let Pacemaker restart the VMs of a failed host",
+    .notes = "Run it once, on any host. Pacemaker and 'lunvm listen' must be running on all. It "
+             "protects the running VMs, and all others from their next start on. Run it again "
+             "after adding a host or a volume.",
+    .examples = "lunvm ha enable --tolerate 1\n",
+    .options = {CLI_OPTIONS({.name = "tolerate",
+                             .value = "N",
+                             .help = "Refuse a start after which the protected VMs would not fit "
+                                     "if N hosts failed (default: unchanged, at first 0)"}),
+                tool_outcome_options},
+    .run = run_enable,
+};
+
+static const struct cli_command disable_command = {
+    .name = "disable",
+    .summary = "Take all VMs and volumes out of Pacemaker",
+    .notes = "No VM is stopped. Their rules and policies are deleted.",
+    .examples = "lunvm ha disable\n",
+    .options = {tool_outcome_options},
+    .run = run_disable,
+};
+
+static const struct cli_command agent_command = {
+    .name = "agent",
+    .operands = "ACTION",
+    .summary = "Run an action of ocf:lunfs:vm",
+    .run = run_agent,
+    .is_hidden = true,
+};
+
+const struct cli_command tool_ha_command = {
+    .name = "ha",
+    .summary = "Restart VMs after failures, with Pacemaker",
+    .subcommands = CLI_COMMANDS(&enable_command, &ha_set_command, &ha_status_command,
+                                &disable_command, &agent_command),
+};

@@ -1,0 +1,340 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm ha status: builds one JSON object, and prints it or tables of it.
+#include <json-c/json.h>
+#include <string.h>
+
+#include "base/cli/json.h"
+#include "base/cli/table.h"
+#include "base/escape.h"
+#include "base/plural.h"
+#include "base/text.h"
+#include "fs/protocol/mount_health.h"
+#include "hypervisor/cluster/background.h"
+#include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/ha/policy.h"
+#include "hypervisor/ha/vm_status.h"
+#include "hypervisor/placement/admission.h"
+#include "hypervisor/placement/layout.h"
+#include "hypervisor/tool/ha/ha_commands.h"
+
+enum { STATE_BYTES = 32, TROUBLED_MS = 5000, PATIENT_MS = 120000 };
+
+static const char *const rule_names[] = {
+    [MODEL_AFTER] = "after", [MODEL_WITH] = "with", [MODEL_APART] = "apart"};
+
+struct report {
+    struct vm_status_source source;
+    struct xml *monitor;
+    struct inventory *inventory;
+    struct json_object *all;
+};
+
+static struct json_object *member(struct json_object *object, const char *name)
+{
+    return json_object_object_get(object, name);
+}
+
+static struct json_object *add_array(struct json_object *object, const char *name)
+{
+    json_object_object_add(object, name, json_object_new_array());
+    return member(object, name);
+}
+
+__attribute__((format(printf, 2, 3))) static void add_problem(struct report *report,
+                                                              const char *format, ...)
+{
+    va_list arguments;
+    TEXT(problem, HA_WHY_BYTES);
+    va_start(arguments, format);
+    text_add_arguments(&problem, format, arguments);
+    va_end(arguments);
+    json_object_array_add(member(report->all, "problems"), json_object_new_string(problem.bytes));
+}
+
+// --- collecting ----------------------------------------------------------------------------------
+
+static void add_hosts(struct report *report)
+{
+    const struct model *model = &report->inventory->model;
+    struct json_object *rows = add_array(report->all, "hosts");
+    struct layout layout;
+    layout_init(&layout, model);
+    for (int i = 0; i < model->host_count; i++) {
+        const struct model_host *host = &model->hosts[i];
+        struct json_object *row = json_object_new_object();
+        const char *state = host->unusable != NULL  ? host->unusable
+                            : host->lacks_pacemaker ? "does not run Pacemaker"
+                                                    : "is online";
+        cli_json_add_text(row, "name", host->name);
+        cli_json_add_text(row, "state", strncmp(state, "is ", 3) == 0 ? state + 3 : state);
+        cli_json_add_flag(row, "takes_vms", host->unusable == NULL && !host->lacks_pacemaker);
+        cli_json_add_number(row, "memory_bytes", host->capacity[MODEL_MEMORY]);
+        cli_json_add_number(row, "demand_bytes", layout.hosts[i].demand_bytes);
+        json_object_array_add(rows, row);
+    }
+    layout_deinit(&layout);
+}
+
+static void add_rules(struct json_object *row, const struct model *model, size_t vm)
+{
+    for (size_t kind = 0; kind < sizeof(rule_names) / sizeof(rule_names[0]); kind++) {
+        struct json_object *names = add_array(row, rule_names[kind]);
+        for (size_t i = 0; i < model->rule_count; i++) {
+            const struct model_rule *rule = &model->rules[i];
+            if (rule->kind == kind &&
+                (rule->vm == vm || (rule->other == vm && kind != MODEL_AFTER)))
+                json_object_array_add(
+                    names, json_object_new_string(
+                               model->vms[rule->vm == vm ? rule->other : rule->vm].name));
+        }
+    }
+    struct json_object *hosts = add_array(row, "hosts");
+    for (int i = 0; model->vms[vm].banned_hosts != 0 && i < model->host_count; i++) {
+        if ((model->vms[vm].banned_hosts & model_host_bit(i)) == 0)
+            json_object_array_add(hosts, json_object_new_string(model->hosts[i].name));
+    }
+}
+
+static void add_settings(struct report *report, struct json_object *row, size_t vm)
+{
+    const struct xml *resource = report->inventory->resources[vm];
+    int priority = report->inventory->model.vms[vm].priority, index = 0;
+    TEXT(number, STATE_BYTES);
+    while (ha_priority_names[index] != NULL && ha_priority_values[index] != priority)
+        index++;
+    text_add(&number, "%d", priority);
+    cli_json_add_text(row, "resource", xml_get(resource, "id"));
+    cli_json_add_text(row, "priority",
+                      ha_priority_names[index] != NULL ? ha_priority_names[index] : number.bytes);
+    cli_json_add_flag(row, "at_boot", resources_get_ticket(&report->source.cib, resource) == NULL);
+    add_rules(row, &report->inventory->model, vm);
+    for (int name = 0; name < POLICIES; name++) {
+        const char *value =
+            resources_get_policy(resource, policy_action(name), policy_parameter(name));
+        cli_json_add_text(row, policy_parameter(name),
+                          value != NULL ? value : policy_default(name));
+    }
+}
+
+static void add_vm(struct report *report, size_t index)
+{
+    static struct vm vm;
+    const struct cib *cib = &report->source.cib;
+    const struct model_vm *entry = &report->inventory->model.vms[index];
+    const struct xml *resource = report->inventory->resources[index];
+    const char *directory = report->inventory->directories.each[index], *status = "unknown";
+    struct json_object *row = json_object_new_object();
+    struct vm_runner runner = {.is_running = false};
+    bool is_excluded = resource == NULL && resources_is_excluded(cib, directory);
+    TEXT(state, STATE_BYTES);
+    TEXT(reason, HA_WHY_BYTES);
+    if (vm_load(&vm, directory, &reason)) {
+        tool_find_state(&vm, &runner, &state);
+        status = vm_status_find(&report->source, &vm, state.bytes, &reason);
+        vm_unload(&vm);
+    }
+    cli_json_add_text(row, "name", entry->name);
+    cli_json_add_text(row, "directory", directory);
+    cli_json_add_text(row, "node", runner.is_running ? runner.node : NULL);
+    cli_json_add_text(row, "status", status);
+    cli_json_add_text(row, "reason", reason.length > 0 ? reason.bytes : NULL);
+    cli_json_add_flag(row, "protected", resource != NULL);
+    cli_json_add_flag(row, "never", is_excluded);
+    if (resource != NULL)
+        add_settings(report, row, index);
+    if (runner.is_running && !is_excluded &&
+        (resource == NULL || !resources_wants_running(cib, resource)))
+        add_problem(report, "%s runs, but Pacemaker would not restart it; %s", entry->name,
+                    resource == NULL ? "protect it with `lunvm ha set`"
+                                     : "it is unmanaged, or was started with --no-ha");
+    json_object_array_add(member(report->all, "vms"), row);
+}
+
+static void add_tolerance(struct report *report)
+{
+    const struct model *model = &report->inventory->model;
+    int wanted = resources_get_tolerance(&report->source.cib), usable = 0, possible = 0;
+    TEXT(why, HA_WHY_BYTES);
+    for (int i = 0; i < model->host_count; i++)
+        usable += model->hosts[i].unusable == NULL;
+    while (possible + 1 < usable && admission_check(model, possible + 1, &why))
+        possible++;
+    cli_json_add_number(report->all, "tolerate", (uint64_t)wanted);
+    cli_json_add_number(report->all, "tolerates_now", (uint64_t)possible);
+    if (possible < wanted)
+        add_problem(report, "the cluster does not tolerate %d more failed host%s: %s", wanted,
+                    plural_s((uint64_t)wanted), why.length > 0 ? why.bytes : "too few are online");
+}
+
+static void add_pacemaker(struct report *report)
+{
+    const struct cib *cib = &report->source.cib;
+    const struct xml *coordinator = xml_child(xml_child(report->monitor, "summary"), "current_dc");
+    cli_json_add_text(report->all, "coordinator", xml_get(coordinator, "name"));
+    cli_json_add_flag(report->all, "quorate", xml_has(coordinator, "with_quorum", "true"));
+    if (!xml_has(coordinator, "with_quorum", "true"))
+        add_problem(report, "this host has no quorum, so no VM is restarted here");
+    if (cib_is_false(cib_get_option(cib, "stonith-enabled")))
+        add_problem(report, "Pacemaker's fencing is switched off; run `lunvm ha enable`");
+    if (cib_is_true(cib_get_option(cib, "maintenance-mode")))
+        add_problem(report, "Pacemaker's maintenance-mode is on, so no VM is restarted");
+    for (const struct xml *failure = xml_child(xml_child(report->monitor, "failures"), "failure");
+         failure != NULL; failure = failure->next)
+        add_problem(
+            report, "%s on %s, %s: %s", xml_get(failure, "op_key"), xml_get(failure, "node"),
+            xml_get(failure, "last-rc-change"),
+            xml_get(failure, *xml_get(failure, "exitreason") ? "exitreason" : "exitstatus"));
+}
+
+static struct json_object *collect_from_volumes(const void *context)
+{
+    struct report report = *(const struct report *)context;
+    TEXT(why, HA_WHY_BYTES);
+    report.inventory =
+        inventory_read(&report.source.cib, &(struct inventory_wish){.directory = NULL}, &why);
+    if (report.inventory == NULL || !ha_check_fencing(&why))
+        add_problem(&report, "%s", why.bytes);
+    if (report.inventory == NULL)
+        return report.all;
+    add_hosts(&report);
+    for (size_t i = 0; i < report.inventory->model.vm_count; i++)
+        add_vm(&report, i);
+    add_tolerance(&report);
+    return report.all;
+}
+
+// Status is wanted most during a failure, when reading the volumes may hang.
+static void collect(struct report *report)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    uint64_t limit_ms = PATIENT_MS;
+    add_array(report->all, "hosts");
+    add_array(report->all, "vms");
+    add_array(report->all, "problems");
+    add_pacemaker(report);
+    shared_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        struct mount_health health;
+        mount_health_read(volumes.each[i], &health);
+        if (health.is_fully_responsive)
+            continue;
+        add_problem(report, "%s: %s", volumes.each[i],
+                    *health.reason != '\0' ? health.reason : "a host does not respond");
+        limit_ms = TROUBLED_MS;
+    }
+    struct json_object *whole = background_run(collect_from_volumes, report, limit_ms);
+    if (whole == NULL) {
+        add_problem(report, "the volumes do not respond; see `lunfs nodes` and `crm_mon -1`");
+        return;
+    }
+    json_object_put(report->all);
+    report->all = whole;
+}
+
+// --- printing ------------------------------------------------------------------------------------
+
+static const char *text_of(struct json_object *row, const char *name)
+{
+    const char *text = json_object_get_string(member(row, name));
+    return text != NULL && *text != '\0' ? text : "-";
+}
+
+static void describe_settings(struct json_object *row, struct text *text)
+{
+    static const char *const lists[] = {"after", "with", "apart", "hosts"};
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        struct json_object *names = member(row, lists[i]);
+        for (size_t j = 0; j < json_object_array_length(names); j++)
+            text_add(text, "%s%s%s%s", j == 0 ? " " : "", j == 0 ? lists[i] : "",
+                     j == 0 ? "=" : ",",
+                     json_object_get_string(json_object_array_get_idx(names, j)));
+    }
+    if (!json_object_get_boolean(member(row, "at_boot")))
+        text_add(text, " at-boot=no");
+    for (int name = 0; name < POLICIES; name++) {
+        const char *value = text_of(row, policy_parameter(name));
+        if (strcmp(value, policy_default(name)) != 0)
+            text_add(text, " %s=%s", policy_option(name), value);
+    }
+}
+
+static void print_vms(struct json_object *rows)
+{
+    struct cli_table table;
+    cli_table_init(&table, "VM\tHOST\tSTATE\tPRIORITY\tSETTINGS");
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        TEXT(settings, HA_WHY_BYTES);
+        if (json_object_get_boolean(member(row, "protected")))
+            describe_settings(row, &settings);
+        else
+            text_add(&settings,
+                     json_object_get_boolean(member(row, "never")) ? " never" : " not protected");
+        cli_table_add(&table, "%s", text_of(row, "name"));
+        cli_table_add(&table, "%s", text_of(row, "node"));
+        cli_table_add(&table, "%s", text_of(row, "status"));
+        cli_table_add(&table, "%s", text_of(row, "priority"));
+        cli_table_add(&table, "%s", settings.length > 0 ? settings.bytes + 1 : "");
+    }
+    cli_table_finish(&table, stdout);
+}
+
+static void print_hosts(struct json_object *rows)
+{
+    struct cli_table table;
+    cli_table_init(&table, "HOST\tSTATE\t>MEMORY\t>DEMAND");
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        cli_table_add(&table, "%s", text_of(row, "name"));
+        cli_table_add(&table, "%s", text_of(row, "state"));
+        cli_table_add_size(&table, json_object_get_uint64(member(row, "memory_bytes")));
+        cli_table_add_size(&table, json_object_get_uint64(member(row, "demand_bytes")));
+    }
+    cli_table_finish(&table, stdout);
+}
+
+static void print(struct json_object *all)
+{
+    struct json_object *problems = member(all, "problems");
+    escape_printf("Pacemaker's coordinator: %s\n", text_of(all, "coordinator"));
+    if (member(all, "tolerate") != NULL) {
+        escape_printf("Host failures that memory and rules allow: %s (admission control: %s)\n\n",
+                      text_of(all, "tolerates_now"), text_of(all, "tolerate"));
+        print_hosts(member(all, "hosts"));
+        (void)putchar('\n');
+        print_vms(member(all, "vms"));
+    }
+    if (json_object_array_length(problems) > 0)
+        (void)putchar('\n');
+    for (size_t i = 0; i < json_object_array_length(problems); i++)
+        escape_printf("warning: %s\n",
+                      json_object_get_string(json_object_array_get_idx(problems, i)));
+}
+
+static int run_status(const struct cli_call *call)
+{
+    struct report report = {.source.was_asked = true};
+    TEXT(why, HA_WHY_BYTES);
+    if (cib_read(&report.source.cib, &why) && ha_check_enabled(&report.source.cib, &why))
+        report.monitor = cib_read_monitor(&why);
+    if (report.monitor != NULL) {
+        report.all = json_object_new_object();
+        collect(&report);
+        if (cli_has(call, "json"))
+            cli_json_print(report.all);
+        else
+            print(report.all);
+    }
+    json_object_put(report.all);
+    xml_free(report.monitor);
+    cib_release(&report.source.cib);
+    return why.length == 0 ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+const struct cli_command ha_status_command = {
+    .name = "status",
+    .summary = "Show the hosts, the VMs' protection and recent failures",
+    .examples = "lunvm ha status\n",
+    .options = {cli_json_options},
+    .run = run_status,
+};

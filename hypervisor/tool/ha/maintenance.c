@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm maintenance. The host gets Pacemaker's standby mode only when it is empty, because
+// Pacemaker would stop a VM that has no other host, and restart one whose migration fails.
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/stop_request.h"
+#include "base/plural.h"
+#include "base/text.h"
+#include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/placement/layout.h"
+#include "hypervisor/status/run_record.h"
+#include "hypervisor/tool/ha/ha_commands.h"
+
+enum { PASSES_MAX = 5 };
+
+struct maintenance {
+    struct tool_options options;
+    struct stop_request stop;
+    struct cib cib; // unread if Pacemaker does not run here
+    struct inventory *inventory;
+    int host;
+};
+
+static const char *host_name(const struct maintenance *work)
+{
+    return work->inventory->model.hosts[work->host].name;
+}
+
+static void forget(struct maintenance *work)
+{
+    inventory_free(work->inventory);
+    work->inventory = NULL;
+    cib_release(&work->cib);
+}
+
+static bool look(struct maintenance *work, struct text *why)
+{
+    TEXT(ignored, 1);
+    forget(work);
+    cib_read(&work->cib, &ignored);
+    work->inventory = inventory_read(&work->cib, &(struct inventory_wish){.directory = NULL}, why);
+    work->host = work->inventory != NULL
+                     ? inventory_find_host(work->inventory, work->options.target, why)
+                     : MODEL_NOWHERE;
+    return work->host != MODEL_NOWHERE;
+}
+
+static bool set_standby(struct maintenance *work, bool is_on, struct text *why)
+{
+    struct xml *node = cib_find_node(&work->cib, host_name(work));
+    if (node == NULL || (is_on && !resources_are_enabled(&work->cib)))
+        return true;
+    cib_set(&work->cib, node, CIB_PARAMETERS, "standby", is_on ? "on" : NULL);
+    return cib_commit(&work->cib, why);
+}
+
+// --- enter ---------------------------------------------------------------------------------------
+
+// Tries the hosts from the best one on.
+static bool send_away(struct maintenance *work, size_t vm)
+{
+    struct model *model = &work->inventory->model;
+    uint64_t tried = model_host_bit(work->host);
+    for (bool is_first = true; !stop_request_has_come(&work->stop); is_first = false) {
+        struct layout layout;
+        TEXT(why, HA_WHY_BYTES);
+        layout_init(&layout, model);
+        int host = layout_choose_host(&layout, vm, tried, &why);
+        layout_deinit(&layout);
+        if (host == MODEL_NOWHERE && is_first)
+            tool_fail("no host can take %s: %s", model->vms[vm].name, why.bytes);
+        if (host == MODEL_NOWHERE)
+            return false;
+        tool_migrate_group(work->inventory, &work->cib, vm, host, &work->options, &work->stop);
+        if (model->vms[vm].host != work->host)
+            return true;
+        tried |= model_host_bit(host);
+    }
+    return false;
+}
+
+// Returns how many VMs it has found there.
+static size_t empty_host(struct maintenance *work, size_t *staying)
+{
+    size_t found = 0;
+    for (size_t vm = 0; vm < work->inventory->model.vm_count; vm++) {
+        if (work->inventory->model.vms[vm].host != work->host)
+            continue;
+        found++;
+        *staying += !send_away(work, vm);
+    }
+    return found;
+}
+
+// A further pass finds a VM that was starting or arriving during the one before.
+static int enter(struct maintenance *work)
+{
+    size_t staying = 0, found = 1;
+    TEXT(why, HA_WHY_BYTES);
+    if (!maintenance_set(host_name(work), true, &why))
+        return tool_fail("%s", why.bytes);
+    stop_request_init(&work->stop);
+    for (int pass = 0; pass < PASSES_MAX && found > 0 && staying == 0; pass++) {
+        if (!look(work, &why))
+            return tool_fail("%s", why.bytes);
+        found = empty_host(work, &staying);
+    }
+    if (found > 0)
+        return tool_fail("%s takes no new VMs, but %zu VM%s still running there. Remove the cause "
+                         "or stop %s and repeat this command, or run `lunvm maintenance leave %s`",
+                         host_name(work), staying > 0 ? staying : found,
+                         plural(staying, " is", "s are"), plural(staying, "it", "them"),
+                         host_name(work));
+    if (!set_standby(work, true, &why))
+        return tool_fail("%s", why.bytes);
+    if (!work->options.json)
+        tool_say("%s is in maintenance mode and runs no VM.", host_name(work));
+    return TOOL_EXIT_OK;
+}
+
+// --- leave ---------------------------------------------------------------------------------------
+
+static int leave(struct maintenance *work)
+{
+    TEXT(why, HA_WHY_BYTES);
+    if (!maintenance_set(host_name(work), false, &why) || !set_standby(work, false, &why))
+        return tool_fail("%s", why.bytes);
+    tool_say("%s takes VMs again.", host_name(work));
+    return TOOL_EXIT_OK;
+}
+
+// Without Pacemaker here its standby mode cannot be changed, which matters if it has VMs.
+static bool check_pacemaker(const struct maintenance *work, struct text *why)
+{
+    static struct vm vm;
+    for (size_t i = 0; work->cib.root == NULL && i < work->inventory->model.vm_count; i++) {
+        TEXT(ignored, 1);
+        if (vm_find(&vm, work->inventory->directories.each[i], &ignored) &&
+            run_record_is_protected(&vm)) {
+            text_add(why, "VMs are protected by high availability, but Pacemaker is not running on "
+                          "this host; start it, or use another host");
+            return false;
+        }
+    }
+    return true;
+}
+
+static int run(const struct cli_call *call, int (*act)(struct maintenance *work))
+{
+    static struct maintenance work;
+    TEXT(why, HA_WHY_BYTES);
+    int status = tool_parse(call, &work.options);
+    if (status != CLI_CONTINUE)
+        return status;
+    status =
+        look(&work, &why) && check_pacemaker(&work, &why) ? act(&work) : tool_fail("%s", why.bytes);
+    forget(&work);
+    return status;
+}
+
+static int run_enter(const struct cli_call *call)
+{
+    return run(call, enter);
+}
+
+static int run_leave(const struct cli_call *call)
+{
+    return run(call, leave);
+}
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_command enter_command = {
+    .name = "enter",
+    .operands = "HOST",
+    .summary = "Live-migrate all VMs off a host, and keep it empty",
+    .notes = "The mode lasts across reboots. No VM is stopped: one that cannot be migrated keeps "
+             "running, and the command fails.",
+    .examples = "lunvm maintenance enter n1\n",
+    .options = {tool_copy_options, tool_migration_options, tool_event_options},
+    .run = run_enter,
+};
+
+static const struct cli_command leave_command = {
+    .name = "leave",
+    .operands = "HOST",
+    .summary = "Let a host take VMs again",
+    .notes = "No VM moves back by itself; see 'lunvm rebalance'.",
+    .examples = "lunvm maintenance leave n1\n",
+    .options = {tool_outcome_options},
+    .run = run_leave,
+};
+
+const struct cli_command tool_maintenance_command = {
+    .name = "maintenance",
+    .summary = "Empty a host for maintenance",
+    .subcommands = CLI_COMMANDS(&enter_command, &leave_command),
+};

@@ -1,0 +1,359 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/tool/tool_protected.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/stop_request.h"
+#include "base/plural.h"
+#include "base/text.h"
+#include "hypervisor/cluster/host_request.h"
+#include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/placement/admission.h"
+#include "hypervisor/placement/layout.h"
+#include "hypervisor/status/run_record.h"
+
+enum { WHY_BYTES = 2 * PATH_MAX, MEASURE_MS = 500 };
+
+const struct cli_option tool_no_ha_options[] = {
+    {.name = "no-ha",
+     .help = "Do not ask or tell Pacemaker, and skip placement rules and admission control"},
+    {0},
+};
+
+// The VM is as the user wanted it, so this is no failure of the command.
+static void warn(const char *name, const struct text *why)
+{
+    tool_fail("warning: %s: %s", name, why->bytes);
+}
+
+// --- start ---------------------------------------------------------------------------------------
+
+struct start {
+    struct vm *vm;
+    const struct tool_options *options;
+    struct protection protection;
+    struct inventory *inventory;
+    size_t index;
+    bool is_anywhere, may_choose;
+};
+
+static bool is_admitted(struct start *start, int host, struct text *why)
+{
+    struct model *model = &start->inventory->model;
+    int tolerance = resources_get_tolerance(&start->protection.cib);
+    TEXT(problem, WHY_BYTES);
+    model->vms[start->index].host = host;
+    bool holds = admission_check(model, tolerance, &problem);
+    model->vms[start->index].host = MODEL_NOWHERE;
+    if (!holds && why->length == 0)
+        text_add(why,
+                 "the cluster would no longer tolerate %d failed host%s: %s. Stop another VM, or "
+                 "lower `lunvm ha enable --tolerate`",
+                 tolerance, plural_s((uint64_t)tolerance), problem.bytes);
+    return holds;
+}
+
+static bool has_partner_elsewhere(const struct layout *layout, size_t vm, int host)
+{
+    for (size_t other = layout->next_with[vm]; other != vm; other = layout->next_with[other]) {
+        if (layout->host_of[other] != MODEL_NOWHERE && layout->host_of[other] != host)
+            return true;
+    }
+    return false;
+}
+
+static int choose_host(struct start *start, struct text *why)
+{
+    struct layout layout;
+    int own = (int)start->inventory->nodes.own, host = MODEL_NOWHERE;
+    TEXT(objection, WHY_BYTES);
+    TEXT(ignored, 1);
+    layout_init(&layout, &start->inventory->model);
+    bool fits_here = layout_admits(&layout, start->index, own, &objection);
+    bool stays = !start->is_anywhere && fits_here &&
+                 (!start->may_choose || !has_partner_elsewhere(&layout, start->index, own));
+    if (stays)
+        host = is_admitted(start, own, why) ? own : MODEL_NOWHERE;
+    else if (!start->may_choose || (!start->is_anywhere && start->protection.resource == NULL))
+        text_add(why, "%s; use another host%s", objection.bytes,
+                 start->may_choose ? ", or --any" : "");
+    for (uint64_t tried = 0; !stays && (tried != 0 || why->length == 0);
+         tried |= model_host_bit(host)) {
+        host = layout_choose_host(&layout, start->index, tried, tried == 0 ? why : &ignored);
+        if (host == MODEL_NOWHERE || is_admitted(start, host, why))
+            break;
+    }
+    layout_deinit(&layout);
+    return host;
+}
+
+// A VM is protected from its first start on, unless it has been excluded.
+static void protect(struct start *start)
+{
+    struct protection *protection = &start->protection;
+    const struct vm *vm = start->vm;
+    TEXT(why, WHY_BYTES);
+    if (!resources_are_enabled(&protection->cib) ||
+        (protection->resource == NULL && resources_is_excluded(&protection->cib, vm->directory)))
+        return;
+    text_add(&why, "it will not be restarted safely after a failure: ");
+    if (!protection_add(protection, vm, &why))
+        warn(vm->name, &why);
+}
+
+static void announce(struct start *start, const char *host)
+{
+    struct protection *protection = &start->protection;
+    TEXT(why, WHY_BYTES);
+    run_record_set_protected(start->vm, true);
+    run_record_forget_crashes(start->vm);
+    inventory_publish(start->inventory, &protection->cib);
+    if (!protection_tell_running(&protection->cib, protection->resource, host, &why) ||
+        !protection_await(protection->resource, host, &why))
+        warn(start->vm->name, &why);
+}
+
+// The lock makes commands that start VMs at the same moment count each other's.
+static int place_and_launch(struct start *start, tool_work *launch, int *host)
+{
+    struct vm *vm = start->vm;
+    const struct inventory_wish wish = {.directory = vm->directory,
+                                        .measure_ms = start->is_anywhere ? MEASURE_MS : 0};
+    TEXT(why, WHY_BYTES);
+    TEXT(ignored, 1);
+    CLEANUP_CLOSE int lock = shared_lock_placement(&ignored); // not on a full volume
+    (void)lock;
+    start->inventory = inventory_read(&start->protection.cib, &wish, &why);
+    if (start->inventory == NULL)
+        return tool_fail("%s", why.bytes);
+    start->index = inventory_find_vm(start->inventory, vm->directory);
+    int running_on = start->inventory->model.vms[start->index].host;
+    if (running_on != MODEL_NOWHERE)
+        return tool_fail("%s: the VM is running on %s", vm->directory,
+                         start->inventory->model.hosts[running_on].name);
+    *host = choose_host(start, &why);
+    if (*host == MODEL_NOWHERE)
+        return tool_fail("cannot start %s: %s", vm->name, why.bytes);
+    if (*host == (int)start->inventory->nodes.own)
+        return launch(vm, start->options);
+    text_init(&why, why_bytes, sizeof(why_bytes));
+    return host_request_start(start->inventory->model.hosts[*host].name, vm->directory,
+                              start->options->is_forced, &why)
+               ? TOOL_EXIT_OK
+               : tool_fail("%s", why.bytes);
+}
+
+// Pacemaker may only have been waiting for its failures to expire.
+static bool is_started_by_pacemaker(const struct start *start)
+{
+    struct vm_runner runner;
+    vm_find_runner(start->vm, &runner);
+    if (runner.is_running || start->protection.resource == NULL ||
+        !protection_clear_failures(&start->protection.cib, start->protection.resource))
+        return false;
+    vm_find_runner(start->vm, &runner);
+    if (runner.is_running)
+        tool_say("%s started on %s", start->vm->name, runner.node);
+    return runner.is_running;
+}
+
+// The supervisor has its own copies. Ours would keep the VM locked after its end.
+static void unlock(struct vm *vm)
+{
+    close(vm->lock);
+    close(vm->here);
+    vm->lock = vm->here = -1;
+}
+
+int tool_protected_start(struct vm *vm, const struct tool_options *options, tool_work *launch,
+                         bool may_choose)
+{
+    struct start start = {.vm = vm,
+                          .options = options,
+                          .is_anywhere = tool_is_given(options, "any"),
+                          .may_choose = may_choose};
+    int host = MODEL_NOWHERE;
+    TEXT(why, WHY_BYTES);
+    if (!tool_is_given(options, "no-ha") && !protection_open(&start.protection, vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (!start.is_anywhere && start.protection.resource == NULL &&
+        !resources_are_enabled(&start.protection.cib)) {
+        protection_close(&start.protection);
+        return launch(vm, options);
+    }
+    if (is_started_by_pacemaker(&start)) {
+        protection_close(&start.protection);
+        return TOOL_EXIT_OK;
+    }
+    protect(&start);
+    int status = place_and_launch(&start, launch, &host);
+    if (status == TOOL_EXIT_OK) {
+        const char *name = start.inventory->model.hosts[host].name;
+        unlock(vm);
+        start.inventory->model.vms[start.index].host = host;
+        if (start.is_anywhere || host != (int)start.inventory->nodes.own)
+            tool_say("%s started on %s", vm->name, name);
+        if (start.protection.resource != NULL)
+            announce(&start, name);
+    }
+    inventory_free(start.inventory);
+    protection_close(&start.protection);
+    return status;
+}
+
+// --- stop ----------------------------------------------------------------------------------------
+
+int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_work *stop)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    struct vm_runner runner;
+    TEXT(why, WHY_BYTES);
+    if (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (protection.resource == NULL)
+        return stop(vm, options);
+    vm_find_runner(vm, &runner);
+    bool cancels_restart = !runner.is_running && runner.error == 0 &&
+                           strcmp(options->call->command->name, "stop") == 0 &&
+                           resources_wants_running(&protection.cib, protection.resource);
+    int status = cancels_restart ? TOOL_EXIT_OK : stop(vm, options);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    if (!protection_tell_stopped(&protection.cib, protection.resource, &why))
+        return tool_fail("%s may be restarted: %s", vm->name, why.bytes);
+    if (!protection_await(protection.resource, NULL, &why))
+        warn(vm->name, &why);
+    else if (cancels_restart)
+        run_record_acknowledge(vm);
+    return TOOL_EXIT_OK;
+}
+
+// --- migrate -------------------------------------------------------------------------------------
+
+static int migrate_one(struct inventory *inventory, const struct cib *cib, size_t index, int host,
+                       const struct tool_options *options, struct stop_request *stop)
+{
+    static struct vm vm;
+    TEXT(why, WHY_BYTES);
+    if (!vm_load(&vm, inventory->directories.each[index], &why))
+        return tool_fail("%s", why.bytes);
+    if (inventory->resources[index] == NULL && cib->root == NULL && run_record_is_protected(&vm)) {
+        vm_unload(&vm);
+        return tool_fail("%s is protected by high availability, but Pacemaker is not running on "
+                         "this host; use another host",
+                         inventory->model.vms[index].name);
+    }
+    if (inventory->resources[index] != NULL)
+        protection_clear_failures(cib, inventory->resources[index]);
+    int status = tool_move_to(&vm, TOOL_TO_NODE, inventory->model.hosts[host].name, options, stop);
+    vm_unload(&vm);
+    if (status == TOOL_EXIT_OK) {
+        inventory->model.vms[index].host = host;
+        inventory->has_moved[index] = true;
+    }
+    return status;
+}
+
+int tool_gather_group(struct inventory *inventory, const struct cib *cib, size_t vm, int host,
+                      const struct tool_options *options, struct stop_request *stop)
+{
+    struct layout layout;
+    size_t member = vm;
+    int status = TOOL_EXIT_OK;
+    layout_init(&layout, &inventory->model);
+    do {
+        if (layout.host_of[member] != MODEL_NOWHERE && layout.host_of[member] != host)
+            status = migrate_one(inventory, cib, member, host, options, stop);
+        member = layout.next_with[member];
+    } while (member != vm && status == TOOL_EXIT_OK);
+    layout_deinit(&layout);
+    return status;
+}
+
+// The host to which a protected VM has just been moved, or NULL.
+static const char *new_host_of(const struct inventory *inventory, size_t vm)
+{
+    return inventory->has_moved[vm] && inventory->resources[vm] != NULL
+               ? inventory->model.hosts[inventory->model.vms[vm].host].name
+               : NULL;
+}
+
+bool tool_announce_moves(struct inventory *inventory, struct cib *cib, struct text *why)
+{
+    const char *host;
+    if (cib->root == NULL)
+        return true;
+    if (resources_are_enabled(cib))
+        inventory_publish(inventory, cib);
+    for (size_t i = 0; i < inventory->model.vm_count; i++) {
+        host = new_host_of(inventory, i);
+        if (host != NULL && !protection_tell_running(cib, inventory->resources[i], host, why))
+            return false;
+    }
+    if (!cib_commit(cib, why))
+        return false;
+    for (size_t i = 0; i < inventory->model.vm_count; i++) {
+        TEXT(problem, WHY_BYTES);
+        host = new_host_of(inventory, i);
+        if (host != NULL && !protection_await(inventory->resources[i], host, &problem))
+            warn(inventory->model.vms[i].name, &problem);
+        inventory->has_moved[i] = false;
+    }
+    return true;
+}
+
+int tool_migrate_group(struct inventory *inventory, struct cib *cib, size_t vm, int host,
+                       const struct tool_options *options, struct stop_request *stop)
+{
+    TEXT(why, WHY_BYTES);
+    int status = tool_gather_group(inventory, cib, vm, host, options, stop);
+    if (!tool_announce_moves(inventory, cib, &why))
+        warn(inventory->model.vms[vm].name, &why);
+    return status;
+}
+
+int tool_protected_migrate(const struct vm *vm, const char *host,
+                           const struct tool_options *options, struct stop_request *stop)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    struct layout layout;
+    TEXT(why, WHY_BYTES);
+    if (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why))
+        return tool_fail("%s", why.bytes);
+    if (protection.resource == NULL)
+        return tool_move_to(vm, TOOL_TO_NODE, host, options, stop);
+    CLEANUP_INVENTORY struct inventory *inventory =
+        inventory_read(&protection.cib, &(struct inventory_wish){.directory = vm->directory}, &why);
+    int target = inventory != NULL ? inventory_find_host(inventory, host, &why) : MODEL_NOWHERE;
+    if (target == MODEL_NOWHERE)
+        return tool_fail("%s", why.bytes);
+    size_t index = inventory_find_vm(inventory, vm->directory);
+    int from = inventory->model.vms[index].host;
+    if (from == MODEL_NOWHERE || from == target)
+        return tool_fail("%s: the VM is %s", vm->name,
+                         from == target ? "already running on that node" : "not running");
+    layout_init(&layout, &inventory->model);
+    bool is_allowed = layout_admits(&layout, index, target, &why);
+    layout_deinit(&layout);
+    return is_allowed ? tool_migrate_group(inventory, &protection.cib, index, target, options, stop)
+                      : tool_fail("cannot migrate %s: %s", vm->name, why.bytes);
+}
+
+// --- rename and delete ---------------------------------------------------------------------------
+
+void tool_protected_follow(struct protection *protection, const char *old, const char *directory)
+{
+    struct cib *cib = &protection->cib;
+    TEXT(why, WHY_BYTES);
+    if (cib->root == NULL)
+        return;
+    bool is_kept = directory != NULL && xml_can_hold(directory);
+    if (is_kept && resources_is_excluded(cib, old))
+        resources_set_excluded(cib, directory, true);
+    resources_set_excluded(cib, old, false);
+    if (is_kept && protection->resource != NULL)
+        cib_set(cib, protection->resource, CIB_PARAMETERS, "directory", directory);
+    if (!(is_kept ? cib_commit(cib, &why) : protection_remove(protection, &why)))
+        warn(basename(old), &why);
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// Start, stop, migrate, rename and delete where Pacemaker may have the VM
+// (hypervisor/ha/protection.h). Each returns the exit status, and with --no-ha only does the work.
+#pragma once
+
+#include "hypervisor/ha/protection.h"
+#include "hypervisor/tool/tool.h"
+
+typedef int tool_work(struct vm *vm, const struct tool_options *options);
+
+extern const struct cli_option tool_no_ha_options[];
+
+// `launch` starts the VM on this host. With `may_choose`, it is booted on another one instead if
+// --any is given or this host is not allowed.
+int tool_protected_start(struct vm *vm, const struct tool_options *options, tool_work *launch,
+                         bool may_choose);
+// `stop` stops or saves it.
+int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_work *stop);
+int tool_protected_migrate(const struct vm *vm, const char *host,
+                           const struct tool_options *options, struct stop_request *stop);
+
+// Migrates a VM of the inventory and those that belong to it, and updates the inventory. It does
+// not check the rules.
+int tool_gather_group(struct inventory *inventory, const struct cib *cib, size_t vm, int host,
+                      const struct tool_options *options, struct stop_request *stop);
+// Commits `cib`, tells Pacemaker of those migrations, and waits for it. False with a sentence in
+// `why`.
+bool tool_announce_moves(struct inventory *inventory, struct cib *cib, struct text *why);
+// Both.
+int tool_migrate_group(struct inventory *inventory, struct cib *cib, size_t vm, int host,
+                       const struct tool_options *options, struct stop_request *stop);
+
+// After the VM in `old` has been renamed to `directory`, or deleted if that is NULL.
+void tool_protected_follow(struct protection *protection, const char *old, const char *directory);

@@ -88,9 +88,9 @@ _lunfs_files() {
     local tree=$1 library
     make -s -C "$REPOSITORY" --old-file=all install "BUILD=$BUILD" "DESTDIR=$tree" \
         UNITDIR=/usr/lib/systemd/system UDEVDIR=/usr/lib/udev/rules.d
-    find "$tree/usr/sbin" -type f -exec strip --strip-debug {} +
+    find "$tree/usr/sbin" -type f ! -name fence_lunfs -exec strip --strip-debug {} +
     mkdir -p "$tree/usr/lib/x86_64-linux-gnu"
-    for library in $(ldd "$tree"/usr/sbin/* | awk '$2 == "=>" { print $3 }' | sort -u); do
+    for library in $(ldd "$tree"/usr/sbin/* 2> /dev/null | awk '$2 == "=>" { print $3 }' | sort -u); do
         grep -qxF "${library##*/}" "$IMAGES/root/libraries" || cp "$library" "$tree/usr/lib/x86_64-linux-gnu/"
     done
 }

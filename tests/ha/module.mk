@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+# High availability: docs/internals/testing.md, "High availability".
+
+TEST_PROGRAMS += tests/ledger
+tests/ledger_SOURCES := tests/ha/ledger.c
+
+UNIT_TESTS += tests/unit/test_placement
+tests/unit/test_placement_SOURCES   := tests/ha/test_placement.c
+tests/unit/test_placement_LIBRARIES := hypervisor/placement base
+tests/unit/test_placement_LDLIBS    := -lcmocka
+
+LEDGER_SOURCES := tests/payload/start.S tests/payload/processor.c tests/payload/virtio.c tests/ha/guest/ledger_guest.c
+
+tests: $(BUILD)/tests/ledger.rom
+$(BUILD)/tests/ledger.rom: $(LEDGER_SOURCES) tests/ha/guest/ledger.h tests/payload/payload.h tests/payload/rom.ld
+	@mkdir -p $(@D)
+	@echo "  CC      $@"
+	@gcc -std=gnu11 -O1 $(WARNINGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
+	    -mgeneral-regs-only -fno-stack-protector -fcf-protection=none -fno-strict-aliasing \
+	    -Wl,-T,tests/payload/rom.ld,--build-id=none -o $@ $(LEDGER_SOURCES)
+
+# SCENARIO=name or file; TIME=10m, SEED=n.
+.PHONY: check-ha torture-ha
+check-ha: SCENARIO = failures
+torture-ha: SCENARIO = random
+check-ha torture-ha: test-packages
+	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/ledger.rom
+	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) tests/lib/contain ha tests/ha/run-san $(SCENARIO)

@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Debian's Pacemaker on the nodes of tests/lib/cluster.sh, with ledger guests: source this file inside contain.
+# shellcheck disable=SC2016 # scripts for a node's shell
+. "$REPOSITORY/tests/cluster/prologue.sh"
+. "$REPOSITORY/tests/payload/payload.sh"
+. "$REPOSITORY/tests/ha/ledger.sh"
+LEDGER=$TESTS/ledger LEDGER_ROM=$TESTS/ledger.rom
+VMS=$MOUNT/vms
+
+on() { node_exec "$@"; }
+witness() { echo "$RUN_DIR/$1/log/ledger"; }
+
+# What the nodes get on top of /usr/sbin and of Pacemaker's agents.
+stage_agents() {
+    install -D -t "$RUN_DIR/sbin" "$REPOSITORY/fs/system/pacemaker/fence_lunfs"
+    ln -s "$BUILD/mount.lunfs" "$BUILD/lunfsd" "$RUN_DIR/sbin/"
+    install -D -t "$RUN_DIR/ocf/lunfs" "$REPOSITORY/fs/system/pacemaker/volume" "$REPOSITORY/hypervisor/system/pacemaker/vm"
+}
+
+# Pacemaker can panic a host through sysrq-trigger, which all nodes share with the real one.
+node_prepare() {
+    on "$1" sh -ec '
+        [ ! -e /proc/sysrq-trigger ] || mount --bind /dev/null /proc/sysrq-trigger
+        mount -t overlay -o "lowerdir=$1/sbin:/usr/sbin" agents /usr/sbin
+        mount -t overlay -o "lowerdir=$1/ocf:/usr/lib/ocf/resource.d" agents /usr/lib/ocf/resource.d
+        install -d -o hacluster -g haclient "$2/pacemaker" "$2/pacemaker/cib" "$2/pacemaker/cores" "$2/pacemaker/pengine"
+        mount --bind "$2/pacemaker" /var/lib/pacemaker
+        install -d -o hacluster -g haclient "$2/log/pacemaker"
+        mount --bind "$2/log/pacemaker" /var/log/pacemaker
+        chmod 1777 /dev/shm
+        install -d -o hacluster -g haclient /run/crm' sh "$RUN_DIR" "$RUN_DIR/$1"
+}
+
+_daemon() { node_exec "$1" setsid --fork "${@:3}" >> "$RUN_DIR/$1/log/$2" 2>&1 < /dev/null; }
+
+pacemaker_start() {
+    _daemon "$1" pacemakerd env PCMK_logfile=/var/log/pacemaker/log PCMK_logfacility=none pacemakerd
+}
+
+pacemaker_stop() {
+    on "$1" pkill -TERM -x pacemakerd
+    wait_until 90 "Pacemaker of $1 to stop" not on "$1" pgrep -x -r S,R,D pacemakerd
+}
+
+listener_start() {
+    _daemon "$1" listen lunvm listen
+    wait_until 30 "$1 to listen" _listens "$1"
+}
+_listens() { [ -n "$(on "$1" ss -H --listening --tcp sport = 7712)" ]; }
+
+services_start() {
+    node_prepare "$1"
+    _daemon "$1" ledger "$LEDGER" follow
+    listener_start "$1"
+    pacemaker_start "$1"
+}
+
+_is_online() { on "$1" crm_mon --output-as=xml | grep -q "<node name=\"$2\" .* online=\"true\""; }
+# pacemaker_await NODE [ASKED]: until it has joined.
+pacemaker_await() { wait_until 120 "Pacemaker of $1 to join" _is_online "${2:-$1}" "$1" 2> /dev/null; }
+
+# The first election waits for dc-deadtime, 20 s by default.
+_hurry() { on "$1" crm_attribute --name dc-deadtime --update 2s 2> /dev/null; }
+
+# ha_cluster_start NODE...: the volume, listeners and Pacemaker; high availability is not enabled yet.
+ha_cluster_start() {
+    HOSTS=("$@")
+    stage_agents
+    LUN_MIB=${LUN_MIB:-512} lunfs_start_all "$@"
+    ha_services_start
+}
+
+ha_services_start() {
+    local node
+    for node in "${HOSTS[@]}"; do services_start "$node"; done
+    wait_until 60 "Pacemaker's configuration" _hurry n1
+    for node in "${HOSTS[@]}"; do pacemaker_await "$node" n1; done
+}
+
+# host_return NODE: after node_kill.
+host_return() {
+    node_start "$1"
+    lunfs_mount "$1"
+    services_start "$1"
+    pacemaker_await "$1"
+}
+
+# vm_field ASKED NAME MEMBER: from `lunvm list`.
+vm_field() { on "$1" lunvm list --no-rates --json | jq -r --arg name "$2" ".[] | select(.name == \$name) | .$3"; }
+vm_has() { [ "$(vm_field "$1" "$2" "$3")" = "$4" ]; }
+# await_vm ASKED NAME MEMBER VALUE
+await_vm() { wait_until "${PATIENCE:-60}" "the $3 of $2 to be $4" vm_has "$@"; }
+
+# pacemaker_has ASKED NAME HOST: it believes that the VM runs there; an empty HOST is nowhere.
+pacemaker_has() { [ "$(on "$1" crm_resource --resource "vm-$2" --locate --quiet 2> /dev/null)" = "$3" ]; }
+
+# settle ASKED: until Pacemaker has nothing left to do.
+settle() { on "$1" crm_resource --wait --timeout 90s; }
+
+# no_failures ASKED
+no_failures() { ! on "$1" crm_mon --output-as=xml | grep '<failure ' || fail "Pacemaker has recorded a failure"; }
+
+# press ASKED NAME KEY: on the guest's serial port.
+press() {
+    local host
+    host=$(vm_field "$1" "$2" node)
+    on "$host" sh -c 'printf %s "$2" | socat -u - "UNIX-CONNECT:$(echo "/run/lunvm/$1"-*/console)"' sh "$2" "$3"
+}
+
+# verify_all ASKED NAME...
+verify_all() {
+    local name
+    for name in "${@:2}"; do ledger_verify "$1" "$name" "$VMS/$name"; done
+}
+
+# step NAME FUNCTION: a test case that the following ones depend on.
+step() {
+    test_case "$@"
+    [ "$TEST_STATUS" -eq 0 ] || exit 1
+}
+
+has_kvm || { echo "skip ha # this host has no /dev/kvm" && exit 0; }

@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Drills for run-san. Each causes a failure, waits until the VMs write again without any help, and repairs the hosts. `drill` then
+# checks every ledger. Host hN begins with the VM vmhN.
+
+VMS=("${HOSTS[@]/#/vm}")
+
+witness() { echo "$LOGS/$1.lunvm"; }
+
+step() {
+    local host
+    note "$1" > /dev/null
+    test_case "ha-san: $1" "${@:2}"
+    [ "$TEST_STATUS" -ne 0 ] || return 0
+    for host in "${HOSTS[@]}"; do
+        ! vm_is_on "$host" || on "$host" timeout 30 sh -c "lunfs nodes $VOLUME; crm_mon -1rA; tail -n 20 /run/lunvm/*/log" > "$LOGS/$host.state" || true
+    done
+    report_times
+    echo "# logs: $LOGS"
+    exit 1
+}
+
+drill() { step "$*" _drill "$@"; }
+
+_drill() {
+    local name
+    "$@"
+    pacemakers_await
+    for name in "${VMS[@]}"; do
+        writes "$name"
+        ledger_verify h1 "$name" "$VOLUME/vms/$name"
+    done
+}
+
+_all_are_online() {
+    local status
+    status=$(on h1 crm_mon --output-as=xml) && [ "$(grep -c '<node name=.* online="true"' <<< "$status")" -eq "$HOST_COUNT" ] &&
+        ! grep -E '<resource .*lunfs:(volume|vm)' <<< "$status" | grep -qv 'role="Started"'
+}
+pacemakers_await() { await "$PATIENCE" "Pacemaker to run on all hosts" _all_are_online; }
+
+others_than() { printf '%s\n' "${HOSTS[@]}" | grep -vx "$1"; }
+
+host_of() { on "${2:-h1}" lunvm show "$1" | sed -n 's/^state *running on //p'; }
+
+# bring NAME HOST
+bring() { [ "$(host_of "$1")" = "$2" ] || on "$2" lunvm migrate "$1" "$2"; }
+
+# --- the restart time ----------------------------------------------------------------------------------
+
+# The monotonic milliseconds of that host when corosync last told Pacemaker of a lost member, and when the guest last began to run there.
+_detected_ms() {
+    tr -d '[]' < "$LOGS/$1.console" | awk '/^====/ { lost = 0 } /state is now lost/ && (!lost || $1 > last + 5) { lost = $1 } /state is now lost/ { last = $1 }
+        END { printf "%d", lost * 1000 }'
+}
+_started_ms() { awk -v name="$2" '$1 == name && $3 == "started" { time = $2 } END { print time }' "$(witness "$1")"; }
+
+_starts() { grep -ac "^$1 [0-9]* started" "$(witness "$2")" || true; }
+_all_starts() { for host in "${HOSTS[@]}"; do echo "$host $(_starts "$1" "$host")"; done; }
+_has_started() { [ "$(_all_starts "$1")" != "$2" ]; }
+
+# fails_over KIND NAME COMMAND...: the command kills the VM's host. No host is asked anything until the guest runs again.
+fails_over() {
+    local kind=$1 name=$2 before begun total_ms after_ms host
+    before=$(_all_starts "$name")
+    begun=$(clock_ms)
+    "${@:3}"
+    wait_until "$PATIENCE" "$name to restart" _has_started "$name" "$before"
+    total_ms=$(($(clock_ms) - begun))
+    host=$(_all_starts "$name" | grep -vxF "$before" | awk '{ print $1; exit }')
+    after_ms=$(($(_started_ms "$host" "$name") - $(_detected_ms "$host")))
+    echo "$kind $((total_ms - after_ms)) $after_ms $total_ms" >> "$LOGS/times"
+    echo "$name runs on $host after $total_ms ms, $after_ms ms after corosync's detection"
+    writes "$name" "$host"
+}
+
+# Median and maximum of each column.
+report_times() {
+    local kind column
+    [ -s "$LOGS/times" ] || return 0
+    echo "# failure, count; median and maximum in ms of: corosync's detection, from there to the running guest, both"
+    cut -d ' ' -f 1 "$LOGS/times" | sort -u | while read -r kind; do
+        printf '# %-12s %3d' "$kind" "$(grep -c "^$kind " "$LOGS/times")"
+        for column in 2 3 4; do
+            grep "^$kind " "$LOGS/times" | cut -d ' ' -f "$column" | sort -n |
+                awk '{ time[NR] = $1 } END { printf "  %6d %6d", (time[int((NR + 1) / 2)] + time[int(NR / 2) + 1]) / 2, time[NR] }'
+        done
+        echo
+    done
+}
+
+# --- drills --------------------------------------------------------------------------------------------
+
+_coordinator() { on h1 crm_mon --output-as=xml | sed -n 's/.*<current_dc .* name="\([^"]*\)".*/\1/p'; }
+_kind_of() { if [ "$1" = "$(_coordinator)" ]; then echo coordinator; else echo host; fi; }
+
+_panic() {
+    on "$1" systemd-run --quiet --no-block sh -c 'echo c > /proc/sysrq-trigger' || true
+    wait_until 60 "$1 to panic" not vm_is_on "$1"
+    rm "$RUN_DIR/$1/qemu.pid"
+}
+
+_is_listed_as_fenced() { on "$(others_than "$1" | head -n 1)" lunfs nodes "$VOLUME" | grep "$1.*\(reservation\|lease\)"; }
+
+power_off() {
+    bring "vm$1" "$1"
+    fails_over "$(_kind_of "$1")" "vm$1" host_power_off "$1"
+    await 30 "lunfs nodes to show how $1 was fenced" _is_listed_as_fenced "$1"
+    host_power_on "$1"
+}
+
+panic() {
+    bring "vm$1" "$1"
+    fails_over "$(_kind_of "$1")" "vm$1" _panic "$1"
+    host_power_on "$1"
+}
+
+coordinator_dies() { power_off "$(_coordinator)"; }
+
+isolation() {
+    bring "vm$1" "$1"
+    fails_over isolation "vm$1" link_cut "$1"
+    link_heal "$1"
+}
+
+lun_loss() {
+    local boots
+    bring vmh1 "$1"
+    boots=$(boots_of vmh1)
+    paths silent "$1"
+    boots vmh1 $((boots + 1))
+    paths back "$1"
+    paths_await "$1"
+    await "$PATIENCE" "$1 to rejoin" on "$1" lunfs health "$VOLUME"
+}
+
+# The second host dies as soon as the first is back, because one of three has no quorum.
+two_in_a_row() {
+    local second
+    bring "vm$1" "$1"
+    fails_over "$(_kind_of "$1")" "vm$1" host_power_off "$1"
+    second=$(host_of "vm$1" "$(others_than "$1" | head -n 1)")
+    host_power_on "$1"
+    fails_over second "vm$1" host_power_off "$second"
+    host_power_on "$second"
+}
+
+_is_arriving() { on "$1" sh -c "ls /run/lunvm/$2-*/control" > /dev/null; }
+
+# death_in_migration source|destination HOST
+death_in_migration() {
+    local name=vm$2 target third boots
+    target=$(others_than "$2" | head -n 1) third=$(others_than "$2" | tail -n 1)
+    bring "$name" "$2"
+    boots=$(boots_of "$name")
+    on "$third" systemd-run --quiet --no-block lunvm migrate "$name" "$target" --bandwidth 4K
+    await "$PATIENCE" "$name to begin arriving" _is_arriving "$target" "$name"
+    if [ "$1" = source ]; then
+        host_power_off "$2"
+        await "$PATIENCE" "$name to run elsewhere" _runs_without "$name" "$2" "$third"
+        host_power_on "$2"
+    else
+        host_power_off "$target"
+        host_power_on "$target"
+    fi
+    echo "$name has booted $(($(boots_of "$name") - boots)) more times"
+}
+_runs_without() { [[ $(host_of "$1" "$3") == h[^${2#h}] ]]; }
+
+cold_start() {
+    local host name
+    local -A boots=()
+    for name in "${VMS[@]}"; do boots[$name]=$(boots_of "$name"); done
+    for host in "${HOSTS[@]}"; do host_power_off "$host"; done
+    for host in "${HOSTS[@]}"; do host_boot "$host"; done
+    each host_await "${HOSTS[@]}"
+    for name in "${VMS[@]}"; do boots "$name" $((boots[$name] + 1)); done
+}
+
+# An orderly reboot migrates the VM.
+reboot() {
+    local boots
+    bring "vm$1" "$1"
+    boots=$(boots_of "vm$1")
+    on "$1" systemctl --no-block reboot || true
+    await "$PATIENCE" "$1 to go down" not vm_is_on "$1"
+    rm "$RUN_DIR/$1/qemu.pid"
+    writes "vm$1"
+    [ "$(boots_of "vm$1")" -eq "$boots" ] || fail "vm$1 was restarted"
+    host_power_on "$1"
+}
+
+finish() {
+    local host name
+    for name in "${VMS[@]}"; do
+        on h1 lunvm stop "$name"
+        ledger_verify h2 "$name" "$VOLUME/vms/$name"
+    done
+    on h1 crm_attribute --name maintenance-mode --update true
+    for host in "${HOSTS[@]}"; do on "$host" umount "$VOLUME"; done
+    on h1 fsck.lunfs -n -f "${LUN_DEVICE[$TRANSPORT]}"
+}

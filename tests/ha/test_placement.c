@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: Apache-2.0
+// Host choice, rules, admission control and the planner of hypervisor/placement.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/text.h"
+#include "hypervisor/placement/admission.h"
+#include "hypervisor/placement/layout.h"
+#include "hypervisor/placement/rebalance.h"
+#include "hypervisor/placement/rules.h"
+
+enum { VMS_MAX = 5000, MOVES_MAX = 1000, THRESHOLD = 20, WHY_BYTES = 400, CAPACITY = 1000 };
+
+static struct model model;
+static struct model_vm vms[VMS_MAX];
+static struct model_rule rules[VMS_MAX];
+static struct rebalance_move moves[MOVES_MAX];
+static uint64_t seed;
+
+static uint64_t below(uint64_t limit)
+{
+    seed = seed * UINT64_C(6364136223846793005) + 1;
+    return (seed >> 33) % limit;
+}
+
+static void begin(int hosts, uint64_t capacity)
+{
+    static const char *const names[] = {"a", "b", "c", "d"};
+    model = (struct model){.host_count = hosts, .vms = vms, .rules = rules};
+    for (int i = 0; i < hosts; i++)
+        model.hosts[i] =
+            (struct model_host){.name = names[i % 4], .capacity = {capacity, capacity, capacity}};
+}
+
+static size_t add_vm(const char *name, int host, uint64_t memory, uint64_t cpu)
+{
+    vms[model.vm_count] = (struct model_vm){.name = name,
+                                            .host = host,
+                                            .is_protected = true,
+                                            .demand_bytes = memory,
+                                            .load = {cpu, memory, 0}};
+    return model.vm_count++;
+}
+
+static void add_rule(enum model_rule_kind kind, size_t vm, size_t other)
+{
+    rules[model.rule_count++] = (struct model_rule){kind, vm, other};
+}
+
+static int choose(size_t vm, struct text *why)
+{
+    struct layout layout;
+    layout_init(&layout, &model);
+    int host = layout_choose_host(&layout, vm, 0, why);
+    layout_deinit(&layout);
+    return host;
+}
+
+// Makes the moves in the model, and checks the rules after each without the planner's help.
+static size_t plan_and_apply(void)
+{
+    size_t count = rebalance_plan(&model, THRESHOLD, moves, MOVES_MAX);
+    for (size_t i = 0; i < count; i++) {
+        const struct rebalance_move *move = &moves[i];
+        assert_int_equal(vms[move->vm].host, move->from);
+        assert_false(vms[move->vm].is_fixed);
+        assert_null(model.hosts[move->to].unusable);
+        assert_int_equal(vms[move->vm].banned_hosts & model_host_bit(move->to), 0);
+        vms[move->vm].host = move->to;
+        for (const struct model_rule *rule = rules; rule < rules + model.rule_count; rule++) {
+            if (rule->kind == MODEL_WITH && (rule->vm == move->vm || rule->other == move->vm))
+                vms[rule->vm].host = vms[rule->other].host = move->to;
+        }
+        for (const struct model_rule *rule = rules; rule < rules + model.rule_count; rule++)
+            assert_true((vms[rule->vm].host == vms[rule->other].host) ==
+                        (rule->kind == MODEL_WITH));
+    }
+    return count;
+}
+
+static void test_choice(void **state)
+{
+    TEXT(why, WHY_BYTES);
+    (void)state;
+    begin(3, CAPACITY);
+    size_t db = add_vm("db", 0, 100, 900), big = add_vm("big", 1, 300, 0);
+    size_t web = add_vm("web", MODEL_NOWHERE, 200, 0);
+    assert_int_equal(choose(web, &why), 2);
+    model.hosts[2].unusable = "is down";
+    assert_int_equal(choose(web, &why), 1);
+    add_rule(MODEL_WITH, web, db);
+    assert_int_equal(choose(web, &why), 0);
+    rules[0] = (struct model_rule){MODEL_APART, db, web};
+    vms[big].demand_bytes = 900;
+    assert_int_equal(choose(web, &why), MODEL_NOWHERE);
+    assert_string_equal(why.bytes, "a runs db, which must be apart from web; b has 100 B of memory "
+                                   "left, and needs 200 B; c is down");
+}
+
+static void expect_contradiction(size_t vm, const char *sentence)
+{
+    TEXT(why, WHY_BYTES);
+    assert_int_equal(rules_check(&model, vm, &why), *sentence == '\0');
+    assert_string_equal(why.bytes, sentence);
+}
+
+static void test_rules(void **state)
+{
+    (void)state;
+    begin(2, CAPACITY);
+    size_t x = add_vm("x", 0, 1, 0), y = add_vm("y", 0, 1, 0), z = add_vm("z", MODEL_NOWHERE, 1, 0);
+    add_rule(MODEL_AFTER, x, y);
+    add_rule(MODEL_AFTER, y, z);
+    expect_contradiction(x, "");
+    add_rule(MODEL_AFTER, z, x);
+    expect_contradiction(x, "x would start both before and after z");
+    model.rule_count = 0;
+    add_rule(MODEL_APART, x, y);
+    add_rule(MODEL_APART, y, z);
+    vms[z].banned_hosts = 1; // x has to take the second host, which is not its first choice
+    expect_contradiction(x, "");
+    add_rule(MODEL_APART, z, x);
+    expect_contradiction(x, "too few hosts are allowed to keep x, y, z apart");
+    rules[0].kind = rules[1].kind = MODEL_WITH;
+    expect_contradiction(y, "z and x would have to run both together and apart");
+    model.rule_count = 2;
+    vms[x].banned_hosts = 2;
+    expect_contradiction(y, "no host is allowed for x, y, z together");
+}
+
+static void test_admission(void **state)
+{
+    TEXT(why, WHY_BYTES);
+    (void)state;
+    begin(3, CAPACITY);
+    size_t x = add_vm("x", 0, 500, 0), y = add_vm("y", 1, 500, 0), z = add_vm("z", 2, 500, 0);
+    assert_true(admission_check(&model, 1, &why));
+    // The sum still fits, but no single host has that much.
+    vms[y].demand_bytes = vms[z].demand_bytes = 501;
+    vms[y].is_protected = vms[z].is_protected = false;
+    assert_false(admission_check(&model, 1, &why));
+    assert_string_equal(why.bytes, "if a failed, no remaining host that its rules allow would have "
+                                   "500 B of memory free for x");
+    vms[y].demand_bytes = vms[z].demand_bytes = 100;
+    assert_true(admission_check(&model, 2, &why));
+    add_rule(MODEL_APART, x, z);
+    assert_true(admission_check(&model, 1, &why));
+    assert_false(admission_check(&model, 2, &why));
+    assert_true(admission_check(&model, 0, &why));
+}
+
+static void test_planner(void **state)
+{
+    (void)state;
+    begin(2, CAPACITY);
+    size_t x = add_vm("x", 0, 10, 240);
+    add_vm("y", 0, 10, 240);
+    assert_int_equal(plan_and_apply(), 0); // uneven, but not busy
+    vms[x].load[MODEL_CPU] = 900;
+    vms[x + 1].is_fixed = true;
+    assert_int_equal(plan_and_apply(), 1);
+    vms[x + 1].load[MODEL_CPU] = 0;
+    assert_int_equal(plan_and_apply(), 0); // the one busy VM would only take the load along
+    begin(2, CAPACITY);
+    for (int i = 0; i < 2; i++)
+        vms[add_vm("disk", 0, 10, 0)].load[MODEL_DISK] = 400;
+    assert_int_equal(plan_and_apply(), 1);
+    assert_int_equal(moves[0].resource, MODEL_DISK);
+    assert_int_equal(moves[0].from_percent[1], 40);
+}
+
+// Half of the hosts have four times the VMs of the others. Pairs of VMs have rules.
+static void fill_large(void)
+{
+    begin(MODEL_HOSTS_MAX, 100000);
+    model.hosts[MODEL_HOSTS_MAX - 1].unusable = "is in maintenance mode";
+    while (model.vm_count < VMS_MAX) {
+        int host = (int)(below(5) > 0 ? below(32) : 32 + below(31));
+        size_t vm = add_vm("vm", host, 100 + below(900), below(1500));
+        vms[vm].load[MODEL_DISK] = below(600);
+        vms[vm].is_fixed = below(20) == 0;
+        vms[vm].banned_hosts =
+            below(10) == 0 ? UINT64_C(0xaaaaaaaaaaaaaaaa) & ~model_host_bit(host) : 0;
+        if (vm % 10 == 1)
+            vms[vm].host = vms[vm - 1].host;
+        if (vm % 10 == 1 || (vm % 10 == 3 && vms[vm - 1].host != host))
+            add_rule(vm % 10 == 1 ? MODEL_WITH : MODEL_APART, vm, vm - 1);
+    }
+}
+
+static double highest_cpu(void)
+{
+    struct layout layout;
+    double highest = 0;
+    layout_init(&layout, &model);
+    for (int host = 0; host < model.host_count; host++) {
+        double usage = layout_usage(&layout, host, MODEL_CPU);
+        highest = usage > highest ? usage : highest;
+    }
+    layout_deinit(&layout);
+    return highest;
+}
+
+static void test_large_cluster_settles(void **state)
+{
+    TEXT(why, WHY_BYTES);
+    (void)state;
+    fill_large();
+    assert_true(highest_cpu() > 1);
+    for (int round = 0; plan_and_apply() > 0; round++)
+        assert_true(round < 4);
+    assert_true(highest_cpu() < 0.75);
+    assert_true(admission_check(&model, 3, &why));
+    // Each VM's load now varies by a fifth from plan to plan. None may go back where it came from.
+    static uint64_t base[VMS_MAX], visited[VMS_MAX];
+    for (size_t vm = 0; vm < VMS_MAX; vm++)
+        base[vm] = vms[vm].load[MODEL_CPU];
+    for (int round = 0; round < 10; round++) {
+        for (size_t vm = 0; vm < VMS_MAX; vm++) {
+            vms[vm].load[MODEL_CPU] = base[vm] * (80 + below(41)) / 100;
+            visited[vm] |= model_host_bit(vms[vm].host);
+        }
+        for (size_t i = plan_and_apply(); i-- > 0;)
+            assert_int_equal(visited[moves[i].vm] & model_host_bit(moves[i].to), 0);
+    }
+}
+
+// The figure of docs/reference/performance.md.
+static int measure(void)
+{
+    fill_large();
+    clock_t begun = clock();
+    size_t count = rebalance_plan(&model, THRESHOLD, moves, MOVES_MAX);
+    printf("64 hosts, 5000 VMs: %zu moves in %.0f ms\n", count,
+           1000.0 * (double)(clock() - begun) / CLOCKS_PER_SEC);
+    return 0;
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_choice),
+        cmocka_unit_test(test_rules),
+        cmocka_unit_test(test_admission),
+        cmocka_unit_test(test_planner),
+        cmocka_unit_test(test_large_cluster_settles),
+    };
+    if (argc == 2 && strcmp(argv[1], "--measure") == 0)
+        return measure();
+    return cmocka_run_group_tests_name("placement", tests, NULL, NULL);
+}

@@ -540,11 +540,25 @@ static int handle_scrub(struct status_source *source, struct json_object *argume
 
 // --- exports -----------------------------------------------------------------------------------
 
+void status_exports_restored(struct status_source *source)
+{
+    source->are_exports_restored = true;
+    wait_queue_wake_all(source->volume->scheduler, &source->restored);
+}
+
+// An earlier answer would deny an export that is about to come back.
+static bool wait_for_exports(struct status_source *source)
+{
+    while (!source->are_exports_restored)
+        wait_queue_wait(source->volume->scheduler, &source->restored);
+    return source->exports != NULL;
+}
+
 #define EXPORT_HANDLER(name)                                                                       \
     static int handle_export_##name(struct status_source *source, struct json_object *arguments,   \
                                     struct json_object *result, const char **why)                  \
     {                                                                                              \
-        if (source->exports != NULL)                                                               \
+        if (wait_for_exports(source))                                                              \
             return status_export_##name(source->exports, arguments, result, why);                  \
         *why = "the mount is shutting down";                                                       \
         return -EAGAIN;                                                                            \

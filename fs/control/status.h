@@ -11,6 +11,7 @@
 //   remount (fs/control/status_remount.h)
 #pragma once
 
+#include "base/runtime/coroutine.h"
 #include "fs/protocol/mount_options.h"
 
 struct cluster;
@@ -41,7 +42,12 @@ struct status_source {
     struct scrubber *scrubber;      // likewise
     struct exports *exports;        // likewise
     struct file_jobs *file_jobs;    // likewise
+    bool are_exports_restored;      // until then the export verbs wait
+    struct wait_queue restored;
 };
+
+// Call it once, when the previous worker's exports have been restored or the start has failed.
+void status_exports_restored(struct status_source *source);
 
 // The handler of control_server_config; `context` is a struct status_source.
 int status_handle(void *context, const char *verb, struct json_object *arguments,

@@ -612,6 +612,7 @@ static void start_control(struct worker *worker)
                            ? worker->context->supervision->state->state
                            : NULL,
     };
+    wait_queue_init(&worker->status.restored);
     int result = control_server_start(
         &(struct control_server_config){
             .environment = worker->environment,
@@ -780,10 +781,13 @@ static void live(void *argument)
         const struct supervision *supervision = worker->context->supervision;
         long_waits = long_waits_new(&worker->status);
         exports_restore(worker->exports, supervision != NULL ? supervision->depot_exit : -1);
-        wait_for_fuse(worker);
-    } else {
-        report_failure(worker, result);
     }
+    if (worker->status.volume != NULL)
+        status_exports_restored(&worker->status);
+    if (result == 0)
+        wait_for_fuse(worker);
+    else
+        report_failure(worker, result);
     long_waits_free(long_waits);
     control_server_free(worker->control);
     if (worker->volume != NULL) {

@@ -30,6 +30,19 @@ static bool will_restart(struct vm_status_source *source, const struct vm *vm)
     return resource != NULL && resources_wants_running(&source->cib, resource);
 }
 
+// A VM that has shut itself down still counts as active until its next monitor.
+static bool awaits_host(struct vm_status_source *source, const struct vm *vm)
+{
+    TEXT(ignored, 1);
+    if (!will_restart(source, vm))
+        return false;
+    if (source->monitor == NULL)
+        source->monitor = cib_read_monitor(&ignored);
+    const char *id = xml_get(resources_find_vm(&source->cib, vm->directory), "id");
+    return xml_has(xml_find(xml_child(source->monitor, "resources"), "resource", "id", id),
+                   "active", "false");
+}
+
 const char *vm_status_find(struct vm_status_source *source, const struct vm *vm, const char *state,
                            struct text *reason)
 {
@@ -45,9 +58,11 @@ const char *vm_status_find(struct vm_status_source *source, const struct vm *vm,
         return "unknown";
     }
     run_record_read(vm, &record);
-    if (record.end == RUN_STOPPED)
+    if (record.end == RUN_STOPPED && !awaits_host(source, vm))
         return "stopped";
-    if (record.end == RUN_OPEN)
+    if (record.end == RUN_STOPPED)
+        text_add(reason, "Pacemaker has stopped it until a host can run it");
+    else if (record.end == RUN_OPEN)
         text_add(reason, "its host %s failed, or it was killed there", record.node);
     else
         text_add(reason, "%s, on %s", record.reason, record.node);

@@ -7,10 +7,11 @@
 
 struct vm;
 
-// Pacemaker is asked at most once, and only when a protected VM has crashed. Zeroed at first;
-// release `cib` after the last use.
+// Pacemaker is asked at most once, and only when a protected VM is off. Zeroed at first;
+// release `cib` and free `monitor` after the last use.
 struct vm_status_source {
     struct cib cib;
+    struct xml *monitor;
     bool was_asked;
 };
 

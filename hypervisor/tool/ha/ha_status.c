@@ -24,7 +24,6 @@ static const char *const rule_names[] = {
 
 struct report {
     struct vm_status_source source;
-    struct xml *monitor;
     struct inventory *inventory;
     struct json_object *all;
 };
@@ -169,7 +168,8 @@ static void add_tolerance(struct report *report)
 static void add_pacemaker(struct report *report)
 {
     const struct cib *cib = &report->source.cib;
-    const struct xml *coordinator = xml_child(xml_child(report->monitor, "summary"), "current_dc");
+    const struct xml *coordinator =
+        xml_child(xml_child(report->source.monitor, "summary"), "current_dc");
     cli_json_add_text(report->all, "coordinator", xml_get(coordinator, "name"));
     cli_json_add_flag(report->all, "quorate", xml_has(coordinator, "with_quorum", "true"));
     if (!xml_has(coordinator, "with_quorum", "true"))
@@ -178,7 +178,8 @@ static void add_pacemaker(struct report *report)
         add_problem(report, "Pacemaker's fencing is switched off; run `lunvm ha enable`");
     if (cib_is_true(cib_get_option(cib, "maintenance-mode")))
         add_problem(report, "Pacemaker's maintenance-mode is on, so no VM is restarted");
-    for (const struct xml *failure = xml_child(xml_child(report->monitor, "failures"), "failure");
+    for (const struct xml *failure =
+             xml_child(xml_child(report->source.monitor, "failures"), "failure");
          failure != NULL; failure = failure->next)
         add_problem(
             report, "%s on %s, %s: %s", xml_get(failure, "op_key"), xml_get(failure, "node"),
@@ -316,8 +317,8 @@ static int run_status(const struct cli_call *call)
     struct report report = {.source.was_asked = true};
     TEXT(why, HA_WHY_BYTES);
     if (cib_read(&report.source.cib, &why) && ha_check_enabled(&report.source.cib, &why))
-        report.monitor = cib_read_monitor(&why);
-    if (report.monitor != NULL) {
+        report.source.monitor = cib_read_monitor(&why);
+    if (report.source.monitor != NULL) {
         report.all = json_object_new_object();
         collect(&report);
         if (cli_has(call, "json"))
@@ -326,7 +327,7 @@ static int run_status(const struct cli_call *call)
             print(report.all);
     }
     json_object_put(report.all);
-    xml_free(report.monitor);
+    xml_free(report.source.monitor);
     cib_release(&report.source.cib);
     return why.length == 0 ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }

@@ -168,7 +168,9 @@ void resources_enable(struct cib *cib, const struct paths *volumes)
 
 void resources_disable(struct cib *cib, struct paths *removed)
 {
-    struct xml *resource;
+    struct xml *resource, *level;
+    while ((level = xml_find(cib->root, "fencing-level", "devices", FENCE_ID)) != NULL)
+        cib_remove(cib, level);
     cib_set_option(cib, "stop-orphan-resources", "false");
     cib_set_option(cib, RESOURCE_TOLERATE, NULL);
     while ((resource = resources_next_vm(cib, NULL)) != NULL ||

@@ -8,6 +8,7 @@
 #include <linux/openat2.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
@@ -273,4 +274,18 @@ const char *path_beneath_error_text(int error)
     default:
         return strerror(-error);
     }
+}
+
+int path_named_open_folder(const char *top, const char *below, bool creates)
+{
+    CLEANUP_FREE char *parts = strdup(below);
+    int folder = parts != NULL ? path_named_find(top, creates ? R_OK | W_OK : R_OK) : -1;
+    for (char *rest = parts; folder >= 0 && rest != NULL;) {
+        CLEANUP_CLOSE int parent = folder;
+        const char *name = strsep(&rest, "/");
+        if (creates && mkdirat(parent, name, 0755) != 0 && errno != EEXIST)
+            return -1;
+        folder = path_beneath_open(parent, name, O_RDONLY | O_DIRECTORY, 0);
+    }
+    return folder;
 }

@@ -33,6 +33,9 @@ int path_beneath_remove_tree(int directory, const char *name, const char *unlock
 
 // An O_PATH descriptor of an object of any type.
 int path_named_find(const char *path, int access);
+// Opens the folder `below` the named folder `top`. With `creates`, missing parts are made with mode
+// 0755. No symbolic link below `top` is followed. Negative with errno.
+int path_named_open_folder(const char *top, const char *below, bool creates);
 // As realpath(3): 0 or an error.
 int path_named_resolve(const char *path, int access, char resolved[PATH_MAX]);
 // As path_beneath_open. With O_CREAT or O_NOFOLLOW the last component is never a symbolic link.

@@ -17,7 +17,7 @@
 #define FOLDER      ".lunvm"
 #define MAINTENANCE FOLDER "/maintenance"
 
-enum { FOLDER_MODE = 0755, MARK_MODE = 0644, LOCK_MODE = 0600 };
+enum { MARK_MODE = 0644, LOCK_MODE = 0600 };
 
 static int by_name(const void *one, const void *other)
 {
@@ -31,22 +31,6 @@ void shared_volumes(struct paths *volumes)
         qsort((void *)volumes->each, volumes->count, sizeof(volumes->each[0]), by_name);
 }
 
-// A descriptor, or a negative number and errno. No symbolic link is followed.
-static int open_folder(const char *volume, const char *path, bool creates)
-{
-    char parts[sizeof(MAINTENANCE)], *rest = parts;
-    int folder = path_named_find(volume, creates ? R_OK | W_OK : R_OK);
-    text_copy(parts, sizeof(parts), path);
-    while (folder >= 0 && rest != NULL) {
-        CLEANUP_CLOSE int parent = folder;
-        const char *name = strsep(&rest, "/");
-        if (creates && mkdirat(parent, name, FOLDER_MODE) != 0 && errno != EEXIST)
-            return -1;
-        folder = path_beneath_open(parent, name, O_RDONLY | O_DIRECTORY, 0);
-    }
-    return folder;
-}
-
 static bool has_volume(const struct paths *volumes, struct text *why)
 {
     if (volumes->count == 0)
@@ -58,7 +42,7 @@ static bool has_volume(const struct paths *volumes, struct text *why)
 
 static bool mark(const char *volume, const char *host, bool is_in)
 {
-    CLEANUP_CLOSE int folder = open_folder(volume, MAINTENANCE, is_in);
+    CLEANUP_CLOSE int folder = path_named_open_folder(volume, MAINTENANCE, is_in);
     if (folder < 0)
         return errno == EROFS || (!is_in && errno == ENOENT);
     if (!is_in)
@@ -86,7 +70,7 @@ bool maintenance_is_set(const char *host)
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     shared_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
-        CLEANUP_CLOSE int folder = open_folder(volumes.each[i], MAINTENANCE, false);
+        CLEANUP_CLOSE int folder = path_named_open_folder(volumes.each[i], MAINTENANCE, false);
         if (folder >= 0 && faccessat(folder, host, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
             return true;
     }
@@ -100,7 +84,7 @@ bool maintenance_admits(const struct vm *vm, struct text *why)
     TEXT(ignored, 1);
     if (!cpu_volume_of(vm->directory, volume))
         return true;
-    CLEANUP_CLOSE int folder = open_folder(volume, MAINTENANCE, false);
+    CLEANUP_CLOSE int folder = path_named_open_folder(volume, MAINTENANCE, false);
     if (folder < 0 || !nodes_read(&nodes, &ignored))
         return true;
     const char *host = nodes.each[nodes.own].name;
@@ -122,7 +106,7 @@ static int lock(const char *name, int command, struct text *why)
     errno = ENOENT;
     if (!has_volume(&volumes, why))
         return -1;
-    int folder = open_folder(volumes.each[0], FOLDER, true);
+    int folder = path_named_open_folder(volumes.each[0], FOLDER, true);
     int file = folder >= 0 ? path_beneath_open(folder, name, O_RDWR | O_CREAT, LOCK_MODE) : -1;
     int error = file >= 0 && TEMP_FAILURE_RETRY(fcntl(file, command, &whole)) == 0 ? 0 : errno;
     if (folder >= 0)

@@ -39,26 +39,10 @@ static bool fail(struct place place, struct text *why)
     return false;
 }
 
-// A descriptor, or a negative number and errno.
-static int open_folder(struct place place, bool creates)
-{
-    char parts[sizeof(NODES_FOLDER)], *rest = parts;
-    int folder = path_named_find(place.volume, creates ? R_OK | W_OK : R_OK);
-    text_copy(parts, sizeof(parts), place.folder);
-    while (folder >= 0 && rest != NULL) {
-        CLEANUP_CLOSE int parent = folder;
-        const char *name = strsep(&rest, "/");
-        if (creates && mkdirat(parent, name, 0755) != 0 && errno != EEXIST)
-            return -1;
-        folder = path_beneath_open(parent, name, O_RDONLY | O_DIRECTORY, 0);
-    }
-    return folder;
-}
-
 // A file that is not there reads as empty. False and errno.
 static bool read_line(struct place place, char line[VM_SETTING_TEXT_BYTES])
 {
-    CLEANUP_CLOSE int folder = open_folder(place, false);
+    CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, false);
     CLEANUP_CLOSE int file = folder >= 0 ? path_beneath_open(folder, place.name, O_RDONLY, 0) : -1;
     ssize_t count = file >= 0 ? read(file, line, VM_SETTING_TEXT_BYTES - 1) : -1;
     line[count > 0 ? count : 0] = '\0';
@@ -85,7 +69,7 @@ static bool write_line(struct place place, const struct text *line)
 {
     struct vm_runner unique;
     TEXT(next, VM_GROUP_BYTES + 1);
-    CLEANUP_CLOSE int folder = open_folder(place, true);
+    CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, true);
     if (folder < 0 || !vm_choose_runner(&unique))
         return false;
     text_add(&next, ".%s", unique.group);
@@ -152,7 +136,7 @@ void cpu_volumes_record(void)
 bool cpu_volume_forget(const char *volume, const char *node, struct text *why)
 {
     const struct place place = {volume, NODES_FOLDER, node};
-    CLEANUP_CLOSE int folder = open_folder(place, false);
+    CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, false);
     bool is_name = node[0] != '.' && strchr(node, '/') == NULL;
     if (is_name && folder >= 0 && unlinkat(folder, node, 0) == 0 && fsync(folder) == 0)
         return true;
@@ -185,7 +169,7 @@ static bool add_node(struct place place, struct cpu_nodes *nodes, struct text *w
 bool cpu_volume_read_nodes(const char *volume, struct cpu_nodes *nodes, struct text *why)
 {
     struct place place = {volume, NODES_FOLDER, ""};
-    CLEANUP_CLOSE int folder = open_folder(place, false);
+    CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, false);
     struct dirent **entries;
     int count = folder >= 0 ? scandirat(folder, ".", &entries, is_record, alphasort) : -1;
     bool is_read = true;

@@ -89,7 +89,9 @@ static bool bring_here(struct agent *agent, struct text *why)
         agent_look(agent, VOLUME_MS, &seen);
         if (agent_find_instance(agent) && seen.is_here)
             return true;
-        if ((has_booted && !seen.is_running) || (why->length > 0 && local_now_ms() >= deadline_ms))
+        // The LUN can be slow after a fence, which resets it.
+        bool is_final = has_booted && !seen.is_running && !strstr(why->bytes, "did not answer");
+        if (is_final || (why->length > 0 && local_now_ms() >= deadline_ms))
             return false;
         text_init(why, why->bytes, why->capacity);
         if (agent->folder[0] != '\0' && seen.is_known && !seen.is_running)

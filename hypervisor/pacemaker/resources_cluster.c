@@ -31,6 +31,7 @@ static const struct pair default_options[] = {
     {"concurrent-fencing", "true"},
     {"stonith-max-attempts", "INFINITY"},
     {"migration-limit", "2"},
+    {"load-threshold", "1000%"}, // by default, a busy host restarts only one VM at a time
 };
 
 // The time-out outlasts the network-grace of two nodes. A longer lease needs several attempts.
@@ -149,6 +150,33 @@ static void set_fence(struct cib *cib, const struct paths *volumes)
     }
 }
 
+static void declare_capacity(struct cib *cib, const char *name)
+{
+    static const char unlimited[] = "1000000000";
+    for (const struct xml *node = cib->nodes->first; node != NULL; node = node->next) {
+        const char *value = cib_get(node, CIB_UTILIZATION, name);
+        if (value != NULL && strcmp(value, unlimited) != 0)
+            return; // the administrator manages it
+    }
+    for (struct xml *node = cib->nodes->first; node != NULL; node = node->next)
+        cib_set(cib, node, CIB_UTILIZATION, name, unlimited);
+}
+
+// With a placement strategy, Pacemaker stops a resource that needs a capacity which no host
+// declares. The stock agent for libvirt adds three such needs whenever it has started a guest.
+static void declare_foreign_capacities(struct cib *cib)
+{
+    static const char *const of_libvirt[] = {"cpu", "host_memory", "hv_memory"};
+    for (size_t i = 0; i < COUNT(of_libvirt); i++)
+        declare_capacity(cib, of_libvirt[i]);
+    for (const struct xml *need = cib->resources; need != NULL;
+         need = xml_walk(cib->resources, need)) {
+        if (xml_is(need, "nvpair") && xml_is(need->parent, CIB_UTILIZATION) &&
+            !xml_has(need, "name", RESOURCE_MEMORY))
+            declare_capacity(cib, xml_get(need, "name"));
+    }
+}
+
 void resources_enable(struct cib *cib, const struct paths *volumes)
 {
     for (size_t i = 0; i < COUNT(required_options); i++)
@@ -159,6 +187,7 @@ void resources_enable(struct cib *cib, const struct paths *volumes)
     }
     if (!resources_are_enabled(cib))
         cib_set_option(cib, RESOURCE_TOLERATE, "0");
+    declare_foreign_capacities(cib);
     set_fence(cib, volumes);
     for (size_t i = 0; i < volumes->count; i++) {
         if (resources_find_volume(cib, volumes->each[i]) == NULL)

@@ -17,6 +17,7 @@
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/ha/agent_private.h"
 #include "hypervisor/host/local_vms.h"
+#include "hypervisor/keeper/control_call.h"
 #include "hypervisor/vm/vm_access.h"
 
 #define NOTES_FOLDER VM_RUN "/.notes"
@@ -96,6 +97,27 @@ void agent_pass_policies(const struct agent *agent)
     cli_json_add_text(actions, "panic", ignores ? "none" : "shutdown");
     local_vm_call(agent->folder, "set-action", actions, local_now_ms() + AGENT_ANSWER_MS, &ignored);
     json_object_put(actions);
+}
+
+bool agent_waits_for_space(const struct agent *agent)
+{
+    struct json_object *usage = NULL;
+    bool waits = false;
+    TEXT(control, PATH_MAX);
+    TEXT(ignored, 1);
+    text_add(&control, "%s/control", agent->folder);
+    int socket = local_socket_connect(control.bytes);
+    if (socket < 0)
+        return false;
+    control_limit_wait(socket, AGENT_ANSWER_MS);
+    control_call(socket, "query-usage", NULL, &usage, &ignored);
+    struct json_object *disks = json_object_object_get(usage, "disks");
+    for (size_t i = 0; disks != NULL && i < json_object_array_length(disks); i++) {
+        struct json_object *disk = json_object_array_get_idx(disks, i);
+        waits |= json_object_get_int64(json_object_object_get(disk, "waiting_for_space")) > 0;
+    }
+    json_object_put(usage);
+    return waits;
 }
 
 // --- the volume ----------------------------------------------------------------------------------

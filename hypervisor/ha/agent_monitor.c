@@ -197,7 +197,8 @@ int agent_monitor(struct agent *agent)
     }
     if (health.state != MOUNT_RUNNING && health.state != MOUNT_WAITING)
         return monitor_without_disks(agent, &health);
-    if (has_status(agent, "io-error"))
+    // A full volume is full on the other hosts too.
+    if (has_status(agent, "io-error") && !agent_waits_for_space(agent))
         return runs_elsewhere(agent)
                    ? end_instance(agent, OCF_NOT_RUNNING, "the VM has been started on another host")
                    : monitor_without_disks(agent, &health);

@@ -48,6 +48,8 @@ void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *s
 void agent_read_health(const struct agent *agent, struct mount_health *health);
 // Gives the supervisor the policies for the watchdog and for a panic.
 void agent_pass_policies(const struct agent *agent);
+// Whether a disk of the instance waits because its volume or its quota is full.
+bool agent_waits_for_space(const struct agent *agent);
 // Ends the guest at once, whatever the volume does. The run counts as crashed.
 void agent_kill(struct agent *agent);
 // Starts the VM here, or live-migrates it to `host`, with lunvm's own commands.

@@ -12,7 +12,7 @@ static const struct {
 } live_states[] = {
     {"running", "running", ""},
     {"paused", "paused", ""},
-    {"io-error", "paused", "its disks are unavailable"},
+    {"io-error", "paused", "a disk is unavailable, or its volume is full"},
     {"prelaunch", "starting", ""},
     {"finish-migrate", "migrating", ""},
     {"saved", "saved", ""},

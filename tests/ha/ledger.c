@@ -2,7 +2,8 @@
 // The checker for the ledger guest (guest/ledger.h), and the witness of what that acknowledges.
 //
 //   ledger follow                   prints "VM TIME LINE" for each console line of each VM on this
-//                                   host, until it is killed; TIME is its monotonic clock in ms
+//                                   host, until it is killed; TIME is its monotonic clock in ms.
+//                                   A symbolic link console.key beside a console is a key to send
 //   ledger verify DISK [REGION NAME COUNT]...
 //                                   checks that no two boots overlapped, and that each of these
 //                                   acknowledged entries is there
@@ -166,6 +167,14 @@ static void copy_lines(int index)
     }
 }
 
+static void send_key(int index)
+{
+    char path[sizeof(consoles[index].address.sun_path) + sizeof(".key")], key;
+    (void)snprintf(path, sizeof(path), "%s.key", consoles[index].address.sun_path);
+    if (readlink(path, &key, 1) == 1 && send(sockets[index].fd, &key, 1, MSG_NOSIGNAL) == 1)
+        unlink(path);
+}
+
 _Noreturn static void follow(void)
 {
     for (int i = 0; i < CONSOLES; i++)
@@ -183,6 +192,8 @@ _Noreturn static void follow(void)
         for (int i = 0; i < CONSOLES; i++) {
             if (sockets[i].fd >= 0 && sockets[i].revents != 0)
                 copy_lines(i);
+            if (sockets[i].fd >= 0)
+                send_key(i);
         }
     }
 }

@@ -20,7 +20,7 @@ stage_agents() {
 
 # Pacemaker can panic a host through sysrq-trigger, which all nodes share with the real one.
 node_prepare() {
-    on "$1" sh -ec '
+    node_exec "$1" sh -ec '
         [ ! -e /proc/sysrq-trigger ] || mount --bind /dev/null /proc/sysrq-trigger
         mount -t overlay -o "lowerdir=$1/sbin:/usr/sbin" agents /usr/sbin
         mount -t overlay -o "lowerdir=$1/ocf:/usr/lib/ocf/resource.d" agents /usr/lib/ocf/resource.d
@@ -39,15 +39,15 @@ pacemaker_start() {
 }
 
 pacemaker_stop() {
-    on "$1" pkill -TERM -x pacemakerd
-    wait_until 90 "Pacemaker of $1 to stop" not on "$1" pgrep -x -r S,R,D pacemakerd
+    node_exec "$1" pkill -TERM -x pacemakerd
+    wait_until 90 "Pacemaker of $1 to stop" not node_exec "$1" pgrep -x -r S,R,D pacemakerd
 }
 
 listener_start() {
     _daemon "$1" listen lunvm listen
     wait_until 30 "$1 to listen" _listens "$1"
 }
-_listens() { [ -n "$(on "$1" ss -H --listening --tcp sport = 7712)" ]; }
+_listens() { [ -n "$(node_exec "$1" ss -H --listening --tcp sport = 7712)" ]; }
 
 services_start() {
     node_prepare "$1"
@@ -56,12 +56,12 @@ services_start() {
     pacemaker_start "$1"
 }
 
-_is_online() { on "$1" crm_mon --output-as=xml | grep -q "<node name=\"$2\" .* online=\"true\""; }
+_is_online() { node_exec "$1" crm_mon --output-as=xml | grep -q "<node name=\"$2\" .* online=\"true\""; }
 # pacemaker_await NODE [ASKED]: until it has joined.
 pacemaker_await() { wait_until 120 "Pacemaker of $1 to join" _is_online "${2:-$1}" "$1" 2> /dev/null; }
 
 # The first election waits for dc-deadtime, 20 s by default.
-_hurry() { on "$1" crm_attribute --name dc-deadtime --update 2s 2> /dev/null; }
+_hurry() { node_exec "$1" crm_attribute --name dc-deadtime --update 2s 2> /dev/null; }
 
 # ha_cluster_start NODE...: the volume, listeners and Pacemaker; high availability is not enabled yet.
 ha_cluster_start() {
@@ -87,25 +87,28 @@ host_return() {
 }
 
 # vm_field ASKED NAME MEMBER: from `lunvm list`.
-vm_field() { on "$1" lunvm list --no-rates --json | jq -r --arg name "$2" ".[] | select(.name == \$name) | .$3"; }
+vm_field() { node_exec "$1" lunvm list --no-rates --json | jq -r --arg name "$2" ".[] | select(.name == \$name) | .$3"; }
 vm_has() { [ "$(vm_field "$1" "$2" "$3")" = "$4" ]; }
 # await_vm ASKED NAME MEMBER VALUE
 await_vm() { wait_until "${PATIENCE:-60}" "the $3 of $2 to be $4" vm_has "$@"; }
 
 # pacemaker_has ASKED NAME HOST: it believes that the VM runs there; an empty HOST is nowhere.
-pacemaker_has() { [ "$(on "$1" crm_resource --resource "vm-$2" --locate --quiet 2> /dev/null)" = "$3" ]; }
+pacemaker_has() { [ "$(node_exec "$1" crm_resource --resource "vm-$2" --locate --quiet 2> /dev/null)" = "$3" ]; }
 
 # settle ASKED: until Pacemaker has nothing left to do.
-settle() { on "$1" crm_resource --wait --timeout 90s; }
+settle() { node_exec "$1" crm_resource --wait --timeout 90s; }
 
 # no_failures ASKED
-no_failures() { ! on "$1" crm_mon --output-as=xml | grep '<failure ' || fail "Pacemaker has recorded a failure"; }
+no_failures() { ! node_exec "$1" crm_mon --output-as=xml | grep '<failure ' || fail "Pacemaker has recorded a failure"; }
 
-# press ASKED NAME KEY: on the guest's serial port.
+# press ASKED NAME KEY: on the guest's serial port. The console takes one client, so `ledger follow` sends it.
 press() {
-    local host
-    host=$(vm_field "$1" "$2" node)
-    on "$host" sh -c 'printf %s "$2" | socat -u - "UNIX-CONNECT:$(echo "/run/lunvm/$1"-*/console)"' sh "$2" "$3"
+    node_exec "$(vm_field "$1" "$2" node)" sh -c 'ln -s "$2" "$(echo "/run/lunvm/$1"-*/console).key"' sh "$2" "$3"
+}
+
+# pool_set NODE MIB: the memory that the host has for VMs.
+pool_set() {
+    perl -e 'print pack "Q", shift() << 20' "$2" | node_exec "$1" sh -c 'mkdir -p /run/lunvm && cat > /run/lunvm/pool'
 }
 
 # verify_all ASKED NAME...

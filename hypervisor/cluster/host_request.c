@@ -10,6 +10,7 @@
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/cluster/host_report.h"
+#include "hypervisor/cluster/stale_claims.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/moving/link.h"
 
@@ -65,6 +66,16 @@ bool host_request_start(const char *host, const char *directory, bool is_forced,
     return has_started;
 }
 
+void host_request_release(const char *host, const char *directory)
+{
+    struct json_object *request = json_object_new_object();
+    bool is_reached;
+    TEXT(ignored, 1);
+    cli_json_add_text(request, "what", "release");
+    cli_json_add_text(request, "directory", directory);
+    json_object_put(ask(host, request, &is_reached, &ignored));
+}
+
 // --- serving -------------------------------------------------------------------------------------
 
 static struct json_object *start(struct json_object *request)
@@ -89,6 +100,10 @@ static struct json_object *work(const void *text)
     uint64_t measure_ms = json_object_get_uint64(json_object_object_get(request, "measure_ms"));
     if (what != NULL && strcmp(what, "report") == 0 && measure_ms <= HOST_MEASURE_MS_MAX)
         return host_report_make(measure_ms);
+    if (what != NULL && strcmp(what, "release") == 0) {
+        stale_claims_release(json_object_get_string(json_object_object_get(request, "directory")));
+        return json_object_new_object();
+    }
     return what != NULL && strcmp(what, "start") == 0 ? start(request) : NULL;
 }
 

@@ -3,6 +3,7 @@
 //
 //   "request"  {"what": "report", "measure_ms": N}             ─►
 //              {"what": "start", "directory": D, "force": B}
+//              {"what": "release", "directory": D}
 //                                                              ◄─  "working" ... every few seconds
 //                                                              ◄─  "result", or "error"
 #pragma once
@@ -21,6 +22,8 @@ enum { HOST_MEASURE_MS_MAX = 600000 };
 struct json_object *host_request_report(const char *host, uint64_t measure_ms, struct text *why);
 // `lunvm start --no-ha` on that host. False with a sentence in `why`.
 bool host_request_start(const char *host, const char *directory, bool is_forced, struct text *why);
+// stale_claims_release on that host, if it can be reached.
+void host_request_release(const char *host, const char *directory);
 
 // The other end, after `peer` has got a section "request".
 void host_request_serve(struct section_stream *peer);

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/cluster/stale_claims.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/host/systemd_scope.h"
@@ -96,6 +97,7 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
                          vm->name);
     if (!vm_remove_file(vm, VM_STATE) || !vm_remove_file(vm, VM_SPOOL))
         return tool_fail("%s: %s", vm->directory, strerror(errno));
+    stale_claims_ask_last_host(vm);
     return vm_mark_running(vm, &why) ? tool_launch(vm, NULL) : tool_fail("%s", why.bytes);
 }
 

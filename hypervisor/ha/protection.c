@@ -173,6 +173,11 @@ bool protection_tell_running(struct cib *cib, struct xml *resource, const char *
            (ticket == NULL || protection_grant_ticket(ticket, why)) && cib_commit(cib, why);
 }
 
+bool protection_is_outdated(const struct cib *cib, const struct xml *resource)
+{
+    return resources_is_managed(cib, resource) && !resources_wants_running(cib, resource);
+}
+
 bool protection_tell_stopped(struct cib *cib, struct xml *resource, struct text *why)
 {
     resources_set_started(cib, resource, false);

@@ -41,5 +41,8 @@ bool protection_clear_failures(const struct cib *cib, const struct xml *resource
 bool protection_tell_running(struct cib *cib, struct xml *resource, const char *host,
                              struct text *why);
 bool protection_tell_stopped(struct cib *cib, struct xml *resource, struct text *why);
-// Waits, for a minute at most, until Pacemaker has caught up with that. `host` is NULL for off.
+// Whether Pacemaker takes a VM that runs for stopped, as after a start that was killed or had
+// --no-ha. protection_tell_running corrects that.
+bool protection_is_outdated(const struct cib *cib, const struct xml *resource);
+// Waits, for a minute at most, until Pacemaker has caught up. `host` is NULL for off.
 bool protection_await(const struct xml *resource, const char *host, struct text *why);

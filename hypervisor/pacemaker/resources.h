@@ -62,6 +62,8 @@ bool resources_set_policy(struct cib *cib, struct xml *vm, const char *action, c
 void resources_set_started(struct cib *cib, struct xml *vm, bool is_started);
 // Whether Pacemaker would start it now.
 bool resources_wants_running(const struct cib *cib, const struct xml *vm);
+// False if an administrator has told Pacemaker to leave the VM alone.
+bool resources_is_managed(const struct cib *cib, const struct xml *vm);
 
 // A VM that stays off after a start of the whole cluster depends on a ticket, which Pacemaker
 // forgets then. Returns its name, or NULL.
@@ -73,8 +75,9 @@ void resources_set_ticket(struct cib *cib, const struct xml *vm, bool needs_tick
 // False unless the constraint is an order or a colocation. Then "`*vm` KIND `*other`", as ids.
 bool resources_read_rule(const struct xml *constraint, enum model_rule_kind *kind, const char **vm,
                          const char **other);
-// Removes the rules of that kind between `vm` and other VMs; of "after", only its own.
-void resources_clear_rules(struct cib *cib, const struct xml *vm, enum model_rule_kind kind);
+// Removes the VM's rules of that kind. `of_others`: also each "with" or "apart" that names it.
+void resources_clear_rules(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
+                           bool of_others);
 void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
                         const struct xml *other);
 // An empty list allows all hosts.

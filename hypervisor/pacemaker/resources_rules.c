@@ -26,7 +26,8 @@ static bool names_vm(const struct cib *cib, const char *id)
     return xml_has(xml_find(cib->resources, "primitive", "id", id), "type", "vm");
 }
 
-void resources_clear_rules(struct cib *cib, const struct xml *vm, enum model_rule_kind kind)
+void resources_clear_rules(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
+                           bool of_others)
 {
     for (struct xml *constraint = cib->constraints->first, *next; constraint != NULL;
          constraint = next) {
@@ -36,7 +37,7 @@ void resources_clear_rules(struct cib *cib, const struct xml *vm, enum model_rul
         if (!resources_read_rule(constraint, &found, &one, &other) || found != kind)
             continue;
         if ((xml_has(vm, "id", one) && names_vm(cib, other)) ||
-            (kind != MODEL_AFTER && xml_has(vm, "id", other) && names_vm(cib, one)))
+            (of_others && kind != MODEL_AFTER && xml_has(vm, "id", other) && names_vm(cib, one)))
             cib_remove(cib, constraint);
     }
 }
@@ -49,8 +50,11 @@ void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_k
     const char *one = xml_get(vm, "id"), *two = xml_get(other, "id");
     const char *name = kind == MODEL_AFTER ? "rsc_order" : "rsc_colocation";
     TEXT(id, ID_BYTES);
+    TEXT(reverse, ID_BYTES);
     text_add(&id, "%s.%s.%s", one, words[kind], two);
-    if (xml_find(cib->constraints, name, "id", id.bytes) != NULL)
+    text_add(&reverse, "%s.%s.%s", two, words[kind], one);
+    if (xml_find(cib->constraints, name, "id", id.bytes) != NULL ||
+        (kind != MODEL_AFTER && xml_find(cib->constraints, name, "id", reverse.bytes) != NULL))
         return;
     if (kind == MODEL_AFTER)
         cib_add(cib->constraints, name,

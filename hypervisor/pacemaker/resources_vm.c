@@ -238,8 +238,12 @@ bool resources_wants_running(const struct cib *cib, const struct xml *vm)
     if (ticket != NULL &&
         !cib_is_true(xml_get(xml_find(tickets, "ticket_state", "id", ticket), "granted")))
         return false;
-    return (role == NULL || strcasecmp(role, "Stopped") != 0) &&
-           !cib_is_false(cib_get(vm, CIB_META, "is-managed")) &&
+    return (role == NULL || strcasecmp(role, "Stopped") != 0) && resources_is_managed(cib, vm);
+}
+
+bool resources_is_managed(const struct cib *cib, const struct xml *vm)
+{
+    return !cib_is_false(cib_get(vm, CIB_META, "is-managed")) &&
            !cib_is_true(cib_get(vm, CIB_META, "maintenance")) &&
            !cib_is_true(cib_get_option(cib, "maintenance-mode"));
 }

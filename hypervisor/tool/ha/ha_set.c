@@ -136,7 +136,8 @@ static bool set_rules(struct change *change, enum model_rule_kind kind, struct t
         return true;
     if (!read_list(change->call, rule_options[kind], &names, why))
         return false;
-    resources_clear_rules(&change->protection.cib, change->protection.resource, kind);
+    resources_clear_rules(&change->protection.cib, change->protection.resource, kind,
+                          names.count == 0);
     for (size_t i = 0; i < names.count; i++) {
         const struct xml *other = find_other(change, names.each[i], why);
         if (other == NULL)
@@ -223,6 +224,8 @@ static int commit(struct change *change, size_t vm)
     bool runs = inventory->model.vms[vm].host != MODEL_NOWHERE;
     if (ticket != NULL && runs && !protection_grant_ticket(ticket, &why))
         return tool_fail("%s", why.bytes);
+    if (runs && protection_is_outdated(cib, change->protection.resource))
+        inventory->has_moved[vm] = true;
     if (!tool_announce_moves(inventory, cib, &why))
         return tool_fail("%s", why.bytes);
     run_record_set_protected(change->vm, true);

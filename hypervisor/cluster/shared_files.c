@@ -57,8 +57,8 @@ bool maintenance_set(const char *host, bool is_in, struct text *why)
     shared_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
         if (!mark(volumes.each[i], host, is_in)) {
-            text_add(why, "%s/" MAINTENANCE "/%s: %s", volumes.each[i], host,
-                     path_beneath_error_text(-errno));
+            text_add(why, "cannot record the mode in %s/" MAINTENANCE "/%s: %s", volumes.each[i],
+                     host, path_beneath_error_text(-errno));
             return false;
         }
     }

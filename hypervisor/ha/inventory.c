@@ -174,7 +174,7 @@ static void read_hosts(struct inventory *inventory, const struct cib *cib,
         take_report(inventory, i, report);
         json_object_put(report);
         if (maintenance_is_set(host->name))
-            host->unusable = "is in maintenance mode";
+            host->unusable = is_online ? "is in maintenance mode" : "is down, in maintenance mode";
         else if (!is_online)
             host->unusable = "is down";
         else if (cib_node_is_standby(cib, host->name))

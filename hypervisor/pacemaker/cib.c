@@ -125,7 +125,10 @@ bool cib_commit(struct cib *cib, struct text *why)
                    command_run((const char *[]){"cibadmin", "--patch", "--xml-pipe", NULL}, patch,
                                NULL, &problem);
     if (!is_done)
-        text_add(why, "Pacemaker has refused the change: %s", problem.bytes);
+        text_add(why, "Pacemaker has refused the change: %s",
+                 strstr(problem.bytes, "update diff failed") != NULL
+                     ? "another command has changed the same part of its configuration; try again"
+                     : problem.bytes);
     xml_free(cib->patch);
     cib->patch = NULL;
     for (struct xml *element = cib->root; element != NULL; element = xml_walk(cib->root, element))

@@ -107,7 +107,7 @@ static bool check_hosts(const struct inventory *inventory, const struct cib *cib
 {
     for (int i = 0; i < inventory->model.host_count; i++) {
         const struct model_host *host = &inventory->model.hosts[i];
-        bool is_down = host->unusable != NULL && strcmp(host->unusable, "is down") == 0;
+        bool is_down = host->unusable != NULL && strstr(host->unusable, "is down") != NULL;
         if (is_down && resources_are_enabled(cib))
             continue;
         if (host->lacks_pacemaker)
@@ -189,6 +189,25 @@ static bool set_tolerance(const char *value, struct cib *cib, const struct model
     return true;
 }
 
+static bool await_running(const struct inventory *inventory, struct cib *cib)
+{
+    for (size_t i = 0; i < inventory->model.vm_count; i++) {
+        const struct model_vm *vm = &inventory->model.vms[i];
+        struct xml *resource = inventory->resources[i];
+        TEXT(why, HA_WHY_BYTES);
+        if (resource == NULL || vm->host == MODEL_NOWHERE)
+            continue;
+        const char *host = inventory->model.hosts[vm->host].name;
+        if ((protection_is_outdated(cib, resource) &&
+             !protection_tell_running(cib, resource, host, &why)) ||
+            !protection_await(resource, host, &why)) {
+            tool_fail("%s: %s", vm->name, why.bytes);
+            return false;
+        }
+    }
+    return true;
+}
+
 static int run_enable(const struct cli_call *call)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
@@ -216,12 +235,8 @@ static int run_enable(const struct cli_call *call)
         !cib_commit(cib, &why))
         return tool_fail("%s; nothing was changed", why.bytes);
     size_t count = mark_all(&inventory->directories, inventory->resources);
-    for (size_t i = 0; i < inventory->model.vm_count; i++) {
-        int host = inventory->model.vms[i].host;
-        if (inventory->resources[i] != NULL && host != MODEL_NOWHERE &&
-            !protection_await(inventory->resources[i], inventory->model.hosts[host].name, &why))
-            return tool_fail("%s: %s", inventory->model.vms[i].name, why.bytes);
-    }
+    if (!await_running(inventory, cib))
+        return TOOL_EXIT_FAILURE;
     tool_say("High availability is enabled for %zu VM%s. Others are protected when they start.",
              count, plural_s(count));
     return TOOL_EXIT_OK;

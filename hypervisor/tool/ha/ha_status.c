@@ -115,6 +115,17 @@ static void add_settings(struct report *report, struct json_object *row, size_t 
     }
 }
 
+static void add_obstacle(struct report *report, size_t vm)
+{
+    const struct model *model = &report->inventory->model;
+    struct layout layout;
+    TEXT(why, HA_WHY_BYTES);
+    layout_init(&layout, model);
+    if (layout_choose_host(&layout, vm, 0, &why) == MODEL_NOWHERE)
+        add_problem(report, "%s cannot restart: %s", model->vms[vm].name, why.bytes);
+    layout_deinit(&layout);
+}
+
 static void add_vm(struct report *report, size_t index)
 {
     static struct vm vm;
@@ -144,8 +155,11 @@ static void add_vm(struct report *report, size_t index)
     if (runner.is_running && !is_excluded &&
         (resource == NULL || !resources_wants_running(cib, resource)))
         add_problem(report, "%s runs, but Pacemaker would not restart it; %s", entry->name,
-                    resource == NULL ? "protect it with `lunvm ha set`"
-                                     : "it is unmanaged, or was started with --no-ha");
+                    resource == NULL || resources_is_managed(cib, resource)
+                        ? "protect it with `lunvm ha set`"
+                        : "it is unmanaged");
+    if (strcmp(status, "restarting") == 0)
+        add_obstacle(report, index);
     json_object_array_add(member(report->all, "vms"), row);
 }
 
@@ -165,6 +179,37 @@ static void add_tolerance(struct report *report)
                     plural_s((uint64_t)wanted), why.length > 0 ? why.bytes : "too few are online");
 }
 
+// Pacemaker escapes an agent's reason twice.
+static void add_unescaped(struct text *text, const char *escaped)
+{
+    static const char *const entities[] = {"&apos;", "&quot;", "&lt;", "&gt;", "&amp;"};
+    static const char characters[] = "'\"<>&";
+    while (*escaped != '\0') {
+        size_t i = 0;
+        while (characters[i] != '\0' && strncmp(escaped, entities[i], strlen(entities[i])) != 0)
+            i++;
+        text_add(text, "%c", characters[i] != '\0' ? characters[i] : *escaped);
+        escaped += characters[i] != '\0' ? strlen(entities[i]) : 1;
+    }
+}
+
+// An operation's key is RESOURCE_TASK_INTERVAL.
+static void add_failure(struct report *report, const struct xml *failure)
+{
+    const struct cib *cib = &report->source.cib;
+    const char *name = xml_get(failure, "op_key"), *said = xml_get(failure, "exitreason");
+    TEXT(reason, HA_WHY_BYTES);
+    for (const struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;) {
+        TEXT(prefix, NAME_MAX);
+        text_add(&prefix, "%s_%s_", xml_get(vm, "id"), xml_get(failure, "task"));
+        if (strncmp(xml_get(failure, "op_key"), prefix.bytes, prefix.length) == 0)
+            name = basename(cib_get(vm, CIB_PARAMETERS, "directory"));
+    }
+    add_unescaped(&reason, *said != '\0' ? said : xml_get(failure, "exitstatus"));
+    add_problem(report, "%s on %s, %s: %s", name, xml_get(failure, "node"),
+                xml_get(failure, "last-rc-change"), reason.bytes);
+}
+
 static void add_pacemaker(struct report *report)
 {
     const struct cib *cib = &report->source.cib;
@@ -181,10 +226,7 @@ static void add_pacemaker(struct report *report)
     for (const struct xml *failure =
              xml_child(xml_child(report->source.monitor, "failures"), "failure");
          failure != NULL; failure = failure->next)
-        add_problem(
-            report, "%s on %s, %s: %s", xml_get(failure, "op_key"), xml_get(failure, "node"),
-            xml_get(failure, "last-rc-change"),
-            xml_get(failure, *xml_get(failure, "exitreason") ? "exitreason" : "exitstatus"));
+        add_failure(report, failure);
 }
 
 static struct json_object *collect_from_volumes(const void *context)

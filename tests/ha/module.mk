@@ -12,10 +12,13 @@ tests/unit/test_placement_LDLIBS    := -lcmocka
 LEDGER_SOURCES := tests/payload/start.S tests/payload/processor.c tests/payload/virtio.c tests/ha/guest/ledger_guest.c
 
 tests: $(BUILD)/tests/ledger.rom
-$(BUILD)/tests/ledger.rom: $(LEDGER_SOURCES) tests/ha/guest/ledger.h tests/payload/payload.h tests/payload/rom.ld
+# Under emulation, two entries a second take a third of a CPU.
+tests: $(BUILD)/tests/ledger-slow.rom
+$(BUILD)/tests/ledger-slow.rom: LEDGER_FLAGS := -DPAUSE_MS=2000
+$(BUILD)/tests/ledger.rom $(BUILD)/tests/ledger-slow.rom: $(LEDGER_SOURCES) tests/ha/guest/ledger.h tests/payload/payload.h tests/payload/rom.ld
 	@mkdir -p $(@D)
 	@echo "  CC      $@"
-	@gcc -std=gnu11 -O1 $(WARNINGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
+	@gcc -std=gnu11 -O1 $(WARNINGS) $(LEDGER_FLAGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
 	    -mgeneral-regs-only -fno-stack-protector -fcf-protection=none -fno-strict-aliasing \
 	    -Wl,-T,tests/payload/rom.ld,--build-id=none -o $@ $(LEDGER_SOURCES)
 
@@ -24,5 +27,5 @@ $(BUILD)/tests/ledger.rom: $(LEDGER_SOURCES) tests/ha/guest/ledger.h tests/paylo
 check-ha: SCENARIO = failures
 torture-ha: SCENARIO = random
 check-ha torture-ha: test-packages
-	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/ledger.rom
+	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/ledger-slow.rom
 	@BUILD=$(BUILD) TIME=$(or $(TIME),2h) SEED=$(SEED) tests/lib/contain ha tests/ha/run-san $(SCENARIO)

@@ -32,12 +32,20 @@ _drill() {
     done
 }
 
+# Pacemaker 2.1.5 kills a daemon of its own that needs 30 s to start, as one can under emulation, and may never start it again.
+_revive_pacemaker() {
+    awk '/==== power on|Started pacemaker.service/ { stuck = 0 } /Not respawning .* until cluster returns/ { stuck = 1 } END { exit !stuck }' "$LOGS/$1.console" || return 0
+    echo "$1" >> "$LOGS/revived"
+    on "$1" sh -c 'systemctl kill --signal KILL pacemaker; systemctl restart pacemaker'
+}
+
 _all_are_online() {
-    local status
+    local status host
+    for host in "${HOSTS[@]}"; do _revive_pacemaker "$host"; done
     status=$(on h1 crm_mon --output-as=xml) && [ "$(grep -c '<node name=.* online="true"' <<< "$status")" -eq "$HOST_COUNT" ] &&
         ! grep -E '<resource .*lunfs:(volume|vm)' <<< "$status" | grep -qv 'role="Started"'
 }
-pacemakers_await() { await "$PATIENCE" "Pacemaker to run on all hosts" _all_are_online; }
+pacemakers_await() { await $((2 * PATIENCE)) "Pacemaker to run on all hosts" _all_are_online; }
 
 others_than() { printf '%s\n' "${HOSTS[@]}" | grep -vx "$1"; }
 
@@ -77,6 +85,7 @@ fails_over() {
 # Median and maximum of each column.
 report_times() {
     local kind column
+    [ ! -s "$LOGS/revived" ] || echo "# Pacemaker was stuck in its start, and was restarted, $(wc -l < "$LOGS/revived") times"
     [ -s "$LOGS/times" ] || return 0
     echo "# failure, count; median and maximum in ms of: corosync's detection, from there to the running guest, both"
     cut -d ' ' -f 1 "$LOGS/times" | sort -u | while read -r kind; do
@@ -97,7 +106,7 @@ _kind_of() { if [ "$1" = "$(_coordinator)" ]; then echo coordinator; else echo h
 _panic() {
     on "$1" systemd-run --quiet --no-block sh -c 'echo c > /proc/sysrq-trigger' || true
     wait_until 60 "$1 to panic" not vm_is_on "$1"
-    rm "$RUN_DIR/$1/qemu.pid"
+    rm -f "$RUN_DIR/$1/qemu.pid"
 }
 
 _is_listed_as_fenced() { on "$(others_than "$1" | head -n 1)" lunfs nodes "$VOLUME" | grep "$1.*\(reservation\|lease\)"; }
@@ -145,27 +154,36 @@ two_in_a_row() {
     host_power_on "$second"
 }
 
-_is_arriving() { on "$1" sh -c "ls /run/lunvm/$2-*/control" > /dev/null; }
+_scopes() { grep -ac "Started lunvm-$2-.*scope" "$LOGS/$1.console" || true; }
+_is_arriving() { [ "$(_scopes "$1" "$2")" -gt "$3" ]; }
 
-# death_in_migration source|destination HOST
-death_in_migration() {
-    local name=vm$2 target third boots
-    target=$(others_than "$2" | head -n 1) third=$(others_than "$2" | tail -n 1)
-    bring "$name" "$2"
-    boots=$(boots_of "$name")
-    on "$third" systemd-run --quiet --no-block lunvm migrate "$name" "$target" --bandwidth 4K
-    await "$PATIENCE" "$name to begin arriving" _is_arriving "$target" "$name"
-    if [ "$1" = source ]; then
-        host_power_off "$2"
-        await "$PATIENCE" "$name to run elsewhere" _runs_without "$name" "$2" "$third"
-        host_power_on "$2"
-    else
-        host_power_off "$target"
-        host_power_on "$target"
-    fi
-    echo "$name has booted $(($(boots_of "$name") - boots)) more times"
+# _death_in_migration HOST DESTINATION THIRD VICTIM: within 3 s after the VM's process has started on the destination, so that
+# different phases are hit.
+_death_in_migration() {
+    local name=vm$1 scopes boots survivors
+    mapfile -t survivors < <(others_than "$4")
+    bring "$name" "$1"
+    scopes=$(_scopes "$2" "$name") boots=$(boots_of "$name")
+    on "$3" systemd-run --quiet --no-block lunvm migrate "$name" "$2" --bandwidth 1M
+    wait_until "$PATIENCE" "$name to begin arriving" _is_arriving "$2" "$name" "$scopes"
+    sleep "$((RANDOM % 3)).$((RANDOM % 10))"
+    host_power_off "$4"
+    writes "$name" "${survivors[@]}"
+    host_power_on "$4"
+    echo "$name runs on $(host_of "$name"), after $(($(boots_of "$name") - boots)) restarts"
 }
-_runs_without() { [[ $(host_of "$1" "$3") == h[^${2#h}] ]]; }
+
+death_of_source() {
+    local others
+    mapfile -t others < <(others_than "$1")
+    _death_in_migration "$1" "${others[@]}" "$1"
+}
+
+death_of_destination() {
+    local others
+    mapfile -t others < <(others_than "$1")
+    _death_in_migration "$1" "${others[@]}" "${others[0]}"
+}
 
 cold_start() {
     local host name
@@ -184,7 +202,7 @@ reboot() {
     boots=$(boots_of "vm$1")
     on "$1" systemctl --no-block reboot || true
     await "$PATIENCE" "$1 to go down" not vm_is_on "$1"
-    rm "$RUN_DIR/$1/qemu.pid"
+    rm -f "$RUN_DIR/$1/qemu.pid"
     writes "vm$1"
     [ "$(boots_of "vm$1")" -eq "$boots" ] || fail "vm$1 was restarted"
     host_power_on "$1"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A guest that boots within milliseconds and writes the ledger of ledger.h twice a second. It
+// A guest that boots within milliseconds and writes the ledger of ledger.h every PAUSE_MS. It
 // prints "started", then "acked REGION NAME COUNT" after each flushed entry. It obeys the power
 // button, and these keys on the serial port: o powers off, p panics, w hangs with the watchdog on.
 #include <linux/pci_regs.h>
@@ -9,6 +9,10 @@
 #include "tests/ha/guest/ledger.h"
 #include "tests/payload/payload.h"
 
+#ifndef PAUSE_MS
+#define PAUSE_MS 500
+#endif
+
 enum {
     SERIAL = 0x3f8,
     SERIAL_STATUS = SERIAL + 5,
@@ -17,7 +21,7 @@ enum {
     SLEEP_CONTROL = 0x620,
     SLEEP_OFF = 1 << 5 | 5 << 2,
     TIMER_COUNT = 0x380,
-    PAUSE_NS = 500000000,
+    NS_PER_MS = 1000000,
     DECIMAL = 10,
 };
 
@@ -125,7 +129,7 @@ _Noreturn void payload_main(void);
 _Noreturn void payload_main(void)
 {
     processor_start();
-    *(volatile uint32_t *)(LOCAL_APIC + TIMER_COUNT) = PAUSE_NS;
+    *(volatile uint32_t *)(LOCAL_APIC + TIMER_COUNT) = PAUSE_MS * NS_PER_MS;
     say("started\n");
     virtio_scan();
     uint64_t region = count_used(0, LEDGER_REGION_SECTORS, LEDGER_REGIONS);

@@ -1,24 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# Random drills for TIME (10m). SEED repeats their order.
+# Drills on random hosts for TIME (10m), in rounds that each have all drills in a random order. SEED repeats them.
 
 SEED=${SEED:-$SRANDOM}
 RANDOM=$SEED
 echo "# seed $SEED (SEED=... repeats it)"
 end=$((SECONDS + $(seconds_of "${TIME:-10m}")))
-ends=(source destination)
+round=()
 
 while [ "$SECONDS" -lt "$end" ]; do
-    host=${HOSTS[RANDOM % HOST_COUNT]}
-    case $((RANDOM % 9)) in
-    0) drill power_off "$host" ;;
-    1) drill panic "$host" ;;
-    2) drill isolation "$host" ;;
-    3) drill lun_loss "$host" ;;
-    4) drill two_in_a_row "$host" ;;
-    5) drill death_in_migration "${ends[RANDOM % 2]}" "$host" ;;
-    6) drill coordinator_dies ;;
-    7) drill cold_start ;;
-    8) drill reboot "$host" ;;
-    esac
+    [ ${#round[@]} -gt 0 ] || round=(power_off panic isolation lun_loss two_in_a_row death_of_source death_of_destination coordinator_dies cold_start reboot)
+    index=$((RANDOM % ${#round[@]}))
+    drill "${round[index]}" "${HOSTS[RANDOM % HOST_COUNT]}"
+    round=("${round[@]:0:index}" "${round[@]:index+1}")
 done

@@ -39,9 +39,15 @@ _revive_pacemaker() {
     on "$1" sh -c 'systemctl kill --signal KILL pacemaker; systemctl restart pacemaker'
 }
 
+# A reload can take systemd so long that D-Bus drops it. Then each start of a VM waits 25 s for its scope.
+_reconnect_systemd() {
+    awk '/==== (power on|reconnected)/ { lost = 0 } /Got disconnect on API bus/ { lost = 1 } END { exit !lost }' "$LOGS/$1.console" || return 0
+    on "$1" kill -USR1 1 && echo "==== reconnected" >> "$LOGS/$1.console"
+}
+
 _all_are_online() {
     local status host
-    for host in "${HOSTS[@]}"; do _revive_pacemaker "$host"; done
+    for host in "${HOSTS[@]}"; do _revive_pacemaker "$host" && _reconnect_systemd "$host"; done
     status=$(on h1 crm_mon --output-as=xml) && [ "$(grep -c '<node name=.* online="true"' <<< "$status")" -eq "$HOST_COUNT" ] &&
         ! grep -E '<resource .*lunfs:(volume|vm)' <<< "$status" | grep -qv 'role="Started"'
 }
@@ -51,8 +57,9 @@ others_than() { printf '%s\n' "${HOSTS[@]}" | grep -vx "$1"; }
 
 host_of() { on "${2:-h1}" lunvm show "$1" | sed -n 's/^state *running on //p'; }
 
-# bring NAME HOST
-bring() { [ "$(host_of "$1")" = "$2" ] || on "$2" lunvm migrate "$1" "$2"; }
+# bring NAME HOST: an emulated host that is still busy can miss the time limit of a migration.
+bring() { await "$PATIENCE" "$1 to migrate to $2" _is_brought "$@"; }
+_is_brought() { [ "$(host_of "$1")" = "$2" ] || on "$2" lunvm migrate "$1" "$2"; }
 
 # --- the restart time ----------------------------------------------------------------------------------
 

@@ -8,7 +8,6 @@
 #include <linux/openat2.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
@@ -278,8 +277,9 @@ const char *path_beneath_error_text(int error)
 
 int path_named_open_folder(const char *top, const char *below, bool creates)
 {
-    CLEANUP_FREE char *parts = strdup(below);
-    int folder = parts != NULL ? path_named_find(top, creates ? R_OK | W_OK : R_OK) : -1;
+    char parts[PATH_MAX];
+    (void)snprintf(parts, sizeof(parts), "%s", below);
+    int folder = path_named_find(top, creates ? R_OK | W_OK : R_OK);
     for (char *rest = parts; folder >= 0 && rest != NULL;) {
         CLEANUP_CLOSE int parent = folder;
         const char *name = strsep(&rest, "/");

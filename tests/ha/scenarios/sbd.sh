@@ -24,8 +24,20 @@ sbd_set_up() {
     on h1 crm_resource --wait
 }
 
+# A fencer that has waited in vain for Pacemaker's slow start knows no levels. Pacemaker replaces one that ends.
+_knows_levels() {
+    awk '/Starting Pacemaker fencer/ { state = "starts" } /pacemaker-fenced.*Could not connect to the CIB/ { state = "deaf" }
+        /Pacemaker fencer successfully started/ && state == "starts" { state = "ready" } END { print state }' "$LOGS/$1.console" | {
+        read -r state
+        [ "$state" != deaf ] || on "$1" pkill -x pacemaker-fence
+        [ "$state" = ready ]
+    }
+}
+
 # Unlike the volume's fence, sbd resets the host, which ends its QEMU here.
 sbd_isolation() {
+    local host
+    for host in "${HOSTS[@]}"; do await "$PATIENCE" "the fencer of $host" _knows_levels "$host"; done
     bring "vm$1" "$1"
     fails_over sbd "vm$1" link_cut "$1"
     not vm_is_on "$1" || fail "sbd has not reset $1"

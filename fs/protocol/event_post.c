@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/protocol/event_post.h"
+
+#include <errno.h>
+#include <json-c/json.h>
+#include <poll.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/mount_type.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "fs/protocol/control_protocol.h"
+#include "fs/protocol/run_lock.h"
+#include "fs/protocol/status_json.h"
+
+enum { PATIENCE_MS = 1000 };
+
+const char *event_level_name(enum event_level level)
+{
+    return level == EVENT_ERROR ? "error" : level == EVENT_WARNING ? "warning" : "info";
+}
+
+static const char *variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+void event_post_add_user(struct text *text)
+{
+    const char *name = NULL;
+    char buffer[1024];
+    struct passwd entry, *found = NULL;
+    if (geteuid() == 0) {
+        name = variable(EVENT_USER_VARIABLE);
+        name = name != NULL ? name : variable("SUDO_USER");
+        name = name != NULL ? name : "root";
+    } else if (getpwuid_r(geteuid(), &entry, buffer, sizeof(buffer), &found) == 0 && found) {
+        name = found->pw_name;
+    }
+    if (name != NULL)
+        text_add(text, "%s", name);
+    else
+        text_add(text, "uid %u", (unsigned)geteuid());
+}
+
+// The request must stay below the daemon's limit, whatever the caller passes.
+static void add_member(struct json_object *object, const char *name, const char *text)
+{
+    if (text != NULL && text[0] != '\0')
+        json_object_object_add(
+            object, name,
+            json_object_new_string_len(text, (int)strnlen(text, EVENT_MESSAGE_BYTES)));
+}
+
+static struct json_object *request_of(const struct event_post *event)
+{
+    struct json_object *request = json_object_new_object(), *arguments = json_object_new_object();
+    TEXT(user, EVENT_NAME_BYTES);
+    event_post_add_user(&user);
+    add_member(arguments, "kind", event->kind);
+    add_member(arguments, "level", event_level_name(event->level));
+    add_member(arguments, "message", event->message);
+    add_member(arguments, "vm", event->vm);
+    add_member(arguments, "user", event->user != NULL ? event->user : user.bytes);
+    add_member(arguments, "origin",
+               event->origin != NULL ? event->origin : variable(EVENT_ORIGIN_VARIABLE));
+    status_add_text(request, "verb", "event-post");
+    json_object_object_add(request, "arguments", arguments);
+    return request;
+}
+
+static int64_t clock_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+// Not through control_client_call, which waits for five seconds, and without limit for a daemon
+// whose backlog is full. The reply is awaited only so that the event is visible on return.
+static void deliver(const char *directory, const char *line, int64_t deadline_ms)
+{
+    uint8_t volume_id[16];
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    _Static_assert(sizeof(address.sun_path) >= RUN_PATH_BYTES, "run_path writes into it");
+    if (!run_lock_find(directory, volume_id))
+        return;
+    run_path(volume_id, CONTROL_SOCKET_SUFFIX, address.sun_path);
+    CLEANUP_CLOSE int descriptor = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (descriptor < 0 || connect(descriptor, (struct sockaddr *)&address, sizeof(address)) != 0 ||
+        send(descriptor, line, strlen(line), MSG_NOSIGNAL) < 0 ||
+        send(descriptor, "\n", 1, MSG_NOSIGNAL) < 0)
+        return;
+    int64_t left_ms = deadline_ms - clock_ms();
+    poll(&(struct pollfd){.fd = descriptor, .events = POLLIN}, 1, left_ms > 0 ? (int)left_ms : 0);
+}
+
+// The longest mount point that `path` lies below, or NULL.
+static const char *find_holder(const struct paths *volumes, const char *path)
+{
+    const char *holder = NULL;
+    for (size_t i = 0; i < volumes->count; i++) {
+        size_t length = strlen(volumes->each[i]);
+        if (strncmp(path, volumes->each[i], length) == 0 &&
+            (path[length] == '/' || path[length] == '\0') &&
+            (holder == NULL || length > strlen(holder)))
+            holder = volumes->each[i];
+    }
+    return holder;
+}
+
+bool event_post_has_volume(const char *path)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    return find_holder(&volumes, path) != NULL;
+}
+
+void event_post(const char *path, const struct event_post *event)
+{
+    int saved_errno = errno;
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    if (geteuid() != 0)
+        return;
+    mount_type_list_volumes(&volumes);
+    struct json_object *request = request_of(event);
+    const char *line = json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN);
+    const char *holder = path != NULL ? find_holder(&volumes, path) : NULL;
+    int64_t deadline_ms = clock_ms() + PATIENCE_MS;
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (path == NULL || volumes.each[i] == holder)
+            deliver(volumes.each[i], line, deadline_ms);
+    }
+    json_object_put(request);
+    errno = saved_errno;
+}

@@ -54,10 +54,11 @@ void event_post_add_user(struct text *text)
 // The request must stay below the daemon's limit, whatever the caller passes.
 static void add_member(struct json_object *object, const char *name, const char *text)
 {
-    if (text != NULL && text[0] != '\0')
-        json_object_object_add(
-            object, name,
-            json_object_new_string_len(text, (int)strnlen(text, EVENT_MESSAGE_BYTES)));
+    char cut[EVENT_MESSAGE_BYTES];
+    if (text == NULL || text[0] == '\0')
+        return;
+    text_copy(cut, sizeof(cut), text);
+    status_add_text(object, name, cut);
 }
 
 static struct json_object *request_of(const struct event_post *event)

@@ -5,6 +5,7 @@
 #   sudo make check       all tests within 20 minutes on two cores
 #   sudo make lint        clang-format, shellcheck, clang-tidy, and a build with clang
 #   make                  the programs, in build/
+#   make console          the web console, in build/console/; needs Node.js and the npm registry
 #   sudo make install     PREFIX=/usr and DESTDIR: packaging/install.mk
 #   make deb, make dist   Debian packages and a source archive: packaging/release.mk
 #   make SAN=address,undefined ...    the same with sanitizers, in a folder of its own below build/
@@ -55,7 +56,7 @@ TEST_PROGRAMS :=
 -include $(wildcard base/module.mk dlm/module.mk journal/module.mk fs/module.mk vhd/module.mk \
                     mkfs/module.mk fsck/module.mk hypervisor/module.mk tests/module.mk \
                     tests/*/module.mk)
-include packaging/install.mk packaging/release.mk
+include hypervisor/web/console/console.mk packaging/install.mk packaging/release.mk
 
 # cmocka programs, run by the part `unit` of the checks.
 TEST_PROGRAMS += $(UNIT_TESTS)

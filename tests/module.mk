@@ -86,7 +86,7 @@ packages:
 	@tests/lib/install-packages $(or $(FOR),build run)
 
 test-packages:
-	@tests/lib/install-packages build run demo lint test
+	@tests/lib/install-packages build run demo lint test console browser
 
 demo:
 	@tests/lib/install-packages build demo
@@ -97,14 +97,14 @@ suite_check         := check
 suite_check-cluster := cluster
 suite_check-long    := long
 check check-cluster check-long: test-packages
-	@$(MAKE) --no-print-directory -j2 all tests
+	@$(MAKE) --no-print-directory -j2 all tests $(if $(if $(PARTS),$(filter web%,$(PARTS)),$(filter-out check,$@)),console)
 	@$(if $(or $(filter fuzz%,$(PARTS)),$(if $(PARTS),,$(filter-out check-cluster,$@))),$(MAKE) --no-print-directory fuzz-build)
 	@printf '%s\n' $(addprefix $(BUILD)/,$(UNIT_TESTS)) > $(BUILD)/unit-tests
 	@printf '%s\n' $(call objects,$(PURE)) > $(BUILD)/pure-objects
 	@BUILD=$(BUILD) SAN=$(SAN) tests/lib/run-parts $(suite_$@) $(PARTS)
 
 lint:
-	@tests/lib/install-packages build lint
+	@tests/lib/install-packages build lint console
 	@BUILD=$(BUILD) SLACK=$(or $(SLACK),10) tests/lib/run-parts lint
 
 bench: test-packages

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+# The web console. `make` alone needs neither Node.js nor a network, and so does not build it.
+#
+#   make console        $(BUILD)/console/, which lunvm-web serves
+#   make node-modules   only the libraries and tools of package-lock.json, in build/node/
+
+console_source := hypervisor/web/console
+# The same for every BUILD: tsconfig.json names it, and nothing in it depends on the C compiler.
+node_root      := build/node
+node_stamp     := $(node_root)/node_modules/.installed
+
+.PHONY: console node-modules
+console: $(BUILD)/console/index.html
+node-modules: $(node_stamp)
+
+$(node_stamp): $(addprefix $(console_source)/,package.json package-lock.json .npmrc)
+	@command -v npm > /dev/null || tests/lib/install-packages console
+	@echo "  NPM     $(node_root)"
+	@mkdir -p $(node_root)
+	@cp $^ $(node_root)/
+	@cd $(node_root) && npm ci --ignore-scripts --include=dev --loglevel=error > /dev/null
+	@touch $@
+
+$(BUILD)/console/index.html: $(node_stamp) $(addprefix $(console_source)/,bundle.mjs tsconfig.json) \
+                             $(shell find $(console_source)/src)
+	@echo "  BUNDLE  $(@D)"
+	@node $(console_source)/bundle.mjs $(node_root) $(@D)

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// ESLint's rules for the console and for tests/web. tests/house/lint runs it in the root of the repository.
+import { createRequire } from "node:module";
+import { URL, fileURLToPath } from "node:url";
+
+const load = createRequire(new URL("../../../build/node/package.json", import.meta.url));
+const { defineConfig } = load("eslint/config");
+const javascript = load("@eslint/js");
+const typescript = load("typescript-eslint");
+
+const markup = "/^(innerHTML|outerHTML|insertAdjacentHTML|dangerouslySetInnerHTML|srcdoc)$/";
+
+export default defineConfig(
+    javascript.configs.recommended,
+    { rules: { eqeqeq: ["error", "always", { null: "ignore" }], "no-eval": "error" } },
+    { files: ["tests/web/**/*.ts"], extends: [typescript.configs.recommended] },
+    {
+        files: ["hypervisor/web/console/src/**/*.{ts,tsx}"],
+        extends: [typescript.configs.strictTypeChecked],
+        languageOptions: {
+            parserOptions: { project: "tsconfig.json", tsconfigRootDir: fileURLToPath(new URL(".", import.meta.url)) },
+        },
+        rules: {
+            "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],
+            "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
+            "no-restricted-syntax": [
+                "error",
+                {
+                    selector: `:matches(Identifier, JSXIdentifier)[name=${markup}]`,
+                    message: "Names and notes must stay text: build elements, not markup.",
+                },
+            ],
+        },
+    },
+);

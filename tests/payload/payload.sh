@@ -6,7 +6,7 @@
 PAYLOAD=$BUILD/tests/payload.rom
 vm=$MOUNT/vm
 
-has_kvm() { { : <> /dev/kvm; } 2> /dev/null; }
+has_kvm() { [ -c /dev/kvm ] && { : <> /dev/kvm; } 2> /dev/null; }
 
 # kvm_case NAME FUNCTION...: a test case that is skipped where there is no KVM.
 kvm_case() {

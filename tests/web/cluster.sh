@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# The cluster for tests of lunvm-web and the web console: source this file inside tests/lib/contain.
+# It needs the programs and `make web-cluster`. tests/web/serve keeps such a cluster for a developer.
+#
+#   web_cluster_start            nodes n1, n2 and n3, the volume $MOUNT, `lunvm listen`, and the accounts
+#   web_start NODE [OPTION...]   starts lunvm-web and waits until it listens; its log is $RUN_DIR/NODE/log/web
+#   web_stop NODE [SIGNAL]       stops its main process and waits for the end
+#   web_restart NODE [OPTION...]
+#   web_url NODE                 https://127.0.0.1:PORT, relayed to 127.0.0.1:7443 of the node
+#   web_password USER            for viewer, operator, admin, and guest, which has no role
+#   web_vm_create NODE NAME [OPTION...]   a VM in $VMS with a screen and a serial console
+#   web_vm_start NODE NAME       starts it; without KVM (has_kvm), tests/pretended_machine stands in for it: the VM
+#                                is listed as running and its console echoes, but it has no guest and no screen
+#   web_lun_stall NODE           the node's requests to the LUN hang, until web_lun_resume NODE
+#   web_host_return NODE         boots the node after node_kill, without lunvm-web
+#   on NODE COMMAND...           runs a command on a node
+#
+# Settings, made before this file is sourced:
+#   WEB_PACEMAKER=1   also start Pacemaker, and offer the functions of tests/ha/pacemaker.sh; HA is not enabled
+#   WEB_STALLABLE     the nodes that web_lun_stall works on (default: n3); their I/O is slower
+#   WEB_PORT          n1's port, followed by those of n2 and n3 (default: free ports)
+#   LUN_MIB           the size of the volume (default: 1024)
+#
+# /etc and /var/lib are overlays in the test's mount namespace, so the host keeps its accounts and files.
+# Each node has its own /run and /var/lib/lunvm-web; the latter survives node_kill.
+# shellcheck disable=SC2016 # scripts for a node's shell
+if [ -n "${WEB_PACEMAKER:-}" ]; then
+    . "$REPOSITORY/tests/ha/pacemaker.sh"
+else
+    . "$REPOSITORY/tests/cluster/prologue.sh"
+    . "$REPOSITORY/tests/payload/payload.sh"
+fi
+
+HOSTS=(n1 n2 n3)
+VMS=$MOUNT/vms
+WEB_STALLABLE=${WEB_STALLABLE-n3}
+WEB_ROM=$TESTS/ledger.rom
+
+on() { node_exec "$@"; }
+
+# A shell's background jobs ignore SIGINT, which a service of systemd does not.
+_web_daemon() {
+    on "$1" setsid --fork env --default-signal "${@:3}" >> "$RUN_DIR/$1/log/$2" 2>&1 < /dev/null
+}
+
+# --- accounts ------------------------------------------------------------------------------------
+
+_web_overlay() {
+    local layer=$RUN_DIR/overlays$1
+    mkdir -p "$layer/upper" "$layer/work"
+    mount -t overlay -o "lowerdir=$1,upperdir=$layer/upper,workdir=$layer/work" lunfs-test "$1"
+}
+
+_web_private_files() {
+    local hosts
+    mkdir "$RUN_DIR/overlays"
+    mount -t tmpfs -o mode=0700 lunfs-test "$RUN_DIR/overlays"
+    hosts=$(cat /etc/hosts) # in a container it is a mount, which an overlay hides
+    _web_overlay /etc
+    _web_overlay /var/lib
+    echo "$hosts" > /etc/hosts
+    mkdir -p /var/lib/lunvm-web
+    install -m 644 "$REPOSITORY/hypervisor/system/lunvm-web.pam" /etc/pam.d/lunvm-web
+}
+
+_web_account() {
+    # Without userdel, which would also remove the mail and cron files of a real user of this name.
+    sed -i "/^$1:/d" /etc/passwd /etc/shadow
+    useradd --system --no-log-init --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin "${@:2}" "$1"
+}
+
+_web_accounts() {
+    local user
+    for user in web viewer operator admin; do groupadd --force --system "lunvm-$user"; done
+    _web_account lunvm-web --gid lunvm-web
+    for user in viewer operator admin; do _web_account "$user" --gid nogroup --groups "lunvm-$user"; done
+    _web_account guest --gid nogroup
+    for user in viewer operator admin guest; do
+        echo "$user:$(head -c 12 /dev/urandom | base64 | tr '+/' 'xy')"
+    done | install -m 600 /dev/stdin "$RUN_DIR/passwords"
+    chpasswd --crypt-method SHA512 < "$RUN_DIR/passwords"
+}
+
+web_password() { sed -n "s/^$1://p" "$RUN_DIR/passwords"; }
+
+# --- nodes ---------------------------------------------------------------------------------------
+
+_web_listens() { [ -n "$(on "$1" ss -H --listening --tcp sport = "$2")" ]; }
+
+_web_node_start() {
+    local node=$1
+    mkdir -p "$RUN_DIR/$node/lunvm-web"
+    on "$node" mount --bind "$RUN_DIR/$node/lunvm-web" /var/lib/lunvm-web
+    ln -sfn "/proc/$(node_pid "$node")/ns/net" "$RUN_DIR/$node/network"
+    [[ " $WEB_STALLABLE " != *" $node "* ]] || lun_path_watch "$node"
+    lunfs_mount "$node"
+    [ -z "${WEB_PACEMAKER:-}" ] || node_prepare "$node"
+    _web_daemon "$node" listen lunvm listen
+    wait_until 30 "lunvm listen on $node" _web_listens "$node" 7712
+    [ -z "${WEB_PACEMAKER:-}" ] || pacemaker_start "$node"
+}
+
+_web_port_of() { ss -H --listening --tcp --numeric --processes | grep -F "pid=$1," | grep -oP '127\.0\.0\.1:\K\d+'; }
+
+# Every cluster has the same addresses, so a route from here to the nodes would allow only one at a time.
+_web_relay_start() {
+    local node=$1 port=${WEB_PORT:+$((WEB_PORT + NODE_ID[$1] - 1))} relay
+    env --chdir "$RUN_DIR/$node" socat "TCP4-LISTEN:${port:-0},bind=127.0.0.1,reuseaddr,fork,nodelay,backlog=512" \
+        'EXEC:nsenter --net=network socat -b 131072 STDIO TCP4\:127.0.0.1\:7443\,nodelay,nofork' \
+        > "$RUN_DIR/$node/log/relay" 2>&1 < /dev/null &
+    relay=$!
+    disown "$relay"
+    wait_until 10 "the relay to $node on port ${port:-0}" _web_port_of "$relay"
+    echo "https://127.0.0.1:$(_web_port_of "$relay")" > "$RUN_DIR/$node/url"
+}
+
+web_url() { cat "$RUN_DIR/$1/url"; }
+
+web_cluster_start() {
+    local node
+    _web_private_files
+    _web_accounts
+    [ -z "${WEB_PACEMAKER:-}" ] || stage_agents
+    lun_make "${LUN_MIB:-1024}"
+    lunfs_format -L web
+    cluster_start main "${HOSTS[@]}"
+    for node in "${HOSTS[@]}"; do
+        _web_node_start "$node"
+        _web_relay_start "$node"
+    done
+    [ -n "${WEB_PACEMAKER:-}" ] || return 0
+    wait_until 60 "Pacemaker's configuration" _hurry n1
+    for node in "${HOSTS[@]}"; do pacemaker_await "$node" n1; done
+}
+
+web_host_return() {
+    node_start "$1"
+    _web_node_start "$1"
+    [ -z "${WEB_PACEMAKER:-}" ] || pacemaker_await "$1"
+}
+
+web_lun_stall() { lun_path_set "$1" hang; }
+web_lun_resume() { lun_path_set "$1" pass; }
+
+web_vm_create() {
+    on "$1" lunvm create "$2" --firmware "$WEB_ROM" --memory 64M --disk 4G --display vga "${@:3}"
+}
+
+web_vm_start() {
+    local log=$RUN_DIR/$1/log/pretended-$2
+    if has_kvm; then
+        on "$1" lunvm start "$2"
+        return
+    fi
+    : > "$log"
+    _web_daemon "$1" "pretended-$2" "$TESTS/pretended_machine" "$VMS/$2"
+    wait_until 30 "the stand-in for $2" grep -q '^runs' "$log"
+}
+
+# --- lunvm-web -----------------------------------------------------------------------------------
+
+_web_runs() { on "$1" sh -c 'ps -o stat= -p "$(cat /run/test-web.pid)" | grep -qv Z' 2> /dev/null; }
+_web_is_ready() { tail -n "+$2" "$RUN_DIR/$1/log/web" | grep -q 'listening on'; }
+_web_is_ready_or_gone() { _web_is_ready "$@" || { [ -s "/proc/$(node_pid "$1")/root/run/test-web.pid" ] && ! _web_runs "$1"; }; }
+
+web_start() {
+    local node=$1 log=$RUN_DIR/$1/log/web first
+    touch "$log"
+    first=$(($(wc -l < "$log") + 1))
+    on "$node" rm -f /run/test-web.pid
+    _web_daemon "$node" web sh -c 'echo $$ > /run/test-web.pid && exec lunvm-web "$@"' sh "${@:2}"
+    wait_until 60 "lunvm-web on $node" _web_is_ready_or_gone "$node" "$first" &&
+        _web_is_ready "$node" "$first" && return
+    tail -n "+$first" "$log" >&2
+    return 1
+}
+
+web_stop() {
+    _web_runs "$1" || return 0
+    on "$1" sh -c 'kill "-$1" "$(cat /run/test-web.pid)"' sh "${2:-TERM}"
+    wait_until 30 "lunvm-web on $1 to end" not _web_runs "$1"
+    wait_until 30 "lunvm-web on $1 to release its port" not _web_listens "$1" 7443
+}
+
+web_restart() {
+    web_stop "$1"
+    web_start "$@"
+}

@@ -123,4 +123,4 @@ step() {
     [ "$TEST_STATUS" -eq 0 ] || exit 1
 }
 
-has_kvm || { echo "skip ha # this host has no /dev/kvm" && exit 0; }
+has_kvm || [ "${NEEDS_KVM:-}" = no ] || { echo "skip ha # this host has no /dev/kvm" && exit 0; }

@@ -10,14 +10,15 @@
 #   web_url NODE                 https://127.0.0.1:PORT, relayed to 127.0.0.1:7443 of the node
 #   web_password USER            for viewer, operator, admin, and guest, which has no role
 #   web_vm_create NODE NAME [OPTION...]   a VM in $VMS with a screen and a serial console
-#   web_vm_start NODE NAME       starts it; without KVM (has_kvm), tests/pretended_machine stands in for it: the VM
-#                                is listed as running and its console echoes, but it has no guest and no screen
+#   web_vm_start NODE NAME
 #   web_lun_stall NODE           the node's requests to the LUN hang, until web_lun_resume NODE
 #   web_host_return NODE         boots the node after node_kill, without lunvm-web
 #   on NODE COMMAND...           runs a command on a node
 #
 # Settings, made before this file is sourced:
 #   WEB_PACEMAKER=1   also start Pacemaker, and offer the functions of tests/ha/pacemaker.sh; HA is not enabled
+#   WEB_MOCK_KVM=1    lunvm is the one with the KVM mock and its guest (mock_kvm/guest.h), as on a host without KVM;
+#                     this ends if $BUILD/lunvm is built again meanwhile
 #   WEB_STALLABLE     the nodes that web_lun_stall works on (default: n3); their I/O is slower
 #   WEB_PORT          n1's port, followed by those of n2 and n3 (default: free ports)
 #   LUN_MIB           the size of the volume (default: 1024)
@@ -26,7 +27,7 @@
 # Each node has its own /run and /var/lib/lunvm-web; the latter survives node_kill.
 # shellcheck disable=SC2016 # scripts for a node's shell
 if [ -n "${WEB_PACEMAKER:-}" ]; then
-    . "$REPOSITORY/tests/ha/pacemaker.sh"
+    NEEDS_KVM=no . "$REPOSITORY/tests/ha/pacemaker.sh"
 else
     . "$REPOSITORY/tests/cluster/prologue.sh"
     . "$REPOSITORY/tests/payload/payload.sh"
@@ -36,6 +37,7 @@ HOSTS=(n1 n2 n3)
 VMS=$MOUNT/vms
 WEB_STALLABLE=${WEB_STALLABLE-n3}
 WEB_ROM=$TESTS/ledger.rom
+has_kvm || WEB_MOCK_KVM=1
 
 on() { node_exec "$@"; }
 
@@ -121,6 +123,7 @@ web_cluster_start() {
     local node
     _web_private_files
     _web_accounts
+    [ -z "${WEB_MOCK_KVM:-}" ] || mount --bind "$TESTS/mock-kvm/lunvm" "$BUILD/lunvm"
     [ -z "${WEB_PACEMAKER:-}" ] || stage_agents
     lun_make "${LUN_MIB:-1024}"
     lunfs_format -L web
@@ -147,16 +150,7 @@ web_vm_create() {
     on "$1" lunvm create "$2" --firmware "$WEB_ROM" --memory 64M --disk 4G --display vga "${@:3}"
 }
 
-web_vm_start() {
-    local log=$RUN_DIR/$1/log/pretended-$2
-    if has_kvm; then
-        on "$1" lunvm start "$2"
-        return
-    fi
-    : > "$log"
-    _web_daemon "$1" "pretended-$2" "$TESTS/pretended_machine" "$VMS/$2"
-    wait_until 30 "the stand-in for $2" grep -q '^runs' "$log"
-}
+web_vm_start() { on "$1" lunvm start "$2"; }
 
 # --- lunvm-web -----------------------------------------------------------------------------------
 

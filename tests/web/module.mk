@@ -3,4 +3,9 @@
 
 # What tests/web/cluster.sh needs besides the programs.
 .PHONY: web-cluster
-web-cluster: $(BUILD)/tests/lun_proxy $(BUILD)/tests/ledger.rom $(BUILD)/tests/pretended_machine
+web-cluster: $(BUILD)/tests/lun_proxy $(BUILD)/tests/ledger.rom $(BUILD)/tests/mock-kvm/lunvm
+
+TEST_PROGRAMS += tests/mock-kvm/lunvm
+tests/mock-kvm/lunvm_SOURCES   := $(lunvm_SOURCES) $(wildcard tests/web/mock_kvm/*.c)
+tests/mock-kvm/lunvm_LIBRARIES := $(lunvm_LIBRARIES)
+tests/mock-kvm/lunvm_LDLIBS    := $(lunvm_LDLIBS) $(addprefix -Xlinker --wrap=,open64 ioctl)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/block/block_device_luns.h"
+#include "base/block/io_meter.h"
 #include "base/check.h"
 
 enum { AIO_DEPTH = 256, PROMPT_BYTES_MAX = 128 << 10 };
@@ -22,6 +23,7 @@ struct operation {
     struct iocb iocb;
     struct block_request *request;
     int result; // of a blocking one
+    uint64_t began_ns;
     TAILQ_ENTRY(operation) link;
 };
 
@@ -45,6 +47,8 @@ struct blocker {
 struct block_device_aio {
     struct block_device device; // first: a device is its aio
     struct block_device_luns luns;
+    struct lun_meters meters;
+    struct lun_meter *meter, *flush_meter; // the core's and the flusher's
     io_context_t context;
     int event_fd;
     bool is_prompt;               // BLOCK_DEVICE_PROMPT
@@ -77,7 +81,7 @@ static void signal_event(const struct block_device_aio *aio)
 
 static void perform_flushes(struct block_device_aio *aio, struct operation_list *batch)
 {
-    int result = block_device_luns_sync(&aio->luns);
+    int result = block_device_luns_sync_counting(&aio->luns, aio->flush_meter);
     struct operation *operation;
     TAILQ_FOREACH (operation, batch, link)
         operation->result = result;
@@ -195,6 +199,10 @@ static void blocker_stop(struct blocker *blocker)
 static void complete(struct block_device_aio *aio, struct operation *operation, int result)
 {
     struct block_request *request = operation->request;
+    if (lun_meter_is_on(aio->meter) &&
+        (request->operation == BLOCK_READ || request->operation == BLOCK_WRITE))
+        lun_meter_record_range(aio->meter, request->operation == BLOCK_READ ? IO_READ : IO_WRITE,
+                               request->offset, request->length, operation->began_ns, result);
     operation->request = NULL;
     TAILQ_INSERT_HEAD(&aio->unused, operation, link);
     aio->in_flight--;
@@ -248,6 +256,8 @@ static void start(struct block_device_aio *aio, struct block_request *request)
     struct operation *operation = TAILQ_FIRST(&aio->unused);
     TAILQ_REMOVE(&aio->unused, operation, link);
     operation->request = request;
+    if (lun_meter_is_on(aio->meter))
+        operation->began_ns = io_meter_now_ns();
     aio->in_flight++;
     if (request->operation == BLOCK_FLUSH)
         blocker_queue(&aio->flusher, operation);
@@ -365,6 +375,7 @@ static void aio_close(struct block_device *device)
     io_destroy(aio->context);
     close(aio->event_fd);
     block_device_luns_close(&aio->luns);
+    lun_meters_deinit(&aio->meters);
     free(aio->operations);
     free(aio);
 }
@@ -442,6 +453,15 @@ int block_device_aio_open(const char *path, unsigned flags, struct block_device 
     }
     *device = &aio->device;
     return 0;
+}
+
+void block_device_aio_count(struct block_device *device)
+{
+    struct block_device_aio *aio = aio_of(device);
+    CHECK(aio->in_flight == 0 && aio->meter == NULL);
+    aio->luns.map.meters = &aio->meters;
+    aio->meter = lun_meter_new(&aio->luns.map);
+    aio->flush_meter = lun_meter_new(&aio->luns.map);
 }
 
 int block_device_aio_event_fd(const struct block_device *device)

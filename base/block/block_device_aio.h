@@ -31,6 +31,9 @@
 // (fs.aio-max-nr) is used up. Starts its threads. Release with block_device_close, with nothing in
 // flight (CHECKed).
 int block_device_aio_open(const char *path, unsigned flags, struct block_device **device);
+// Before the first request: its reads, writes and flushes are counted in the meters of
+// block_device_aio_luns (base/block/io_meter.h).
+void block_device_aio_count(struct block_device *device);
 
 // Readable when something has completed: then call block_device_aio_reap.
 int block_device_aio_event_fd(const struct block_device *device);

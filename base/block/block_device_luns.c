@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/block/block_device_luns.h"
+#include "base/block/io_meter.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/block/io_meter.h"
 #include "base/memory.h"
 
 static uint32_t count_of(const struct block_device_luns *luns)
@@ -102,15 +104,25 @@ int block_device_luns_transfer(const struct block_device_luns *luns,
 }
 
 // All of them, also after an error: each LUN's cache is its own.
-int block_device_luns_sync(const struct block_device_luns *luns)
+int block_device_luns_sync_counting(const struct block_device_luns *luns, struct lun_meter *meter)
 {
     int result = 0;
     for (uint32_t i = 0; i < count_of(luns); i++) {
         int fd = lun_map_descriptor(&luns->map, i);
-        int synced = fd < 0 ? 0 : block_device_sync(fd);
+        if (fd < 0)
+            continue;
+        uint64_t began_ns = lun_meter_is_on(meter) ? io_meter_now_ns() : 0;
+        int synced = block_device_sync(fd);
+        if (lun_meter_is_on(meter))
+            lun_meter_record(meter, fd, IO_FLUSH, 0, io_meter_now_ns() - began_ns, synced);
         result = result != 0 ? result : synced;
     }
     return result;
+}
+
+int block_device_luns_sync(const struct block_device_luns *luns)
+{
+    return block_device_luns_sync_counting(luns, NULL);
 }
 
 static const struct block_device_opened *opened_of(const struct block_device_luns *luns, int fd)

@@ -7,6 +7,8 @@
 #include "base/block/block_device_open.h"
 #include "base/block/lun_map.h"
 
+struct lun_meter;
+
 struct block_device_luns {
     struct lun_map map;
     struct block_device_opened opened[LUN_COUNT_MAX]; // owned; of an indirect LUN only the size
@@ -39,6 +41,8 @@ void block_device_luns_exchange(struct block_device_luns *luns, uint32_t number)
 int block_device_luns_transfer(const struct block_device_luns *luns,
                                const struct block_request *request);
 int block_device_luns_sync(const struct block_device_luns *luns);
+// The same, counted in the calling thread's `meter`, which may be NULL.
+int block_device_luns_sync_counting(const struct block_device_luns *luns, struct lun_meter *meter);
 int block_device_luns_discard(const struct block_device_luns *luns, uint64_t offset,
                               uint64_t length);
 int block_device_luns_zero(const struct block_device_luns *luns, uint64_t offset, uint64_t length);

@@ -7,6 +7,7 @@
 void lun_map_init(struct lun_map *map, int descriptor)
 {
     map->stripes = (struct stripes){0};
+    map->meters = NULL;
     map->places[0].skip = 0;
     atomic_init(&map->places[0].descriptor, descriptor);
     atomic_init(&map->places[0].table, NULL);

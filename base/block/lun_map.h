@@ -10,6 +10,8 @@
 #include "base/block/lun_table.h"
 #include "base/block/stripes.h"
 
+struct lun_meters;
+
 struct lun_place {
     _Atomic uint64_t start;                  // the volume's first byte that stands there
     uint64_t skip;                           // where it stands on the LUN
@@ -21,6 +23,7 @@ struct lun_map {
     _Atomic uint32_t count;
     struct stripes stripes; // set while there is one LUN; in force once all of theirs are there
     struct lun_place places[LUN_COUNT_MAX];
+    struct lun_meters *meters; // base/block/io_meter.h; not owned. NULL: I/O is not counted
 };
 
 // The volume's first LUN.

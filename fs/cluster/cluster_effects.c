@@ -217,6 +217,7 @@ static void pause_io(struct cluster *cluster)
     int running = GATE_RUNNING;
     atomic_compare_exchange_strong(&cluster->config.volume->gate->state, &running, GATE_SUSPENDED);
     cluster->is_paused = true;
+    node_statistics_observe(&cluster->statistics, cluster->config.volume);
     if (cluster->presence != NULL)
         heartbeat_set_state(presence_heartbeat(cluster->presence), HEARTBEAT_SUSPENDED);
     log_warning(cluster->config.log,
@@ -241,6 +242,7 @@ static void resume(struct cluster *cluster)
         return;
     cluster->runs = true;
     cluster->is_paused = false;
+    node_statistics_observe(&cluster->statistics, cluster->config.volume);
     heartbeat_set_state(presence_heartbeat(cluster->presence), HEARTBEAT_RUNNING);
     gated_device_gate_moved(cluster->config.gated_device);
     gated_device_gate_moved(cluster->config.volume->recovery_device);

@@ -216,6 +216,7 @@ static void add_own_fence(struct cluster *cluster, const struct membership_node 
     record.fencer_node_id = cluster_node_id(cluster);
     fence_history_add(&cluster->history.known, &record);
     cluster->history.has_own_fence = true;
+    cluster->statistics.fences++;
     changed(cluster);
 }
 

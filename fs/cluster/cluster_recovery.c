@@ -104,6 +104,7 @@ static void replay(void *argument)
         if (tries_again(cluster, result))
             environment_sleep(cluster->config.environment, REPLAY_AGAIN_NS);
     } while (tries_again(cluster, result));
+    cluster->statistics.recoveries += result == 0;
     if (result == 0 && !cluster->is_closing)
         cluster_node_event(cluster, MEMBERSHIP_EVENT_REPLAYED, &job->node);
     free(job);

@@ -12,6 +12,7 @@
 #include "fs/cluster/fencing/heartbeat.h"
 #include "fs/cluster/membership/membership.h"
 #include "fs/cluster/membership/membership_corosync.h"
+#include "fs/cluster/node_statistics.h"
 #include "fs/cluster/presence.h"
 #include "fs/locks/dlm_service.h"
 
@@ -95,6 +96,7 @@ struct cluster {
     struct cluster_keys keys;
     struct cluster_further_luns further_luns;
     struct cluster_history history;
+    struct node_statistics statistics;
     struct slot_survey survey;
     uint64_t incarnation;
     struct cluster_peer peers[CLUSTER_PEERS_MAX];

@@ -315,6 +315,7 @@ static void tick(struct environment_timer *timer)
     gated_device_gate_moved(cluster->config.gated_device);
     gated_device_gate_moved(cluster->config.volume->recovery_device);
     presence_watch_stall(cluster->presence);
+    node_statistics_observe(&cluster->statistics, cluster->config.volume);
     cluster_further_luns_tick(cluster);
     cluster_stall_tick(cluster);
     cluster_watch_heartbeats(cluster);

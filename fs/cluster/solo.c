@@ -12,6 +12,7 @@
 #include "fs/admin/slots.h"
 #include "fs/admin/volume_luns.h"
 #include "fs/cluster/fencing/claim.h"
+#include "fs/cluster/node_statistics.h"
 #include "fs/cluster/presence.h"
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/slot_takeover.h"
@@ -46,6 +47,7 @@ struct solo {
     bool is_closing;
     int failure;
     struct wait_queue moved;
+    struct node_statistics statistics;
 };
 
 static struct scheduler *scheduler_of(const struct solo *solo)
@@ -121,6 +123,7 @@ static void tick(struct environment_timer *timer)
     if (solo->presence != NULL) {
         struct heartbeat *heartbeat = presence_heartbeat(solo->presence);
         presence_watch_stall(solo->presence);
+        node_statistics_observe(&solo->statistics, solo->config.volume);
         heartbeat_set_lamport(heartbeat, solo->config.volume->clock.now);
         block_device_measure(solo->config.device);
         heartbeat_set_sight(heartbeat, volume_sight(solo->config.volume, solo->config.device));
@@ -274,6 +277,11 @@ static struct dlm_service *locks_of_one(struct volume *volume, uint64_t incarnat
     struct dlm_view view = {.epoch = 1, .member_count = 1, .members = {self}};
     dlm_service_view(locks, &view);
     return locks;
+}
+
+struct node_statistics *solo_statistics(struct solo *solo)
+{
+    return &solo->statistics;
 }
 
 struct dlm_service *solo_locks_alone(struct volume *volume)

@@ -20,6 +20,7 @@ static const struct {
     {"info", READER_ALLOWED},
     {"nodes", READER_ALLOWED},
     {"locks", READER_ALLOWED},
+    {"stats", READER_ALLOWED},
     {"freeze-state", READER_ALLOWED},
     {"export-list", READER_ALLOWED},
     {"device-list", READER_ALLOWED_MAY_WAIT},

@@ -27,6 +27,7 @@
 #include "fs/control/status_quota.h"
 #include "fs/control/status_remount.h"
 #include "fs/control/status_scrub.h"
+#include "fs/control/status_stats.h"
 #include "fs/control/status_volume.h"
 #include "fs/files/inode_table.h"
 #include "fs/fuse/fuse_server.h"
@@ -683,6 +684,7 @@ static const struct {
     {"info", handle_info, NEEDS_NOTHING},
     {"nodes", handle_nodes, NEEDS_NOTHING},
     {"locks", handle_locks, NEEDS_NOTHING},
+    {"stats", status_stats, NEEDS_NOTHING},
     {"df", handle_df, NEEDS_VOLUME},
     {"stat", handle_stat, NEEDS_VOLUME},
     {"fence", handle_fence, NEEDS_NOTHING},

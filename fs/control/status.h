@@ -23,6 +23,7 @@ struct fuse_state;
 struct guard_luns;
 struct json_object;
 struct log_daemon;
+struct lun_map;
 struct scrubber;
 struct solo;
 struct volume;
@@ -32,6 +33,7 @@ struct status_source {
     struct volume *volume;
     const char *device, *directory;
     const struct guard_luns *luns; // behind `device`
+    const struct lun_map *lun_map; // all of them, with their meters
     struct mount_options options;  // as of the last remount
     struct log_daemon *log;
     struct fuse_state *mount_state; // keeps a remount for the next worker; may be NULL

@@ -187,6 +187,7 @@ static int open_device(struct worker *worker)
         log_error(&worker->log.log, 0, "%s: %s", worker->context->device->path, error_text(result));
         return result;
     }
+    block_device_aio_count(worker->device);
     worker->device_watch =
         environment_event_watch_fd(worker->environment, block_device_aio_event_fd(worker->device),
                                    ENVIRONMENT_READABLE, device_ready, worker);
@@ -605,6 +606,7 @@ static void start_control(struct worker *worker)
         .volume = worker->volume,
         .device = worker->context->device->path,
         .luns = &worker->context->page->luns,
+        .lun_map = block_device_aio_luns(worker->device),
         .directory = worker->context->directory,
         .options = *worker->context->options,
         .log = worker->context->log,

@@ -108,7 +108,8 @@ static int start_lanes(struct exports *exports)
     int result = guest_fault_catch();
     while (result == 0 && exports->lane_count < wanted) {
         result = export_lane_new(exports->lane_count, &exports->lanes[exports->lane_count]);
-        exports->lane_count += result == 0;
+        if (result == 0)
+            export_lane_count(exports->lanes[exports->lane_count++], exports->config.luns);
     }
     return exports->lane_count > 0 ? 0 : result;
 }

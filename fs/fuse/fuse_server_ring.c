@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/block/io_meter.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "fs/fuse/fuse_server_request.h"
@@ -32,6 +33,7 @@ struct dispatcher {
     uint8_t *buffer;
     struct ring_queue *queue;      // NULL for an I/O thread
     struct lane_counters counters; // of the queue's zero-copy transfers
+    struct lun_meter *meter;       // likewise; made for the first one
     uint64_t job_barrier;          // of the I/O thread's request, under jobs_mutex
 };
 
@@ -143,7 +145,9 @@ static void serve(void *context, struct ring_entry *entry)
 static void transferred(void *context, struct ring_entry *entry, int result)
 {
     struct dispatcher *queue = context;
-    if (!lane_ring_end(queue->ring->server, entry, result, &queue->counters))
+    if (queue->meter == NULL)
+        queue->meter = lun_meter_new(queue->ring->server->lane_volume.luns);
+    if (!lane_ring_end(queue->ring->server, entry, result, &queue->counters, queue->meter))
         give_job(queue->ring, entry);
 }
 

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 
+#include "base/block/io_meter.h"
 #include "base/block/lun_map.h"
 #include "fs/fuse/fuse_server_request.h"
 #include "fs/fuse/ring/ring_queue.h"
@@ -60,7 +61,7 @@ bool lane_ring_begin(struct fuse_server *server, struct ring_entry *entry)
 }
 
 bool lane_ring_end(struct fuse_server *server, struct ring_entry *entry, int result,
-                   struct lane_counters *counters)
+                   struct lane_counters *counters, struct lun_meter *meter)
 {
     const struct ring_headers *headers = &entry->headers;
     const struct lane_volume *volume = &server->lane_volume;
@@ -68,6 +69,9 @@ bool lane_ring_end(struct fuse_server *server, struct ring_entry *entry, int res
     bool is_write = headers->in.opcode == FUSE_WRITE;
     uint32_t bytes = headers->read.size;
     bool is_served = result == (int)bytes && !lane_must_repeat(volume, is_write, 0);
+    if (lun_meter_is_on(meter))
+        lun_meter_record_range(meter, is_write ? IO_WRITE : IO_READ, entry->volume_offset, bytes,
+                               lane_wait_began_ns(&entry->wait), result);
     if (is_write)
         lane_note_written(volume->writes, entry->volume_offset, bytes);
     if (is_served && is_write)

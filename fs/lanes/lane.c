@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/block/block_device_open.h"
+#include "base/block/io_meter.h"
 #include "base/block/lun_map.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass.h"
@@ -30,6 +31,7 @@ int lane_init(struct lane *lane, const struct lane_volume *volume)
     memset(bounce, 0, BOUNCE_BYTES);
     lane->volume = volume; // the rest is zero, and the counters may be read already
     lane->bounce = bounce;
+    lane->meter = lun_meter_new(volume->luns);
     return 0;
 }
 
@@ -78,6 +80,19 @@ static int device_failed(struct lane *lane, int error)
     return error;
 }
 
+// A transfer begins with its request, or when the one before it ends. That saves reading the clock.
+void lane_meter_transfer(struct lane *lane, int descriptor, bool is_write, size_t length, int error)
+{
+    if (!lun_meter_is_on(lane->meter))
+        return;
+    uint64_t began_ns = lane_wait_began_ns(&lane->wait);
+    if (began_ns < lane->metered_ns)
+        began_ns = lane->metered_ns;
+    lane->metered_ns = clock_ns(CLOCK_MONOTONIC);
+    lun_meter_record(lane->meter, descriptor, is_write ? IO_WRITE : IO_READ, length,
+                     lane->metered_ns - began_ns, error);
+}
+
 static int transfer(struct lane *lane, bool is_write, uint8_t *buffer, size_t length,
                     uint64_t volume_offset)
 {
@@ -86,6 +101,7 @@ static int transfer(struct lane *lane, bool is_write, uint8_t *buffer, size_t le
         int descriptor = lun_map_find(lane->volume->luns, volume_offset, &on_lun, &run);
         int error = is_write ? block_device_pwrite(descriptor, buffer, run, on_lun)
                              : block_device_pread(descriptor, buffer, run, on_lun);
+        lane_meter_transfer(lane, descriptor, is_write, run, error);
         if (is_write)
             lane_note_written(lane->volume->writes, volume_offset, run);
         if (error != 0)

@@ -25,6 +25,7 @@
 
 struct gate;
 struct lun_map;
+struct lun_meter;
 struct pass;
 
 enum {
@@ -56,7 +57,9 @@ struct lane {
     const struct lane_volume *volume;
     uint8_t *bounce; // aligned, a transfer and two sectors long
     struct lane_counters counters;
-    struct lane_wait wait; // kept by the caller of lane_read and lane_write
+    struct lane_wait wait;   // kept by the caller of lane_read and lane_write
+    struct lun_meter *meter; // NULL: its transfers are not counted
+    uint64_t metered_ns;     // when the last one that was counted ended
 };
 
 // 0 or -ENOMEM. `lane` is zeroed memory; it belongs to the calling thread, its counters to all.
@@ -73,6 +76,10 @@ bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_acce
 // A write of part of a sector is the core's (rule 25). `data` need not be aligned.
 bool lane_write(struct lane *lane, struct pass *pass, uint64_t offset, const void *data,
                 size_t length, ssize_t *result);
+
+// Counts a blocking transfer of the request in `lane->wait` that has just ended with `error`.
+void lane_meter_transfer(struct lane *lane, int descriptor, bool is_write, size_t length,
+                         int error);
 
 // --- for lanes whose I/O is asynchronous (fs/export/queue/export_queue.c)
 // ------------------------------------

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "base/block/io_meter.h"
 #include "base/block/lun_map.h"
 #include "base/check.h"
 #include "base/memory.h"
@@ -22,6 +23,7 @@ struct lane_async {
     pthread_t thread;
     uint8_t *buffers;
     struct lane_counters counters;
+    struct lun_meter *meter; // the engine's thread's
     struct lane_transfer transfers[LANE_ASYNC_DEPTH];
 
     pthread_mutex_t mutex; // guards what follows
@@ -142,9 +144,14 @@ static bool account(struct lane_async *engine, const struct lane_transfer *trans
     return true;
 }
 
-static void complete(struct lane_async *engine, struct lane_transfer *transfer, long result)
+static void complete(struct lane_async *engine, struct lane_transfer *transfer, long result,
+                     uint64_t now_ns)
 {
     CHECK(atomic_exchange_explicit(&transfer->is_submitted, false, memory_order_acquire));
+    if (lun_meter_is_on(engine->meter))
+        lun_meter_record(engine->meter, transfer->iocb.aio_fildes,
+                         transfer->range.is_write ? IO_WRITE : IO_READ, transfer->range.length,
+                         now_ns - lane_wait_began_ns(&transfer->wait), result);
     bool is_served = account(engine, transfer, result);
     pass_leave(transfer->range.pass);
     engine->owner.finish(engine->owner.context, transfer, is_served, result);
@@ -175,8 +182,9 @@ static void *engine_body(void *argument)
         struct timespec timeout = {.tv_nsec = STALL_NS};
         int event_count = io_getevents(engine->context, 1, EVENTS_MAX, events, &timeout);
         CHECK(event_count >= 0 || event_count == -EINTR);
+        uint64_t now_ns = lun_meter_is_on(engine->meter) ? io_meter_now_ns() : 0;
         for (int i = 0; i < event_count; i++)
-            complete(engine, events[i].data, (long)events[i].res);
+            complete(engine, events[i].data, (long)events[i].res, now_ns);
         if (event_count == 0 && !wait_for_work(engine))
             return NULL;
     }
@@ -211,6 +219,7 @@ int lane_async_new(const struct lane_volume *volume, struct lane_async_owner own
     struct lane_async *engine = memory_new(sizeof(*engine));
     engine->volume = volume;
     engine->owner = owner;
+    engine->meter = lun_meter_new(volume->luns);
     pthread_mutex_init(&engine->mutex, NULL);
     pthread_cond_init(&engine->has_work, NULL);
     int result = start(engine);

@@ -19,6 +19,7 @@ static bool transfer(struct lane *lane, uint64_t volume_offset, const void *data
     if ((uintptr_t)data % LANE_ALIGNMENT != 0)
         data = memcpy(lane->bounce, data, length);
     int error = block_device_pwrite(descriptor, data, length, lun_offset);
+    lane_meter_transfer(lane, descriptor, true, length, error);
     lane_note_written(lane->volume->writes, volume_offset, length);
     return error == 0;
 }

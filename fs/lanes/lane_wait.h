@@ -43,6 +43,11 @@ static inline void lane_wait_begin(struct lane_wait *wait, const char *operation
 void lane_wait_begin_for(struct lane_wait *wait, const char *operation, uint64_t inode,
                          uint32_t pid);
 
+static inline uint64_t lane_wait_began_ns(const struct lane_wait *wait)
+{
+    return atomic_load_explicit(&wait->since_ns, memory_order_relaxed);
+}
+
 static inline void lane_wait_end(struct lane_wait *wait)
 {
     atomic_store_explicit(&wait->since_ns, 0, memory_order_relaxed);

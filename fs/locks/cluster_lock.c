@@ -34,7 +34,7 @@ static int wait_for_turn(struct cluster_lock *lock, struct lock_waiter *waiter)
     cluster_lock_pump(lock); // may serve us at once
     if (!waiter->is_done) {
         waiter->is_asleep = true;
-        coroutine_wait(scheduler_of(lock));
+        cluster_lock_sleep(lock, waiter);
         CHECK(waiter->is_done);
     }
     return waiter->result;
@@ -52,6 +52,7 @@ int cluster_lock_acquire(struct cluster_lock *lock, enum lock_mode mode, unsigne
         .is_kernel_write = (flags & LOCK_FOR_KERNEL_WRITE) != 0,
     };
     CHECK(lock->references > 0);
+    lock->table->statistics.acquisitions++;
     if (lock->table->failure != 0)
         return lock->table->failure;
     if (TAILQ_EMPTY(&lock->waiters) && cluster_lock_take(lock, &waiter))

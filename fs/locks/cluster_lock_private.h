@@ -12,6 +12,7 @@
 #include "base/runtime/coroutine.h"
 #include "fs/locks/lock_contention.h"
 #include "fs/locks/lock_service.h"
+#include "fs/locks/lock_statistics.h"
 #include "fs/locks/lock_types.h"
 #include "fs/locks/lock_waits.h"
 #include "fs/volume/volume.h"
@@ -102,6 +103,7 @@ struct lock_table {
     struct wait_queue changed; // lock_table_wait_change
     int failure;
     struct lock_contention contentions[LOCK_CONTENTIONS];
+    struct lock_statistics statistics;
 };
 
 static inline struct scheduler *scheduler_of(const struct cluster_lock *lock)
@@ -117,6 +119,13 @@ static inline const struct lock_hooks *cluster_lock_hooks(const struct cluster_l
 static inline bool has_holders(const struct cluster_lock *lock)
 {
     return lock->shared_holders > 0 || lock->has_exclusive_holder;
+}
+
+static inline void cluster_lock_set_right(struct cluster_lock *lock, enum lock_right right)
+{
+    uint64_t *held = &lock->table->statistics.types[lock->key.type].held;
+    *held = *held + (right != RIGHT_NONE) - (lock->right != RIGHT_NONE);
+    lock->right = right;
 }
 
 // What a table hears of its service.
@@ -136,6 +145,8 @@ void cluster_lock_fail_waiters(struct cluster_lock *lock, int error);
 void lock_table_note_change(struct lock_table *table);
 // A wait for the lock begins, here or on another node.
 void cluster_lock_note_wait(struct cluster_lock *lock, struct wait_mark *mark);
+// Sleeps until the waiter is done, and counts the wait.
+void cluster_lock_sleep(struct cluster_lock *lock, const struct lock_waiter *waiter);
 // 0: the lock has none any more.
 void cluster_lock_set_cookie(struct cluster_lock *lock, uint64_t cookie);
 

@@ -36,7 +36,7 @@ void cluster_lock_let_go(struct cluster_lock *lock, enum lock_right keep)
     struct lock_service *service = lock->table->service;
     if (keep != RIGHT_SHARED)
         cluster_lock_note_may_differ(lock);
-    lock->right = keep;
+    cluster_lock_set_right(lock, keep);
     if (keep != RIGHT_NONE) {
         service->operations->convert(service, lock->cookie, keep, false);
         return;

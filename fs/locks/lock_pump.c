@@ -53,7 +53,7 @@ static void on_granted(struct lock_service_client *client, uint64_t cookie, enum
 {
     struct cluster_lock *lock = by_cookie(client, cookie);
     CHECK(lock != NULL && lock->wanted == right);
-    lock->right = right;
+    cluster_lock_set_right(lock, right);
     lock->wanted = RIGHT_NONE;
     lock->served_before_yield = lock->waiter_count;
     lock_contention_note_grant(lock);

@@ -16,6 +16,11 @@ tests/unit/test_path_beneath_SOURCES   := tests/unit/base/test_path_beneath.c
 tests/unit/test_path_beneath_LIBRARIES := base
 tests/unit/test_path_beneath_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_io_meter
+tests/unit/test_io_meter_SOURCES   := tests/unit/base/test_io_meter.c
+tests/unit/test_io_meter_LIBRARIES := base
+tests/unit/test_io_meter_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_escape
 tests/unit/test_escape_SOURCES   := tests/unit/base/test_escape.c
 tests/unit/test_escape_LIBRARIES := base

@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/block/io_meter.h"
 #include "base/check.h"
 
 enum {
@@ -45,6 +46,7 @@ struct export_lane {
     io_context_t aio;
     struct export_waiter *waiter;
     uint64_t now_ns;
+    struct lun_meter *meter;
     TAILQ_HEAD(source_turns, export_source) active;
     TAILQ_HEAD(, export_source) unsettled;
     LIST_HEAD(, export_source) resting;
@@ -298,7 +300,7 @@ static void run_calls(struct export_lane *lane)
 
 // --- the loop ----------------------------------------------------------------------------------
 
-static void note_time(struct export_lane *lane)
+void export_lane_note_time(struct export_lane *lane)
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
@@ -330,6 +332,7 @@ void export_lane_set_waiter(struct export_lane *lane, struct export_waiter *wait
 {
     CHECK(lane->waiter == NULL);
     lane->waiter = waiter;
+    waiter->lane = lane;
 }
 
 struct export_waiter *export_lane_waiter(const struct export_lane *lane)
@@ -352,7 +355,8 @@ static void *run(void *argument)
     struct epoll_event events[EVENTS_MAX];
     while (!atomic_load_explicit(&lane->must_end, memory_order_relaxed)) {
         int count = wait_for_events(lane, events);
-        note_time(lane);
+        if (lane->waiter == NULL)
+            export_lane_note_time(lane);
         for (int i = 0; i < count; i++) {
             if (events[i].data.ptr != NULL)
                 export_lane_activate(lane, events[i].data.ptr);
@@ -433,4 +437,14 @@ void export_lane_free(struct export_lane *lane)
     wake(lane);
     pthread_join(lane->thread, NULL);
     lane_close(lane);
+}
+
+void export_lane_count(struct export_lane *lane, const struct lun_map *luns)
+{
+    lane->meter = lun_meter_new(luns);
+}
+
+struct lun_meter *export_lane_meter(const struct export_lane *lane, const struct lun_map *luns)
+{
+    return lane->meter != NULL && lane->meter->map == luns ? lane->meter : NULL;
 }

@@ -17,6 +17,8 @@
 #include <sys/queue.h>
 
 struct export_lane;
+struct lun_map;
+struct lun_meter;
 
 enum export_turn {
     EXPORT_IDLE,  // nothing to do: a kick or export_lane_activate brings it back
@@ -48,15 +50,22 @@ struct export_post {
 
 // Takes the place of epoll_wait in a lane that also has other events (fs/export/ublk/ublk_ring.h).
 struct export_waiter {
-    // Waits for `epoll` or for its own events, which it handles. True if `epoll` is readable.
+    // Waits for `epoll` or for its own events, which it handles after calling
+    // export_lane_note_time. True if `epoll` is readable.
     bool (*wait)(struct export_waiter *waiter, int epoll, int timeout_ms);
     void (*free)(struct export_waiter *waiter); // after the thread has ended
+    struct export_lane *lane;                   // set by export_lane_set_waiter
 };
 
 // Starts the thread: 0 or -errno.
 int export_lane_new(unsigned number, struct export_lane **out);
 // Nothing is watched or in flight any more.
 void export_lane_free(struct export_lane *lane);
+
+// Before the lane has a queue: it counts its transfers to `luns` (base/block/io_meter.h).
+void export_lane_count(struct export_lane *lane, const struct lun_map *luns);
+// The meter that the lane's thread writes. NULL: transfers to `luns` are not counted. Any thread.
+struct lun_meter *export_lane_meter(const struct export_lane *lane, const struct lun_map *luns);
 
 // --- any other thread --------------------------------------------------------------------------
 
@@ -91,3 +100,5 @@ void export_lane_submit(struct export_lane *lane, struct export_transfer *transf
 
 // CLOCK_MONOTONIC at the beginning of this turn.
 uint64_t export_lane_now_ns(const struct export_lane *lane);
+// A turn begins.
+void export_lane_note_time(struct export_lane *lane);

@@ -149,6 +149,11 @@ const struct lane_counters *export_queue_counters(const struct export_queue *que
     return &queue->counters;
 }
 
+const struct io_meter *export_queue_io_meter(const struct export_queue *queue)
+{
+    return &queue->io_meter;
+}
+
 const struct share_meter *export_queue_meter(const struct export_queue *queue)
 {
     return &queue->meter;
@@ -170,6 +175,7 @@ void export_queue_attach(struct export_queue *queue, struct export_front *front,
 {
     CHECK(!queue->is_started && queue->waits == NULL);
     queue->front = front;
+    queue->lun_meter = export_lane_meter(queue->lane, queue->disk->volume->luns);
     queue->source.serve = turn;
     queue->waits = memory_resize(NULL, depth, sizeof(*queue->waits));
     queue->requests = memory_resize(NULL, depth, sizeof(*queue->requests));
@@ -188,6 +194,7 @@ void export_queue_detach(struct export_queue *queue)
 static bool start_step(void *argument)
 {
     struct export_queue *queue = argument;
+    queue->lun_meter = export_lane_meter(queue->lane, queue->disk->volume->luns);
     queue->is_started = export_lane_watch(queue->lane, queue->kick, &queue->source) == 0;
     // What was offered before: nobody kicks for it again.
     if (queue->is_started)

@@ -26,6 +26,7 @@
 struct export_queue;
 struct export_request;
 struct io_buffers;
+struct io_meter;
 struct pass;
 struct vhd_map;
 
@@ -60,6 +61,7 @@ struct export_request {
     struct export_request *next_unused;
     struct lane_wait *wait; // the queue's
     struct virtio_block_request block;
+    enum virtio_block_kind asked;    // block.kind at first: a write may go on as a flush
     struct export_transfer transfer; // the one of most requests
     uint64_t volume_offset;          // where that one goes
     struct export_pieces *pieces;    // those of the others
@@ -115,6 +117,8 @@ void export_queue_set_call(struct export_queue *queue, int call);
 
 // Any thread.
 const struct lane_counters *export_queue_counters(const struct export_queue *queue);
+// The answered reads, writes and flushes, on the fast and on the slow path.
+const struct io_meter *export_queue_io_meter(const struct export_queue *queue);
 const struct share_meter *export_queue_meter(const struct export_queue *queue);
 
 // The core's thread: each request that was taken from the ring and is not answered yet.

@@ -2,6 +2,7 @@
 // What export_queue.c, export_request.c and a front end share: the queue as its lane sees it.
 #pragma once
 
+#include "base/block/io_meter.h"
 #include "fs/export/queue/export_queue.h"
 
 enum { EXPORT_PIECES_MAX = 32 }; // extents that one request may touch on the lane
@@ -43,6 +44,8 @@ struct export_queue {
     unsigned waiting_count;               // those in its hands included
     struct lane_counters counters;
     struct share_meter meter;
+    struct lun_meter *lun_meter; // the lane's; NULL: the disk is not on the volume
+    struct io_meter io_meter;
 };
 
 // In the place of export_queue_start and export_queue_stop, for a front with at most `depth`

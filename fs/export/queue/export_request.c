@@ -92,6 +92,23 @@ static bool flush_instead(struct export_request *request, uint8_t status)
     return true;
 }
 
+// Both ends are the times of the lane's turns, so counting reads no clock.
+static uint64_t age_ns(const struct export_request *request)
+{
+    return export_lane_now_ns(request->queue->lane) - lane_wait_began_ns(request->wait);
+}
+
+static void meter_answer(const struct export_request *request, uint8_t status)
+{
+    static const enum io_kind kinds[] = {[VIRTIO_BLOCK_READ] = IO_READ,
+                                         [VIRTIO_BLOCK_WRITE] = IO_WRITE,
+                                         [VIRTIO_BLOCK_FLUSH] = IO_FLUSH};
+    if (IO_METERS && request->asked < sizeof(kinds) / sizeof(kinds[0]))
+        io_meter_record(&request->queue->io_meter, kinds[request->asked],
+                        request->asked == VIRTIO_BLOCK_FLUSH ? 0 : request->block.length,
+                        age_ns(request), status != VIRTIO_BLK_S_OK);
+}
+
 // A node that may not touch the LUN any more answers nothing: others may have taken the disk over
 // by now, and whoever runs the guest decides what becomes of it (rule 36).
 void export_request_answer(struct export_request *request, uint8_t status, uint32_t written)
@@ -99,6 +116,7 @@ void export_request_answer(struct export_request *request, uint8_t status, uint3
     struct export_queue *queue = request->queue;
     if (flush_instead(request, status))
         return;
+    meter_answer(request, status);
     export_request_put_back(request);
     if (queue->front != NULL) {
         int error = export_space_is_missing(request->result) ? -ENOSPC : -EIO;
@@ -289,9 +307,20 @@ static void note_written(const struct export_request *request, uint64_t offset, 
         lane_note_written(request->queue->disk->volume->writes, offset, length);
 }
 
+static void meter_transfer(const struct export_request *request,
+                           const struct export_transfer *transfer, size_t length, long result)
+{
+    struct lun_meter *meter = request->queue->lun_meter;
+    if (lun_meter_is_on(meter))
+        lun_meter_record(meter, transfer->iocb.aio_fildes,
+                         request->block.kind == VIRTIO_BLOCK_READ ? IO_READ : IO_WRITE, length,
+                         age_ns(request), result);
+}
+
 static void on_transfer(struct export_transfer *transfer, long result)
 {
     struct export_request *request = request_of(transfer);
+    meter_transfer(request, transfer, request->block.length, result);
     note_written(request, request->volume_offset, request->block.length);
     note_result(request, result, request->block.length);
 }
@@ -299,6 +328,7 @@ static void on_transfer(struct export_transfer *transfer, long result)
 static void on_piece(struct export_transfer *transfer, long result)
 {
     struct piece *piece = (struct piece *)transfer;
+    meter_transfer(piece->request, transfer, piece->length, result);
     note_written(piece->request, piece->volume_offset, piece->length);
     note_result(piece->request, result, piece->length);
 }
@@ -426,6 +456,7 @@ static void on_first_write(struct export_transfer *transfer, long result)
     struct export_request *request = request_of(transfer);
     struct export_disk *disk = request->queue->disk;
     size_t length = request->block.length;
+    meter_transfer(request, transfer, length, result);
     note_written(request, request->volume_offset, length);
     io_buffers_give(disk->buffers, request->buffer, length);
     if (result != (long)length) {
@@ -509,6 +540,7 @@ static const char *const operation_names[] = {
 void export_request_begin(struct export_request *request)
 {
     const struct virtio_block_request *block = &request->block;
+    request->asked = block->kind;
     lane_wait_begin(request->wait, operation_names[block->kind],
                     export_lane_now_ns(request->queue->lane));
     if (block->kind == VIRTIO_BLOCK_ANSWERED)

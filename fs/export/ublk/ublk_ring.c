@@ -186,6 +186,7 @@ static bool wait_in_ring(struct export_waiter *waiter, int epoll, int timeout_ms
         io_uring_prep_poll_add(next_submission(ring), epoll, POLLIN);
     ring->is_polling = true;
     submit_and_wait(ring, timeout_ms);
+    export_lane_note_time(waiter->lane);
     for (unsigned left = io_uring_cq_ready(&ring->uring);
          left > 0 && io_uring_peek_cqe(&ring->uring, &completion) == 0; left--) {
         void *data = io_uring_cqe_get_data(completion);
@@ -262,7 +263,7 @@ int ublk_ring_adopt(struct export_lane *lane, struct ublk_spare_ring *spare)
         free(ring);
         return result;
     }
-    ring->waiter = (struct export_waiter){wait_in_ring, free_ring};
+    ring->waiter = (struct export_waiter){.wait = wait_in_ring, .free = free_ring};
     export_lane_set_waiter(lane, &ring->waiter);
     return 0;
 }

@@ -11,6 +11,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
+#include "fs/protocol/event_log.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
@@ -118,15 +119,17 @@ static void tell(const struct damage *damage, bool was_marked, int result)
                  "%s: cannot read or update the superblock: %s", volume->device->name,
                  error_text(result));
     else if (damage->is_marked && !was_marked)
-        log_line(volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_NEEDS_FSCK,
-                 "%s: damage was found on this volume %s: unmount it on all hosts when you can and "
-                 "run fsck.lunfs",
-                 volume->device->name, damage->is_met ? "by this node" : "by another node");
+        log_event(
+            volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_NEEDS_FSCK, "volume.damage",
+            "%s: damage was found on this volume %s: unmount it on all hosts when you can and "
+            "run fsck.lunfs",
+            volume->device->name, damage->is_met ? "by this node" : "by another node");
     else if (damage->is_met && !may_write(volume))
-        log_line(volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_NEEDS_FSCK,
-                 "%s: this mount is read-only and cannot mark the volume as damaged: unmount it on "
-                 "all hosts and run fsck.lunfs",
-                 volume->device->name);
+        log_event(
+            volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_NEEDS_FSCK, "volume.damage",
+            "%s: this mount is read-only and cannot mark the volume as damaged: unmount it on "
+            "all hosts and run fsck.lunfs",
+            volume->device->name);
 }
 
 static void work(void *argument)

@@ -14,6 +14,7 @@
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
+#include "fs/protocol/event_log.h"
 #include "fs/structures/orphans.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -185,12 +186,12 @@ static void run(void *argument)
     scrubber->ended_ns = now_ns(scrubber);
     scrubber->is_running = false;
     scrub_status_get(scrubber->scrub, &status);
-    log_notice(scrubber->volume->log,
-               "%s: scrub %s: blocks read: %llu, problems: %llu, time: %llu s",
-               scrubber->volume->device->name,
-               scrubber->result == 0 ? "done" : error_text(scrubber->result),
-               (unsigned long long)status.blocks_read, (unsigned long long)status.problem_count,
-               (unsigned long long)(scrubber->ended_ns - scrubber->begun_ns) / 1000000000);
+    log_event(scrubber->volume->log, LOG_LEVEL_NOTICE, 0, "volume.scrubbed",
+              "%s: scrub %s: blocks read: %llu, problems: %llu, time: %llu s",
+              scrubber->volume->device->name,
+              scrubber->result == 0 ? "done" : error_text(scrubber->result),
+              (unsigned long long)status.blocks_read, (unsigned long long)status.problem_count,
+              (unsigned long long)(scrubber->ended_ns - scrubber->begun_ns) / 1000000000);
     wait_queue_wake_all(scrubber->volume->scheduler, &scrubber->idle);
 }
 

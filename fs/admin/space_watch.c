@@ -10,6 +10,7 @@
 #include "base/runtime/environment.h"
 #include "base/text.h"
 #include "fs/allocator/allocator.h"
+#include "fs/protocol/event_log.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t interval_ns = UINT64_C(30000000000);
@@ -40,13 +41,13 @@ static void tell(const struct space_watch *watch, uint64_t available)
     TEXT(left, 32);
     text_add_size(&left, available * BLOCK_BYTES);
     if (watch->level > 0)
-        log_line(volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_FILLS,
-                 "%s: less than %u %% of the volume is free (%s): delete files, or extend the LUN "
-                 "and run lunfs grow",
-                 volume->device->name, thresholds[watch->level - 1], left.bytes);
+        log_event(volume->log, LOG_LEVEL_WARNING, ERROR_VOLUME_FILLS, "space.low",
+                  "%s: less than %u %% of the volume is free (%s): delete files, or extend the LUN "
+                  "and run lunfs grow",
+                  volume->device->name, thresholds[watch->level - 1], left.bytes);
     else
-        log_notice(volume->log, "%s: there is enough free space again: %s", volume->device->name,
-                   left.bytes);
+        log_event(volume->log, LOG_LEVEL_NOTICE, 0, "space.ok",
+                  "%s: there is enough free space again: %s", volume->device->name, left.bytes);
 }
 
 static void look(void *argument)

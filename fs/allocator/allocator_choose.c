@@ -16,6 +16,7 @@
 #include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
+#include "fs/protocol/event_log.h"
 #include "fs/volume/volume.h"
 
 // Foreign groups that step 3 asks for.
@@ -143,10 +144,10 @@ bool allocator_note_bad(struct allocator *allocator, uint32_t number, int result
     if (!error_is_check(result) || volume_check(volume) != 0 || SABOTAGE(allocator_use_bad_group))
         return false;
     if (!allocator_is_bad(allocator, number))
-        log_line(volume->log, LOG_LEVEL_WARNING, -result,
-                 "allocation group %u is damaged and is no longer used: run fsck.lunfs to repair "
-                 "it and recover its free space",
-                 number);
+        log_event(volume->log, LOG_LEVEL_WARNING, -result, "volume.damage",
+                  "allocation group %u is damaged and is no longer used: run fsck.lunfs to repair "
+                  "it and recover its free space",
+                  number);
     allocator->states[number] |= GROUP_BAD;
     return true;
 }

@@ -62,6 +62,8 @@ int cluster_join(struct cluster *cluster);
 uint32_t cluster_slot(const struct cluster *cluster);
 uint64_t cluster_incarnation(const struct cluster *cluster);
 uint32_t cluster_node_id(const struct cluster *cluster);
+// As corosync's node list has it; valid until the caller waits.
+const char *cluster_own_name(const struct cluster *cluster);
 // Whether corosync runs on that node and is connected with ours, mounted or not.
 bool cluster_sees_node(const struct cluster *cluster, uint32_t node_id);
 // The first node of this cluster's life: nobody else was mounted.

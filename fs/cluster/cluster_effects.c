@@ -13,6 +13,7 @@
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/slot_takeover.h"
 #include "fs/guard/guard.h"
+#include "fs/protocol/event_log.h"
 #include "fs/volume/gated_device.h"
 
 // --- views -----------------------------------------------------------------------------------
@@ -111,7 +112,11 @@ static int take_first_slot(struct cluster *cluster, uint32_t *slot)
         return result;
     cluster->survey.slots[*slot].is_in_use = false;
     cluster_history_took_over(cluster, *slot);
-    return recovery_replay_own(cluster->config.volume, &before);
+    result = recovery_replay_own(cluster->config.volume, &before);
+    if (result == 0)
+        recovery_note(cluster->config.volume, cluster->survey.slots[*slot].heartbeat.node_name,
+                      &before);
+    return result;
 }
 
 static void found(void *argument)
@@ -207,9 +212,10 @@ static void suspend(struct cluster *cluster)
 {
     cluster->runs = false;
     cluster->checks_mailbox = false;
-    log_line(cluster->config.log, LOG_LEVEL_WARNING, ERROR_QUORUM_LOST,
-             "no quorum: I/O under the locks that this node holds continues; requests that need "
-             "another node may wait");
+    cluster->has_lost_quorum = true;
+    log_event(cluster->config.log, LOG_LEVEL_WARNING, ERROR_QUORUM_LOST, "quorum.lost",
+              "no quorum: I/O under the locks that this node holds continues; requests that need "
+              "another node may wait");
 }
 
 static void pause_io(struct cluster *cluster)
@@ -220,8 +226,8 @@ static void pause_io(struct cluster *cluster)
     node_statistics_observe(&cluster->statistics, cluster->config.volume);
     if (cluster->presence != NULL)
         heartbeat_set_state(presence_heartbeat(cluster->presence), HEARTBEAT_SUSPENDED);
-    log_warning(cluster->config.log,
-                "a node failed while this one had no quorum: I/O waits until it is recovered");
+    log_event(cluster->config.log, LOG_LEVEL_WARNING, 0, "node.suspended",
+              "a node failed while this one had no quorum: I/O waits until it is recovered");
 }
 
 // A fresh mailbox read: one that began after now, so the one under way does not count.
@@ -240,6 +246,11 @@ static void resume(struct cluster *cluster)
     atomic_compare_exchange_strong(&cluster->config.volume->gate->state, &suspended, GATE_RUNNING);
     if (gate_has_ended(cluster->config.volume->gate))
         return;
+    if (cluster->has_lost_quorum)
+        log_event_only(cluster->config.log, LOG_LEVEL_NOTICE, "quorum.regained",
+                       "this node has quorum again, in view %llu",
+                       (unsigned long long)membership_view_get(cluster->membership)->epoch);
+    cluster->has_lost_quorum = false;
     cluster->runs = true;
     cluster->is_paused = false;
     node_statistics_observe(&cluster->statistics, cluster->config.volume);

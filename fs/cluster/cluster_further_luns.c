@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "fs/cluster/cluster_state.h"
+#include "fs/protocol/event_log.h"
 #include "fs/volume/io_retry.h"
 
 static uint32_t lun_count(const struct cluster *cluster)
@@ -55,12 +56,13 @@ static void set_stalled(struct cluster *cluster, bool is_stalled)
         return;
     if (is_stalled) {
         further->stalled_id = further->probed_id;
-        log_line(cluster->config.log, LOG_LEVEL_WARNING, ERROR_LUN_STALLED,
-                 "%s: the volume's LUN %016llx does not respond: its I/O waits", name,
-                 (unsigned long long)further->stalled_id);
+        log_event(cluster->config.log, LOG_LEVEL_WARNING, ERROR_LUN_STALLED, "lun.stalled",
+                  "%s: the volume's LUN %016llx does not respond: its I/O waits", name,
+                  (unsigned long long)further->stalled_id);
     } else {
-        log_notice(cluster->config.log, "%s: the volume's LUN %016llx responds again", name,
-                   (unsigned long long)further->stalled_id);
+        log_event(cluster->config.log, LOG_LEVEL_NOTICE, 0, "lun.ok",
+                  "%s: the volume's LUN %016llx responds again", name,
+                  (unsigned long long)further->stalled_id);
         further->stalled_id = 0;
     }
 }

@@ -2,6 +2,7 @@
 // The evidence for a member's grace period (rule 57): whether its heartbeat still moves on the LUN.
 #include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
+#include "fs/protocol/event_log.h"
 
 // A node counts as alive until two of its heartbeats are overdue. With a very short beat, the
 // minimum keeps one slow write from counting as a death.
@@ -102,11 +103,10 @@ void cluster_grace_follow(struct cluster *cluster)
         else if (peer != NULL && cluster->presence != NULL)
             peer->count_after_leaving = count_that_proves_life(cluster, member->slot);
         if (is_awaited)
-            log_notice(cluster->config.log,
-                       "%s has left the corosync group but its heartbeat is recent: waiting for "
-                       "it to return (network-grace=%llums)",
-                       name,
-                       (unsigned long long)membership_grace_ns(cluster->membership) / 1000000);
+            log_event(cluster->config.log, LOG_LEVEL_NOTICE, 0, "node.absent",
+                      "%s has left the corosync group but its heartbeat is recent: waiting for "
+                      "it to return (network-grace=%llums)",
+                      name, (unsigned long long)membership_grace_ns(cluster->membership) / 1000000);
         else
             log_notice(cluster->config.log, "no longer waiting for %s", name);
     }

@@ -21,6 +21,11 @@ const char *cluster_node_name(const struct cluster *cluster, uint32_t node_id)
     return node != NULL ? node->name : "unknown node";
 }
 
+const char *cluster_own_name(const struct cluster *cluster)
+{
+    return cluster_node_name(cluster, cluster_node_id(cluster));
+}
+
 void cluster_nodes_report_names(const struct cluster *cluster)
 {
     const struct corosync_config *config = cluster->corosync_config;

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/cluster/recovery.h"
+#include "fs/protocol/event_log.h"
 
 enum { REPLAY_AGAIN_NS = 1000 * 1000 * 1000 };
 
@@ -51,6 +52,9 @@ static void start_fence(struct cluster *cluster, const struct membership_effect 
     text_copy(victim.reason, sizeof(victim.reason), effect->fence.reason);
     log_notice(cluster->config.log, "fencing %s (slot %u, incarnation %llu): %s", victim.name,
                node->slot, (unsigned long long)node->incarnation, victim.reason);
+    log_event_only(cluster->config.log, LOG_LEVEL_WARNING, "node.lost",
+                   "%s has failed and is being fenced: %s (incarnation %llu)", victim.name,
+                   victim.reason, (unsigned long long)node->incarnation);
     fence_start(cluster->fence, &victim);
 }
 
@@ -74,6 +78,9 @@ void cluster_recovery_fenced(void *context, uint32_t slot, uint64_t incarnation,
     log_notice(cluster->config.log, "%s in slot %u (incarnation %llu) is fenced: %s",
                cluster_node_name(cluster, node.node_id), slot, (unsigned long long)incarnation,
                fence_method_text(method));
+    log_event_only(cluster->config.log, LOG_LEVEL_WARNING, "node.fenced",
+                   "%s is fenced: %s (incarnation %llu)", cluster_node_name(cluster, node.node_id),
+                   fence_method_text(method), (unsigned long long)incarnation);
     cluster_history_fenced(cluster, &node, method);
     cluster_node_event(cluster, MEMBERSHIP_EVENT_FENCED, &node);
 }
@@ -105,6 +112,8 @@ static void replay(void *argument)
             environment_sleep(cluster->config.environment, REPLAY_AGAIN_NS);
     } while (tries_again(cluster, result));
     cluster->statistics.recoveries += result == 0;
+    if (result == 0)
+        recovery_note(volume, cluster_node_name(cluster, job->node.node_id), &victim);
     if (result == 0 && !cluster->is_closing)
         cluster_node_event(cluster, MEMBERSHIP_EVENT_REPLAYED, &job->node);
     free(job);

@@ -14,6 +14,7 @@
 #include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/protocol/event_log.h"
 
 struct stall_report_wire {
     le32_t magic; // 0   STALL_REPORT_MAGIC; a lock frame begins with another one
@@ -131,12 +132,13 @@ static void set_stalled(struct cluster *cluster, struct cluster_peer *peer, bool
         return;
     peer->is_stalled = is_stalled;
     if (is_stalled)
-        log_line(cluster->config.log, LOG_LEVEL_WARNING, ERROR_PEER_STALLED,
-                 "%s cannot reach the LUN: it is fenced if it blocks other nodes for %llu s",
-                 peer_name(cluster, peer),
-                 (unsigned long long)cluster->config.stall_grace_ns / 1000000000);
+        log_event(cluster->config.log, LOG_LEVEL_WARNING, ERROR_PEER_STALLED, "node.stalled",
+                  "%s cannot reach the LUN: it is fenced if it blocks other nodes for %llu s",
+                  peer_name(cluster, peer),
+                  (unsigned long long)cluster->config.stall_grace_ns / 1000000000);
     else
-        log_notice(cluster->config.log, "%s has reached the LUN again", peer_name(cluster, peer));
+        log_event(cluster->config.log, LOG_LEVEL_NOTICE, 0, "node.resumed",
+                  "%s has reached the LUN again", peer_name(cluster, peer));
 }
 
 static uint64_t grace_end_ns(const struct cluster *cluster, const struct cluster_peer *peer)

@@ -115,8 +115,9 @@ struct cluster {
     bool proves_lun; // joiner: LUN_PROVED is still owed
     uint64_t proves_since_ns;
     bool has_view;
-    bool runs;      // in a quorate view; I/O continues without one unless `is_paused`
-    bool is_paused; // rule 56
+    bool runs;            // in a quorate view; I/O continues without one unless `is_paused`
+    bool is_paused;       // rule 56
+    bool has_lost_quorum; // and has not run since
     uint64_t lun_answered_ns;
     uint64_t beating_slots; // as last reported to the membership machine
     uint64_t awaited_slots; // as last logged

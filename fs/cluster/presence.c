@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/guard/guard.h"
+#include "fs/protocol/event_log.h"
 
 struct presence {
     struct presence_config config;
@@ -93,11 +94,12 @@ void presence_watch_stall(struct presence *presence)
     bool is_stalled = !gate_has_lease(config->gate, now_ns);
     if (is_stalled && !presence_is_stalled(presence)) {
         presence->stalled_beat_ns = until_ns - config->lease.lease_ns;
-        log_line(config->log, LOG_LEVEL_WARNING, ERROR_LUN_STALLED, "%s: %s", config->device_name,
-                 error_text(-ERROR_LUN_STALLED));
+        log_event(config->log, LOG_LEVEL_WARNING, ERROR_LUN_STALLED, "lun.stalled", "%s: %s",
+                  config->device_name, error_text(-ERROR_LUN_STALLED));
     } else if (!is_stalled && presence_is_stalled(presence)) {
-        log_notice(config->log, "%s: the LUN responds again after %llu s: I/O continues",
-                   config->device_name, stalled_s(presence));
+        log_event(config->log, LOG_LEVEL_NOTICE, 0, "lun.ok",
+                  "%s: the LUN responds again after %llu s: I/O continues", config->device_name,
+                  stalled_s(presence));
         presence->stalled_beat_ns = 0;
     }
     uint64_t timeout_ns = config->lease.stall_timeout_ns;

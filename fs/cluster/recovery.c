@@ -9,6 +9,7 @@
 #include "fs/admin/lun_move.h"
 #include "fs/cluster/fencing/heartbeat.h"
 #include "fs/operations/operation.h"
+#include "fs/protocol/event_log.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
@@ -27,6 +28,13 @@ static void log_replay(struct volume *volume, const struct recovery_victim *vict
                "%s: journal replayed (records: %llu, blocks written: %llu, time: %llu ms)",
                volume->device->name, (unsigned long long)report->record_count,
                (unsigned long long)report->written_count, (unsigned long long)took_ms);
+}
+
+void recovery_note(struct volume *volume, const char *name, const struct recovery_victim *victim)
+{
+    log_event_only(volume->log, LOG_LEVEL_NOTICE, "node.recovered",
+                   "%s did not unmount; its journal is replayed (slot %u, incarnation %llu)", name,
+                   victim->slot, (unsigned long long)victim->incarnation);
 }
 
 static int replay(struct volume *volume, const struct recovery_victim *victims, size_t count)

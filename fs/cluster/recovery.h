@@ -30,3 +30,6 @@ int recovery_replay_own(struct volume *volume, const struct recovery_victim *bef
 // After 'recovered': finishes the orphans of a slot. Errors are logged: the list stays for the next
 // one who tries. Waits.
 void recovery_orphans(struct volume *volume, uint32_t slot);
+
+// Records in the event history that this node has replayed the journal of the node `name`.
+void recovery_note(struct volume *volume, const char *name, const struct recovery_victim *victim);

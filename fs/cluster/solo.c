@@ -236,7 +236,11 @@ static int recover_own(struct solo *solo)
         return 0;
     solo->survey.slots[solo->slot].is_in_use = false;
     solo->step = SOLO_REPLAYING;
-    return recovery_replay_own(solo->config.volume, &before);
+    int result = recovery_replay_own(solo->config.volume, &before);
+    if (result == 0)
+        recovery_note(solo->config.volume, solo->survey.slots[solo->slot].heartbeat.node_name,
+                      &before);
+    return result;
 }
 
 static int recover_all(struct solo *solo)
@@ -264,6 +268,9 @@ static int recover_all(struct solo *solo)
     solo->step = SOLO_REPLAYING;
     if (result == 0)
         result = recovery_replay_and_free(solo->config.volume, heartbeat, victims, count);
+    for (size_t i = 0; i < count && result == 0; i++)
+        recovery_note(solo->config.volume, solo->survey.slots[victims[i].slot].heartbeat.node_name,
+                      &victims[i]);
     return result;
 }
 

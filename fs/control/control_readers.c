@@ -25,6 +25,7 @@ static const struct {
     {"export-list", READER_ALLOWED},
     {"device-list", READER_ALLOWED_MAY_WAIT},
     {"io-control", READER_ALLOWED_MAY_WAIT},
+    {"events", READER_ALLOWED_MAY_WAIT},
     {"df", READER_ALLOWED_MAY_WAIT},
     {"stat", READER_ALLOWED_MAY_WAIT},
     {"quota-state", READER_ALLOWED_MAY_WAIT},

@@ -20,6 +20,7 @@
 #include "fs/control/long_waits.h"
 #include "fs/control/status_change.h"
 #include "fs/control/status_devices.h"
+#include "fs/control/status_events.h"
 #include "fs/control/status_export.h"
 #include "fs/control/status_file_job.h"
 #include "fs/control/status_freeze.h"
@@ -685,6 +686,8 @@ static const struct {
     {"nodes", handle_nodes, NEEDS_NOTHING},
     {"locks", handle_locks, NEEDS_NOTHING},
     {"stats", status_stats, NEEDS_NOTHING},
+    {"events", status_events, NEEDS_NOTHING},
+    {"event-post", status_event_post, NEEDS_NOTHING},
     {"df", handle_df, NEEDS_VOLUME},
     {"stat", handle_stat, NEEDS_VOLUME},
     {"fence", handle_fence, NEEDS_NOTHING},

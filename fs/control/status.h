@@ -8,6 +8,7 @@
 //   defrag (fs/control/status_file_job.h), device-list, device-add (fs/control/status_devices.h),
 //   export-create, export-delete, export-list (fs/control/status_export.h),
 //   quota-state, quota-switch, quota-report, quota-show, quota-set (fs/control/status_quota.h),
+//   events, event-post (fs/control/status_events.h),
 //   remount (fs/control/status_remount.h)
 #pragma once
 
@@ -17,6 +18,7 @@
 struct cluster;
 struct file_jobs;
 struct dlm_service;
+struct event_history;
 struct exports;
 struct fuse_server;
 struct fuse_state;
@@ -36,6 +38,7 @@ struct status_source {
     const struct lun_map *lun_map; // all of them, with their meters
     struct mount_options options;  // as of the last remount
     struct log_daemon *log;
+    struct event_history *events;
     struct fuse_state *mount_state; // keeps a remount for the next worker; may be NULL
     struct fuse_server *fuse;       // NULL until mounted
     struct cluster *cluster;        // NULL: a local mount; joining, perhaps

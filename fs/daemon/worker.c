@@ -32,6 +32,7 @@
 #include "fs/control/long_waits.h"
 #include "fs/control/status.h"
 #include "fs/daemon/startup_progress.h"
+#include "fs/daemon/worker_events.h"
 #include "fs/daemon/worker_luns.h"
 #include "fs/daemon/worker_mount.h"
 #include "fs/daemon/write_barrier.h"
@@ -43,6 +44,7 @@
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/range_locks_dlm.h"
 #include "fs/operations/file_job.h"
+#include "fs/protocol/event_log.h"
 #include "fs/protocol/log_daemon.h"
 #include "fs/protocol/run_lock.h"
 #include "fs/protocol/startup.h"
@@ -66,7 +68,9 @@ enum { STACKS_KEPT = 256 };
 
 struct worker {
     const struct worker_context *context;
-    struct log_tap log;
+    struct event_log log; // in front of `tap`
+    struct log_tap tap;
+    struct worker_events *events; // as long as there is a volume
     struct scheduler *scheduler;
     struct environment *environment;
     struct block_device *device;
@@ -235,7 +239,7 @@ static void drain(void *argument)
 {
     struct worker *worker = argument;
     while (gated_device_in_flight(worker->gated) > 0 ||
-           gated_device_in_flight(worker->recovery) > 0 ||
+           gated_device_in_flight(worker->recovery) > 0 || worker_events_is_busy(worker->events) ||
            (worker->cluster != NULL && cluster_is_writing(worker->cluster)) ||
            (worker->volume->inodes != NULL && !inode_table_is_drained(worker->volume->inodes)))
         environment_sleep(worker->environment, DRAIN_POLL_NS);
@@ -332,6 +336,8 @@ static int make_volume(struct worker *worker)
         .failed = volume_failed,
         .context = worker,
     });
+    worker->events =
+        worker_events_new(worker->volume, worker->device, &worker->log, worker->context->log);
     result = volume_luns_open(worker->volume, &worker->geometry);
     if (result == 0)
         set_lease(worker);
@@ -492,6 +498,7 @@ static int start_volume(struct worker *worker)
                   error_text(result));
         return result;
     }
+    worker_events_start(worker->events, worker->cluster);
     worker->drained_post.function = drained_on_core;
     inode_table_set_waker(worker->volume->inodes, wake_core, worker);
     gated_device_on_conflict(worker->gated, shut_out, worker);
@@ -555,6 +562,7 @@ static void fuse_is_live(void *context)
     startup_send(worker->context->report_descriptor, MOUNT_EXIT_OK, "mounted");
     log_notice(&worker->log.log, "mounted %s in slot %u", worker->context->device->path,
                worker->volume->slot);
+    worker_mount_note_join(&worker->mount);
 }
 
 static void fuse_has_ended(void *context)
@@ -610,6 +618,7 @@ static void start_control(struct worker *worker)
         .directory = worker->context->directory,
         .options = *worker->context->options,
         .log = worker->context->log,
+        .events = worker_events_history(worker->events),
         .mount_state = worker->context->supervision != NULL
                            ? worker->context->supervision->state->state
                            : NULL,
@@ -710,6 +719,9 @@ static void leave(struct worker *worker)
 {
     int result = 0;
     end_exports(worker);
+    if (worker->is_live)
+        worker_mount_note_leave(&worker->mount);
+    worker_events_stop(worker->events);
     worker->status.scrubber = NULL;
     if (worker->scrubber != NULL)
         scrubber_stop(worker->scrubber);
@@ -750,11 +762,11 @@ static void leave(struct worker *worker)
 static void report_failure(struct worker *worker, int result)
 {
     const char *why =
-        worker->log.last_error[0] != '\0' ? worker->log.last_error : error_text(result);
+        worker->tap.last_error[0] != '\0' ? worker->tap.last_error : error_text(result);
     bool was_fenced = result == -ERROR_NODE_EXPELLED || result == -ERROR_LEASE_LOST ||
                       result == -ERROR_LEASE_POISONED || result == -ERROR_SHUT_OUT;
     TEXT(code, 16);
-    error_add_code(&code, worker->log.last_code != 0 ? -worker->log.last_code : result);
+    error_add_code(&code, worker->tap.last_code != 0 ? -worker->tap.last_code : result);
     startup_send(worker->context->report_descriptor,
                  was_fenced ? STARTUP_TRY_AGAIN : MOUNT_EXIT_FAILURE, "%s%s", code.bytes, why);
     worker->exit_code = MOUNT_EXIT_FAILURE;
@@ -794,6 +806,7 @@ static void live(void *argument)
     control_server_free(worker->control);
     if (worker->volume != NULL) {
         leave(worker);
+        worker_events_free(worker->events);
         volume_free(worker->volume);
     }
     close_device(worker);
@@ -812,7 +825,8 @@ int worker_run(const struct worker_context *context)
         free(worker);
         return MOUNT_EXIT_SYSTEM;
     }
-    tap_init(&worker->log, log_daemon_log(context->log));
+    tap_init(&worker->tap, log_daemon_log(context->log));
+    event_log_init(&worker->log, &worker->tap.log);
     // With fast bins, malloc merges all small blocks freed so far in one call: 30 ms after 100,000
     // files (rule P4).
     mallopt(M_MXFAST, 0);

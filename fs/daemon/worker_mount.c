@@ -18,6 +18,7 @@
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
+#include "fs/protocol/event_log.h"
 #include "fs/protocol/startup.h"
 #include "fs/volume/volume.h"
 
@@ -273,4 +274,24 @@ void worker_mount_deinit(struct worker_mount *mount)
     environment_timer_disarm(mount->environment, &mount->exit_timer);
     if (mount->own_state.state != NULL)
         fuse_state_close(&mount->own_state);
+}
+
+// --- events --------------------------------------------------------------------------------------
+
+void worker_mount_note_join(const struct worker_mount *mount)
+{
+    const struct worker_context *context = mount->context;
+    bool is_again = context->supervision != NULL && context->supervision->is_mounted;
+    log_event_only(mount->volume->log, LOG_LEVEL_NOTICE, "node.join", "%s %s at %s%s",
+                   is_again ? "rejoined with" : "mounted", context->device->path,
+                   context->directory, mount->volume->options.read_only ? ", read-only" : "");
+}
+
+// A mount that has failed has recorded that, with the cause.
+void worker_mount_note_leave(const struct worker_mount *mount)
+{
+    if (volume_check(mount->volume) == 0)
+        log_event_only(mount->volume->log, LOG_LEVEL_NOTICE, "node.leave", "%s %s",
+                       mount->is_restarting ? "restarting the daemon of" : "unmounted",
+                       mount->context->directory);
 }

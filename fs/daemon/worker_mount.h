@@ -49,3 +49,7 @@ void worker_mount_tell(const struct worker_mount *mount, enum supervisor_message
 void worker_mount_fail(struct worker_mount *mount);
 // ... and no I/O is in flight any more.
 void worker_mount_drained(struct worker_mount *mount);
+
+// Record in the event history that the mount is live, and that it ends in order.
+void worker_mount_note_join(const struct worker_mount *mount);
+void worker_mount_note_leave(const struct worker_mount *mount);

@@ -12,6 +12,7 @@
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_types.h"
+#include "fs/protocol/event_log.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -254,14 +255,14 @@ static void thaw(struct freeze *freeze, int why)
     set_state(freeze, FREEZE_NONE);
     cluster_lock_release(freeze->lock, LOCK_EXCLUSIVE);
     cluster_lock_give_back(freeze->thaw_lock);
-    log_line(volume->log, why == 0 ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING, 0,
-             "%s: this node's freeze ended after %llu ms: %s", volume->device->name,
-             (unsigned long long)held_ns / 1000000,
-             why == 0 ? "as requested"
-             : why == -ETIMEDOUT
-                 ? "it reached its time limit, so a copy that was in progress may be inconsistent"
-             : why == -ECANCELED ? "another node requested the thaw"
-                                 : error_text(why));
+    log_event(volume->log, why == 0 ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING, 0, "volume.thawed",
+              "%s: this node's freeze ended after %llu ms: %s", volume->device->name,
+              (unsigned long long)held_ns / 1000000,
+              why == 0 ? "as requested"
+              : why == -ETIMEDOUT
+                  ? "it reached its time limit, so a copy that was in progress may be inconsistent"
+              : why == -ECANCELED ? "another node requested the thaw"
+                                  : error_text(why));
 }
 
 // Where LOCK_FREEZE is waited for, the wait ends; later the freezer finds out by itself.
@@ -336,9 +337,10 @@ static void frozen(struct freeze *freeze)
 {
     struct volume *volume = freeze->volume;
     set_state(freeze, FREEZE_HOLDS);
-    log_notice(volume->log, "%s: frozen: changes are suspended until the thaw, for at most %llu s",
-               volume->device->name,
-               (unsigned long long)(freeze->until_ns - now_ns(freeze)) / 1000000000);
+    log_event(volume->log, LOG_LEVEL_NOTICE, 0, "volume.frozen",
+              "%s: frozen: changes are suspended until the thaw, for at most %llu s",
+              volume->device->name,
+              (unsigned long long)(freeze->until_ns - now_ns(freeze)) / 1000000000);
 }
 
 static void begin(void *argument)

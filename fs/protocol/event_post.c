@@ -2,12 +2,16 @@
 #include "fs/protocol/event_post.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <json-c/json.h>
 #include <poll.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
@@ -61,11 +65,23 @@ static void add_member(struct json_object *object, const char *name, const char 
     status_add_text(object, name, cut);
 }
 
+static int64_t clock_ms(clockid_t clock)
+{
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+// With its own id and time, the event is the same on each volume, however late it arrives there.
 static struct json_object *request_of(const struct event_post *event)
 {
     struct json_object *request = json_object_new_object(), *arguments = json_object_new_object();
     TEXT(user, EVENT_NAME_BYTES);
     event_post_add_user(&user);
+    uint64_t id;
+    if (getrandom(&id, sizeof(id), GRND_NONBLOCK) == sizeof(id))
+        status_add_number(arguments, "id", id);
+    status_add_number(arguments, "time_ms", (uint64_t)clock_ms(CLOCK_REALTIME));
     add_member(arguments, "kind", event->kind);
     add_member(arguments, "level", event_level_name(event->level));
     add_member(arguments, "message", event->message);
@@ -78,30 +94,40 @@ static struct json_object *request_of(const struct event_post *event)
     return request;
 }
 
-static int64_t clock_ms(void)
+static void leave_for_next_worker(const uint8_t volume_id[16], const struct iovec line[2])
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    char path[RUN_PATH_BYTES];
+    struct stat status;
+    run_path(volume_id, EVENT_POSTED_SUFFIX, path);
+    CLEANUP_CLOSE int file =
+        open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (file >= 0 && fstat(file, &status) == 0 && status.st_size < EVENT_POSTED_BYTES_MAX &&
+        writev(file, line, 2) < 0)
+        return;
 }
 
 // Not through control_client_call, which waits for five seconds, and without limit for a daemon
-// whose backlog is full. The reply is awaited only so that the event is visible on return.
-static void deliver(const char *directory, const char *line, int64_t deadline_ms)
+// whose backlog is full. A daemon that is only slow takes the request later.
+static void deliver(const char *directory, const char *request, int64_t deadline_ms)
 {
     uint8_t volume_id[16];
+    char reply;
+    struct iovec line[2] = {{(char *)request, strlen(request)}, {(char *)"\n", 1}};
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     _Static_assert(sizeof(address.sun_path) >= RUN_PATH_BYTES, "run_path writes into it");
     if (!run_lock_find(directory, volume_id))
         return;
     run_path(volume_id, CONTROL_SOCKET_SUFFIX, address.sun_path);
     CLEANUP_CLOSE int descriptor = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (descriptor < 0 || connect(descriptor, (struct sockaddr *)&address, sizeof(address)) != 0 ||
-        send(descriptor, line, strlen(line), MSG_NOSIGNAL) < 0 ||
-        send(descriptor, "\n", 1, MSG_NOSIGNAL) < 0)
-        return;
-    int64_t left_ms = deadline_ms - clock_ms();
-    poll(&(struct pollfd){.fd = descriptor, .events = POLLIN}, 1, left_ms > 0 ? (int)left_ms : 0);
+    bool is_taken =
+        descriptor >= 0 && connect(descriptor, (struct sockaddr *)&address, sizeof(address)) == 0 &&
+        sendmsg(descriptor, &(struct msghdr){.msg_iov = line, .msg_iovlen = 2}, MSG_NOSIGNAL) > 0;
+    int64_t left_ms = deadline_ms - clock_ms(CLOCK_MONOTONIC);
+    struct pollfd readable = {.fd = descriptor, .events = POLLIN};
+    if (is_taken && poll(&readable, 1, left_ms > 0 ? (int)left_ms : 0) > 0)
+        is_taken = recv(descriptor, &reply, 1, 0) == 1;
+    if (!is_taken)
+        leave_for_next_worker(volume_id, line);
 }
 
 // The longest mount point that `path` lies below, or NULL.
@@ -135,7 +161,7 @@ void event_post(const char *path, const struct event_post *event)
     struct json_object *request = request_of(event);
     const char *line = json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN);
     const char *holder = path != NULL ? find_holder(&volumes, path) : NULL;
-    int64_t deadline_ms = clock_ms() + PATIENCE_MS;
+    int64_t deadline_ms = clock_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
     for (size_t i = 0; i < volumes.count; i++) {
         if (path == NULL || volumes.each[i] == holder)
             deliver(volumes.each[i], line, deadline_ms);

@@ -12,6 +12,11 @@ enum event_level { EVENT_INFO, EVENT_WARNING, EVENT_ERROR };
 #define EVENT_USER_VARIABLE   "LUNFS_USER"
 #define EVENT_ORIGIN_VARIABLE "LUNFS_ORIGIN"
 
+// While a volume has no worker, as during a restart or a rejoin, or while its socket is busy, the
+// requests are appended to this file of it (run_lock.h), for the worker to collect.
+#define EVENT_POSTED_SUFFIX ".events-posted"
+enum { EVENT_POSTED_BYTES_MAX = 256 << 10 };
+
 // With the terminating zero. Longer texts are cut.
 enum {
     EVENT_KIND_BYTES = 48,

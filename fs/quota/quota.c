@@ -20,6 +20,7 @@
 #include "fs/cache/cache.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
+#include "fs/protocol/event_log.h"
 #include "fs/quota/quota_private.h"
 #include "fs/volume/volume.h"
 
@@ -267,6 +268,19 @@ static int find_or_make(struct taking *taking, const struct quota_ledger *ledger
     return TAKE_NO_ENTRY;
 }
 
+static void note_limit(const struct taking *taking, const char *kind, const char *what)
+{
+    static const char *const owners[] = {
+        [QUOTA_USER] = "user", [QUOTA_GROUP] = "group", [QUOTA_PROJECT] = "project"};
+    log_event_only(taking->quota->volume->log, LOG_LEVEL_WARNING, kind, "%s %u %s",
+                   owners[taking->owner.kind], taking->owner.id, what);
+}
+
+static bool is_over_soft_limit(const struct format_quota *record)
+{
+    return record->block_since_s != 0 || record->inode_since_s != 0;
+}
+
 static int take_into(struct taking *taking, struct quota_ledger *ledger,
                      struct format_quota *record)
 {
@@ -278,12 +292,15 @@ static int take_into(struct taking *taking, struct quota_ledger *ledger,
     int result = find_or_make(taking, ledger, &change);
     if (result != 0)
         return result;
+    bool was_over = is_over_soft_limit(record);
     if (!quota_grant(record, &change.entry, &taking->request))
         return TAKE_SHORT;
     record->holders |= (uint64_t)1 << ledger->slot;
     result = quota_change_run(&change);
     if (result == 0)
         quota_ledger_use(quota, ledger, change.index);
+    if (result == 0 && !was_over && is_over_soft_limit(record))
+        note_limit(taking, "quota.soft", "has passed a soft limit; its grace period begins");
     return result;
 }
 
@@ -333,6 +350,8 @@ static int take_owner(struct taking *taking)
             result = settled != 0 ? settled : TAKE_NO_ENTRY;
         }
     } while (result == TAKE_NO_ENTRY);
+    if (result == TAKE_SHORT)
+        note_limit(taking, "quota.exceeded", "has reached its quota; a change was refused");
     return result == TAKE_SHORT ? -EDQUOT : result;
 }
 

@@ -12,6 +12,7 @@ extern const struct cli_command tool_df_command;
 extern const struct cli_command tool_doctor_command;
 extern const struct cli_command tool_du_command;
 extern const struct cli_command tool_dump_command;
+extern const struct cli_command tool_events_command;
 extern const struct cli_command tool_export_command;
 extern const struct cli_command tool_fence_command;
 extern const struct cli_command tool_freeze_command;
@@ -46,6 +47,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_health_command,
     &tool_df_command,
     &tool_locks_command,
+    &tool_events_command,
 
     CLI_HEADING("Work with files and disk images"),
     &tool_allocate_command,

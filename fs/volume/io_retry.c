@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/sabotage.h"
+#include "fs/protocol/event_log.h"
 #include "fs/volume/gate.h"
 
 enum { BAD_BLOCK_TRIES = 3 };
@@ -43,8 +44,8 @@ static void note_full(struct io_retry *retry, uint64_t now_ns)
 {
     if (retry->full_since_ns == 0 || now_ns > retry->full_seen_ns + full_memory_ns) {
         retry->full_since_ns = now_ns;
-        log_error(retry->log, ERROR_POOL_FULL, "%s: %s: add space on the array", retry->name,
-                  error_text(-ERROR_POOL_FULL));
+        log_event(retry->log, LOG_LEVEL_ERROR, ERROR_POOL_FULL, "lun.full",
+                  "%s: %s: add space on the array", retry->name, error_text(-ERROR_POOL_FULL));
     }
     retry->full_seen_ns = now_ns;
 }
@@ -64,8 +65,8 @@ static void begin_retries(struct io_retry *retry, struct io_attempts *attempts, 
     if (attempts->needs_space)
         retry->full_count++;
     else if (retry->failing_count++ == 0)
-        log_line(retry->log, LOG_LEVEL_WARNING, ERROR_LUN_IO_RETRIED, "%s: %s: %s", retry->name,
-                 error_text(-ERROR_LUN_IO_RETRIED), error_text(error));
+        log_event(retry->log, LOG_LEVEL_WARNING, ERROR_LUN_IO_RETRIED, "lun.error", "%s: %s: %s",
+                  retry->name, error_text(-ERROR_LUN_IO_RETRIED), error_text(error));
 }
 
 static void end_retries(struct io_retry *retry, const struct io_attempts *attempts, int result)
@@ -75,9 +76,9 @@ static void end_retries(struct io_retry *retry, const struct io_attempts *attemp
         return;
     if (attempts->needs_space)
         retry->full_since_ns = 0;
-    log_notice(retry->log, "%s: %s", retry->name,
-               attempts->needs_space ? "the thin pool has space again: writes continue"
-                                     : "the I/O that was retried has succeeded");
+    log_event(retry->log, LOG_LEVEL_NOTICE, 0, "lun.ok", "%s: %s", retry->name,
+              attempts->needs_space ? "the thin pool has space again: writes continue"
+                                    : "the I/O that was retried has succeeded");
 }
 
 bool io_retry_judge(struct io_retry *retry, const struct block_request *request,

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "fs/format/format_find.h"
+#include "fs/protocol/event_log.h"
 #include "journal/journal.h"
 
 // --- the superblock --------------------------------------------------------------------------
@@ -23,10 +24,10 @@ int volume_read_geometry(struct block_device *device, struct scheduler *schedule
     if (found.chosen >= 0)
         *geometry = found.places[found.chosen].geometry;
     if (result == 0 && first != 0)
-        log_line(log, LOG_LEVEL_WARNING, -first,
-                 "%s: block %d: %s; using a backup superblock: unmount the volume on all hosts "
-                 "when you can and run fsck.lunfs",
-                 device->name, FORMAT_SUPERBLOCK_BLOCK, error_text(first));
+        log_event(log, LOG_LEVEL_WARNING, -first, "volume.damage",
+                  "%s: block %d: %s; using a backup superblock: unmount the volume on all hosts "
+                  "when you can and run fsck.lunfs",
+                  device->name, FORMAT_SUPERBLOCK_BLOCK, error_text(first));
     return result;
 }
 
@@ -96,8 +97,9 @@ void volume_fail(struct volume *volume, int error, const char *where)
         return;
     volume->failure = error;
     atomic_store(&volume->gate->state, GATE_ENDED);
-    log_error(volume->log, error_is_check(error) ? -error : ERROR_STATE_ENDED,
-              "%s: the mount has ended: %s: %s", volume->device->name, where, error_text(error));
+    log_event(volume->log, LOG_LEVEL_ERROR, error_is_check(error) ? -error : ERROR_STATE_ENDED,
+              "node.failed", "%s: the mount has ended: %s: %s", volume->device->name, where,
+              error_text(error));
     if (volume->journal != NULL)
         journal_stop(volume->journal, error);
     if (volume->locks != NULL)

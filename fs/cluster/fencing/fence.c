@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "fs/cluster/fencing/fence_attempt.h"
 #include "fs/cluster/fencing/heartbeat.h"
+#include "fs/protocol/event_log.h"
 
 struct fence {
     struct fence_config config;
@@ -118,8 +119,9 @@ bool fence_confirm(struct fence *fence, uint32_t node_id)
     struct fence_attempt *attempt = attempt_of_node(fence, node_id);
     bool found = attempt != NULL;
     for (; attempt != NULL; attempt = attempt_of_node(fence, node_id)) {
-        log_warning(fence->config.log, "an administrator confirmed that %s (slot %u) is down",
-                    attempt->victim.name, attempt->victim.slot);
+        log_event(fence->config.log, LOG_LEVEL_WARNING, 0, "node.confirmed",
+                  "an administrator confirmed that %s (slot %u) is down", attempt->victim.name,
+                  attempt->victim.slot);
         fence_attempt_proved(attempt, FENCE_METHOD_CONFIRMED);
     }
     return found;

@@ -12,6 +12,7 @@
 
 #include "base/error.h"
 #include "fs/cluster/fencing/fence_attempt.h"
+#include "fs/protocol/event_log.h"
 
 #define COMMAND_RETRY_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 
@@ -161,8 +162,8 @@ bool fence_command_answered(struct fence_attempt *attempt, uint32_t status)
     if (status == 0)
         return true;
     attempt->command_failures++;
-    log_warning(config->log, "the fence command against %s failed with status %u",
-                attempt->victim.name, status);
+    log_event(config->log, LOG_LEVEL_WARNING, 0, "node.fence-failed",
+              "the fence command against %s failed with status %u", attempt->victim.name, status);
     attempt->command_state = COMMAND_DELAYED;
     environment_timer_arm(config->environment, &attempt->command_timer,
                           environment_boot_ns(config->environment) + COMMAND_RETRY_NS);

@@ -17,6 +17,7 @@
 #include "base/sabotage.h"
 #include "fs/cluster/fencing/fence_attempt.h"
 #include "fs/cluster/fencing/heartbeat.h"
+#include "fs/protocol/event_log.h"
 
 #define RESERVATION_RETRY_NS ((uint64_t)1000 * 1000 * 1000)
 #define RESERVATION_YIELD_NS ((uint64_t)500 * 1000 * 1000)
@@ -113,8 +114,9 @@ static void wait_for_landing(struct fence_attempt *attempt, int why)
 static void try_again(struct fence_attempt *attempt, int why)
 {
     if (attempt->reservation_failures++ == 0)
-        log_warning(attempt->config->log, "fencing %s by reservation failed: %s: retrying",
-                    attempt->victim.name, strerror(-why));
+        log_event(attempt->config->log, LOG_LEVEL_WARNING, 0, "node.fence-failed",
+                  "fencing %s by reservation failed: %s: retrying", attempt->victim.name,
+                  strerror(-why));
     attempt->is_key_gone = false; // it may be back
     arm(attempt, RESERVATION_DELAYED, RESERVATION_RETRY_NS);
 }

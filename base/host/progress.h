@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A bar on the terminal, drawn at most ten times a second, with a rate and, after the first second,
 // an estimate of what is left; nothing elsewhere.
+//
+// If $LUNFS_PROGRESS_FD names an inherited descriptor, that gets a line of JSON at most four times
+// a second: {"what": "disk0.raw", "done": N, "total": N, "unit": "bytes"}. A line is dropped if the
+// reader is slow or gone.
 #pragma once
 
 #include <stdbool.h>
@@ -15,6 +19,8 @@ struct progress {
     uint64_t begun_ns; // 0: not drawn yet
     uint64_t drawn_ns;
     bool is_drawn;
+    int descriptor; // for the lines; 0: none
+    uint64_t reported_ns;
 };
 
 // Draws on standard error if it is a terminal.
@@ -23,6 +29,8 @@ void progress_init(struct progress *progress);
 void progress_begin(struct progress *progress, const char *what, const char *unit);
 // `total` 0: how much there is to do is not known.
 void progress_update(struct progress *progress, uint64_t now_ns, uint64_t done, uint64_t total);
+// For a process that outlives the command: closes the descriptor, so that its reader sees the end.
+void progress_drop_descriptor(void);
 // Takes the bar away.
 void progress_clear(struct progress *progress);
 

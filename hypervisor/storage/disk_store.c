@@ -8,7 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/host/progress.h"
 #include "fs/protocol/clone_request.h"
+#include "hypervisor/machine/host_clock.h"
 #include "vhd/edit/copy.h"
 #include "vhd/edit/source.h"
 #include "vhd/host/file_posix.h"
@@ -58,8 +60,32 @@ int disk_store_reopen(const struct vhd_file *file)
     return descriptor < 0 ? -errno : descriptor;
 }
 
+struct copying {
+    struct vhd_progress listener; // first
+    struct progress progress;
+};
+
+static bool report(struct vhd_progress *listener, uint64_t done_bytes, uint64_t total_bytes)
+{
+    progress_update(&((struct copying *)listener)->progress, host_clock_ns(CLOCK_MONOTONIC),
+                    done_bytes, total_bytes);
+    return true;
+}
+
+static int copy_image(struct vhd_image *source, struct vhd_image *target, const char *name)
+{
+    struct copying copying = {.listener = {report}};
+    TEXT(what, NAME_MAX + 16);
+    text_add(&what, "copying %s", name);
+    progress_init(&copying.progress);
+    progress_begin(&copying.progress, what.bytes, "B");
+    int result = vhd_copy(source, target, &copying.listener, NULL);
+    progress_clear(&copying.progress);
+    return result;
+}
+
 // Takes the empty file over.
-static int fill(struct vhd_file *file, const struct vhd_create_request *request,
+static int fill(struct vhd_file *file, const char *name, const struct vhd_create_request *request,
                 struct vhd_image *source, struct text *why)
 {
     struct vhd_image *target;
@@ -71,7 +97,7 @@ static int fill(struct vhd_file *file, const struct vhd_create_request *request,
     }
     result = vhd_image_open(file, request->format, &target, why);
     if (result == 0)
-        result = vhd_copy(source, target, NULL, NULL);
+        result = copy_image(source, target, name);
     int closed = vhd_image_close(target);
     return result < 0 ? result : closed;
 }
@@ -90,7 +116,7 @@ static int clone_file(int from, int to)
 }
 
 // Takes the empty file over.
-static int copy_bytes(const struct vhd_file *from, struct vhd_file *to)
+static int copy_bytes(const struct vhd_file *from, struct vhd_file *to, const char *name)
 {
     struct vhd_posix_opener opener;
     struct vhd_image *bytes;
@@ -103,7 +129,7 @@ static int copy_bytes(const struct vhd_file *from, struct vhd_file *to)
         return result;
     }
     const struct vhd_create_request request = vhd_source_request(bytes, VHD_FORMAT_RAW);
-    result = fill(to, &request, bytes, NULL);
+    result = fill(to, name, &request, bytes, NULL);
     vhd_image_close(bytes);
     return result;
 }
@@ -119,7 +145,7 @@ int disk_store_copy(const char *directory, const char *source, const struct vhd_
         return result;
     result = clone_file(vhd_posix_descriptor(vhd_image_file(image)), vhd_posix_descriptor(file));
     if (result == -EXDEV && !is_in_use)
-        return copy_bytes(vhd_image_file(image), file);
+        return copy_bytes(vhd_image_file(image), file, name);
     vhd_file_close(file);
     return result == -EXDEV ? -EBUSY : result;
 }
@@ -134,5 +160,5 @@ int disk_store_rewrite(const char *directory, const char *source, struct vhd_ima
     if (information.format == VHD_FORMAT_VHDX)
         request.original = image;
     int result = disk_store_create(directory, source, format, name, &file);
-    return result < 0 ? result : fill(file, &request, image, why);
+    return result < 0 ? result : fill(file, name, &request, image, why);
 }

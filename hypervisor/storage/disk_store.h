@@ -2,6 +2,9 @@
 // New disk files in a VM's directory, with mode 0600. Each is named after `source`, a path, with
 // the ending of its format and a number in front if that name is taken. All return 0 or a negative
 // error, and the file's name in `name`. Images are ones of vhd/host/file_posix.h.
+//
+// A file has its name from the start, so `directory` must be the hidden one that
+// machine_directory_make publishes only when the whole VM is complete.
 #pragma once
 
 #include <limits.h>

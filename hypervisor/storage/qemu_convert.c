@@ -14,10 +14,14 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/progress.h"
+#include "hypervisor/machine/host_clock.h"
 #include "hypervisor/vm/program.h"
 
 enum {
@@ -101,6 +105,40 @@ static void become_qemu_img(const struct run *run, const char *const *arguments)
     _exit(NOT_RUN);
 }
 
+// With -p, qemu-img prints "    (12.34/100%)\r" whenever it has advanced. The share that is done.
+static double read_share(int output)
+{
+    enum { TAIL_BYTES = 24, PERCENT = 100 };
+    char tail[TAIL_BYTES + 1] = "";
+    struct stat found;
+    if (fstat(output, &found) != 0 ||
+        pread(output, tail, TAIL_BYTES,
+              found.st_size > TAIL_BYTES ? found.st_size - TAIL_BYTES : 0) < 0)
+        return 0;
+    const char *last = strrchr(tail, '(');
+    double percent = last != NULL ? strtod(last + 1, NULL) : 0;
+    return percent > 0 && percent <= PERCENT ? percent / PERCENT : 0;
+}
+
+// Until the child has ended; it is not reaped.
+static void watch_conversion(const struct run *run, pid_t child)
+{
+    enum { LOOK_EVERY_US = 50000 };
+    struct progress progress;
+    struct stat target;
+    siginfo_t end = {0};
+    progress_init(&progress);
+    progress_begin(&progress, "converting the disk", "B");
+    while (waitid(P_PID, (id_t)child, &end, WEXITED | WNOHANG | WNOWAIT) == 0 && end.si_pid == 0 &&
+           fstat(run->target, &target) == 0) {
+        progress_update(&progress, host_clock_ns(CLOCK_MONOTONIC),
+                        (uint64_t)(read_share(run->output) * (double)target.st_size),
+                        (uint64_t)target.st_size);
+        usleep(LOOK_EVERY_US);
+    }
+    progress_clear(&progress);
+}
+
 // `qemu-img VERB OPTION IMAGE [TARGET]` on a layer; with a target, on all layers. Its exit status.
 static int run_on(const struct run *run, const char *verb, const char *option, unsigned layer,
                   const char *target)
@@ -115,6 +153,8 @@ static int run_on(const struct run *run, const char *verb, const char *option, u
     pid_t child = fork();
     if (child == 0)
         become_qemu_img(run, (const char *const[]){"qemu-img", verb, option, image, target, NULL});
+    if (child > 0 && target != NULL)
+        watch_conversion(run, child);
     return program_wait(child);
 }
 
@@ -195,7 +235,7 @@ int qemu_convert(struct qemu_source *source, int target)
     for (unsigned i = 0; result == 0 && i < source->layer_count; i++)
         result = check_layer(source, &run, i);
     text_add(&path, "/proc/self/fd/%d", target);
-    if (result == 0 && run_on(&run, "convert", "-Oraw", 0, path.bytes) != 0)
+    if (result == 0 && run_on(&run, "convert", "-pOraw", 0, path.bytes) != 0)
         result = fail(&run);
     if (result < 0)
         return result;

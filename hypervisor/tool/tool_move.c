@@ -20,7 +20,7 @@ struct watch {
     bool json;
     struct stop_request *stop; // NULL: nothing to cancel, or done
     struct progress progress;
-    char title[80];
+    char title[120];
     struct json_object *last; // what the last event said; NULL: there was none
 };
 
@@ -34,7 +34,7 @@ static void draw(struct watch *watch)
     uint64_t copied = figure(watch, "copied_bytes");
     struct text title;
     text_init(&title, watch->title, sizeof(watch->title));
-    text_add(&title, "round %" PRIu64, figure(watch, "rounds") + 1);
+    text_add(&title, "%.40s: round %" PRIu64, watch->vm->name, figure(watch, "rounds") + 1);
     if (figure(watch, "rounds") > 0)
         text_add(&title, ", dirty rate %" PRIu64 " MiB/s",
                  figure(watch, "dirty_bytes_per_s") >> 20);
@@ -106,8 +106,9 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
     struct json_object *arguments = arguments_of(name, options);
     TEXT(why, PATH_MAX + 800);
     TEXT(copied, 32);
-    if (!options->json)
-        progress_init(&watch.progress);
+    progress_init(&watch.progress);
+    if (options->json)
+        watch.progress.out = NULL;
     bool is_done = follow(&watch, ways[way].command, arguments, &why);
     text_add_size(&copied, figure(&watch, "copied_bytes"));
     if (is_done && !options->json)

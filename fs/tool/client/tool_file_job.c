@@ -63,7 +63,7 @@ bool tool_file_work(const struct tool_file *file, const char *verb)
     struct progress progress;
     stop_request_init(&stop);
     progress_init(&progress);
-    progress_begin(&progress, file->name, NULL);
+    progress_begin(&progress, file->name, "B");
     struct json_object *answer = tool_file_ask(file, verb, "start");
     while (answer != NULL && tool_flag(answer, "running")) {
         uint64_t offset = tool_number(answer, "offset");

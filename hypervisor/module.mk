@@ -16,6 +16,8 @@ PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm)
 lunvm_SOURCES   := hypervisor/tool/lunvm.c
 lunvm_LIBRARIES := hypervisor fs/protocol vhd base
+# Its tables of options and devices hold many pointers, whose relocations would take 45 KB.
+lunvm_LDLIBS    := -Wl,-z,pack-relative-relocs
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-vnc)
 lunvm-vnc_SOURCES   := hypervisor/vnc/lunvm_vnc.c

@@ -30,7 +30,7 @@ static struct json_object *ask(const char *host, struct json_object *request, bo
 {
     struct section_stream stream;
     struct json_object *result = NULL;
-    *is_reached = link_connect(&stream, host, why);
+    *is_reached = link_connect_any(&stream, host, why);
     bool is_open = *is_reached && put_json(&stream, "request", request) && section_get(&stream);
     while (is_open && section_is(&stream, "working"))
         is_open = section_get(&stream);
@@ -51,13 +51,15 @@ struct json_object *host_request_report(const char *host, uint64_t measure_ms, s
     return report == NULL && is_reached ? json_object_new_object() : report;
 }
 
-bool host_request_start(const char *host, const char *directory, bool is_forced, struct text *why)
+bool host_request_start(const char *host, const struct host_start *wish, struct text *why)
 {
     struct json_object *request = json_object_new_object(), *error = NULL;
     bool is_reached;
-    cli_json_add_text(request, "what", "start");
-    cli_json_add_text(request, "directory", directory);
-    cli_json_add_flag(request, "force", is_forced);
+    cli_json_add_text(request, "what", wish->restores ? "restore" : "start");
+    cli_json_add_text(request, "directory", wish->directory);
+    cli_json_add_flag(request, "force", wish->is_forced);
+    cli_json_add_flag(request, "eager", wish->is_eager);
+    cli_json_add_text(request, "bandwidth", wish->bandwidth);
     struct json_object *result = ask(host, request, &is_reached, why);
     if (json_object_object_get_ex(result, "error", &error))
         text_add(why, "%s: %s", host, json_object_get_string(error));
@@ -78,12 +80,22 @@ void host_request_release(const char *host, const char *directory)
 
 // --- serving -------------------------------------------------------------------------------------
 
-static struct json_object *start(struct json_object *request)
+// `subcommand` is "start" or "restore".
+static struct json_object *start(struct json_object *request, const char *subcommand)
 {
+    enum { FIXED = 4, ARGUMENTS_MAX = 9 };
     const char *directory = json_object_get_string(json_object_object_get(request, "directory"));
-    bool is_forced = json_object_get_boolean(json_object_object_get(request, "force"));
-    const char *const arguments[] = {
-        COMMAND_SELF, "start", "--no-ha", directory, is_forced ? "--force" : NULL, NULL};
+    const char *bandwidth = json_object_get_string(json_object_object_get(request, "bandwidth"));
+    const char *arguments[ARGUMENTS_MAX] = {COMMAND_SELF, subcommand, "--no-ha", directory};
+    size_t count = FIXED;
+    if (json_object_get_boolean(json_object_object_get(request, "force")))
+        arguments[count++] = "--force";
+    if (json_object_get_boolean(json_object_object_get(request, "eager")))
+        arguments[count++] = "--eager";
+    if (bandwidth != NULL) {
+        arguments[count++] = "--bandwidth";
+        arguments[count++] = bandwidth;
+    }
     struct json_object *result = json_object_new_object();
     TEXT(why, WHY_BYTES);
     if (directory == NULL || directory[0] != '/')
@@ -104,7 +116,8 @@ static struct json_object *work(const void *text)
         stale_claims_release(json_object_get_string(json_object_object_get(request, "directory")));
         return json_object_new_object();
     }
-    return what != NULL && strcmp(what, "start") == 0 ? start(request) : NULL;
+    bool starts = what != NULL && (strcmp(what, "start") == 0 || strcmp(what, "restore") == 0);
+    return starts ? start(request, what) : NULL;
 }
 
 void host_request_serve(struct section_stream *peer)

@@ -3,6 +3,7 @@
 //
 //   "request"  {"what": "report", "measure_ms": N}             ─►
 //              {"what": "start", "directory": D, "force": B}
+//              {"what": "restore", "directory": D, "eager": B, "bandwidth": RATE or null}
 //              {"what": "release", "directory": D}
 //                                                              ◄─  "working" ... every few seconds
 //                                                              ◄─  "result", or "error"
@@ -20,8 +21,17 @@ enum { HOST_MEASURE_MS_MAX = 600000 };
 // host_report.h; the caller's. Empty from a listener that is too old to answer. NULL with a
 // sentence in `why` if there is none.
 struct json_object *host_request_report(const char *host, uint64_t measure_ms, struct text *why);
-// `lunvm start --no-ha` on that host. False with a sentence in `why`.
-bool host_request_start(const char *host, const char *directory, bool is_forced, struct text *why);
+
+struct host_start {
+    const char *directory;
+    bool restores; // `lunvm restore`, with the next two; else `lunvm start`
+    bool is_eager;
+    const char *bandwidth; // as the user has typed it, or NULL
+    bool is_forced;
+};
+
+// Runs that command with --no-ha on the host. False with a sentence in `why`.
+bool host_request_start(const char *host, const struct host_start *wish, struct text *why);
 // stale_claims_release on that host, if it can be reached.
 void host_request_release(const char *host, const char *directory);
 

@@ -146,15 +146,26 @@ int link_listen(struct text *why)
     return nodes_read(&nodes, why) ? open_socket(&nodes.each[nodes.own], true, why) : -1;
 }
 
-bool link_connect(struct section_stream *stream, const char *node, struct text *why)
+static bool connect_to(struct section_stream *stream, const char *node, bool may_be_own,
+                       struct text *why)
 {
     struct nodes nodes;
     section_stream_open(stream, -1, node, why);
     const struct node *found = nodes_read(&nodes, why) ? nodes_find(&nodes, node, why) : NULL;
-    if (found == NULL || found == &nodes.each[nodes.own])
+    if (found == NULL || (found == &nodes.each[nodes.own] && !may_be_own))
         return section_stream_fail(stream, "the VM is already running on that node");
     stream->file = open_socket(found, false, why);
     return stream->file >= 0 && shake_hands(stream, SSL_connect);
+}
+
+bool link_connect(struct section_stream *stream, const char *node, struct text *why)
+{
+    return connect_to(stream, node, false, why);
+}
+
+bool link_connect_any(struct section_stream *stream, const char *node, struct text *why)
+{
+    return connect_to(stream, node, true, why);
 }
 
 bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why)

@@ -18,6 +18,8 @@ int link_listen(struct text *why);
 // Both open the stream, also when they return false, and have this process ignore SIGPIPE. `node`,
 // its name in corosync's list, and `peer` outlive the stream.
 bool link_connect(struct section_stream *stream, const char *node, struct text *why);
+// The same, but `node` may be this one.
+bool link_connect_any(struct section_stream *stream, const char *node, struct text *why);
 bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why);
 // Of any stream. It says nothing to the other end, so that a child may go on with the connection.
 void link_close(struct section_stream *stream);

@@ -17,5 +17,6 @@ bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
                   struct section_stream *to);
 // Into `directory`, on any file system: a new one, or for changes the one that has the earlier
 // snapshot and has never run. If this is cut off that is no machine until the same backup is
-// unpacked again.
+// unpacked again. SIGINT, SIGTERM and SIGHUP remove a new one; changes from a regular file are
+// applied to the end in spite of the first such signal.
 bool backup_unpack(struct section_stream *from, const char *directory);

@@ -11,8 +11,14 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "base/text.h"
+#include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/signal_cleanup.h"
 
 #define HAS              ".backup"
 #define GETS             VM_UNPACKING
@@ -22,6 +28,10 @@ struct unpacking {
     struct section_stream *from;
     const char *directory;
     int folder;
+    uint64_t done_bytes, total_bytes; // of the stream; the total is 0 unless it is a file
+    struct progress progress;
+    struct stop_request *stop; // NULL: signals are not held back
+    struct stop_request held;
 };
 
 static bool fail(const struct unpacking *u)
@@ -36,6 +46,37 @@ static bool says(const struct unpacking *u, const char *link, const char *text)
     ssize_t length = readlinkat(u->folder, link, found, sizeof(found) - 1);
     found[length > 0 ? length : 0] = '\0';
     return strcmp(found, text) == 0;
+}
+
+static void abandon(void *context)
+{
+    const struct unpacking *u = context;
+    TEXT(ignored, 1);
+    machine_directory_remove(u->directory, &ignored);
+}
+
+// An incremental backup overwrites the earlier one, so the only clean way out is its end.
+static void prepare_for_signals(struct unpacking *u, bool is_incremental)
+{
+    if (!is_incremental) {
+        signal_cleanup_begin(abandon, u);
+    } else if (u->total_bytes > 0) {
+        u->stop = &u->held;
+        stop_request_init(u->stop);
+    }
+}
+
+static void report(struct unpacking *u)
+{
+    u->done_bytes += sizeof(u->from->head) + u->from->length;
+    progress_update(&u->progress, host_clock_ns(CLOCK_MONOTONIC), u->done_bytes, u->total_bytes);
+    if (!stop_request_has_come(u->stop))
+        return;
+    u->stop = NULL;
+    progress_clear(&u->progress);
+    (void)fputs("lunvm: an incremental backup cannot be undone, so unpacking continues; a second "
+                "interrupt leaves the VM incomplete\n",
+                stderr);
 }
 
 static bool begin(struct unpacking *u)
@@ -62,6 +103,7 @@ static bool begin(struct unpacking *u)
         return section_stream_fail(
             u->from, "%s does not hold the base of this incremental backup, snapshot %s",
             u->directory, since);
+    prepare_for_signals(u, *since != '\0');
     return ((goes_on || symlinkat(next, u->folder, GETS) == 0) &&
             (unlinkat(u->folder, VM_DESCRIPTION, 0) == 0 || errno == ENOENT) &&
             fsync(u->folder) == 0) ||
@@ -89,7 +131,7 @@ static bool take_change(const struct section_stream *from, int file)
 }
 
 // Up to the next section that is not of this file, which the stream has then.
-static bool take_file(const struct unpacking *u)
+static bool take_file(struct unpacking *u)
 {
     struct section_stream *from = u->from;
     const char *name = (const char *)from->bytes + sizeof(le64_t);
@@ -105,6 +147,7 @@ static bool take_file(const struct unpacking *u)
             return fsync(file) == 0 || fail(u);
         if (!take_change(from, file))
             return fail(u);
+        report(u);
     }
     return false;
 }
@@ -118,12 +161,19 @@ static bool end(const struct unpacking *u)
 
 bool backup_unpack(struct section_stream *from, const char *directory)
 {
-    struct unpacking u = {from, directory, -1};
+    struct unpacking u = {.from = from, .directory = directory, .folder = -1};
+    struct stat input;
+    if (fstat(from->file, &input) == 0 && S_ISREG(input.st_mode))
+        u.total_bytes = (uint64_t)input.st_size;
+    progress_init(&u.progress);
+    progress_begin(&u.progress, "unpacking", "B");
     bool is_good = section_expect(from, "backup") && begin(&u) && section_get(from);
     while (is_good && section_is(from, "file"))
         is_good = take_file(&u);
     is_good = is_good && section_require(from, "end") &&
               backup_check_unpacked(directory, NEXT_DESCRIPTION, from->why) && end(&u);
+    progress_clear(&u.progress);
+    signal_cleanup_end();
     if (u.folder >= 0)
         close(u.folder);
     return is_good;

@@ -31,6 +31,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_list_command,
     &tool_show_command,
     &tool_addresses_command,
+    &tool_hosts_command,
 
     CLI_HEADING("Change VMs"),
     &tool_set_command,
@@ -40,6 +41,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_link_command,
     &tool_resize_command,
     &tool_cdrom_command,
+    &tool_notes_command,
 
     CLI_HEADING("Migrate VMs"),
     &tool_migrate_command,

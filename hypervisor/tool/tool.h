@@ -83,6 +83,8 @@ uint64_t tool_measure(const struct vm *vm);
 
 extern const struct cli_command tool_host_shutdown_command, tool_host_start_command,
     tool_link_command, tool_rename_command;
+// hypervisor/tool/inventory
+extern const struct cli_command tool_hosts_command, tool_notes_command;
 // hypervisor/tool/ha
 extern const struct cli_command tool_ha_command, tool_maintenance_command, tool_rebalance_command;
 extern const struct cli_command tool_addresses_command, tool_attach_command, tool_backup_command,

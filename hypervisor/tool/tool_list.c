@@ -7,6 +7,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
+#include "hypervisor/files/vm_notes.h"
 #include "hypervisor/ha/troubled_list.h"
 #include "hypervisor/ha/vm_status.h"
 #include "hypervisor/tool/tool.h"
@@ -111,6 +112,7 @@ static void add_networks(struct json_object *row, const struct vm *vm)
 static struct json_object *describe(const void *directory)
 {
     static struct vm vm;
+    static struct vm_notes notes;
     TEXT(why, PATH_MAX + 300);
     struct json_object *row = json_object_new_object();
     cli_json_add_text(row, "name", strrchr(directory, '/') + 1);
@@ -126,6 +128,8 @@ static struct json_object *describe(const void *directory)
     cli_json_add_number(row, "disks", vm.disk_count);
     json_object_object_add(row, "disk_capacity_bytes", tool_disk_capacities(&vm));
     add_networks(row, &vm);
+    vm_notes_read(&vm, &notes, &why);
+    cli_json_add_text(row, "summary", vm_notes_summarize(&notes));
     vm_unload(&vm);
     return row;
 }

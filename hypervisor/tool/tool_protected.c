@@ -35,6 +35,7 @@ struct start {
     struct protection protection;
     struct inventory *inventory;
     size_t index;
+    const char *host_name; // of --on, or NULL
     bool is_anywhere, may_choose;
 };
 
@@ -61,6 +62,18 @@ static bool has_partner_elsewhere(const struct layout *layout, size_t vm, int ho
             return true;
     }
     return false;
+}
+
+static int check_named_host(struct start *start, struct text *why)
+{
+    struct layout layout;
+    int host = inventory_find_host(start->inventory, start->host_name, why);
+    if (host == MODEL_NOWHERE)
+        return MODEL_NOWHERE;
+    layout_init(&layout, &start->inventory->model);
+    bool is_allowed = layout_admits(&layout, start->index, host, why);
+    layout_deinit(&layout);
+    return is_allowed && is_admitted(start, host, why) ? host : MODEL_NOWHERE;
 }
 
 static int choose_host(struct start *start, struct text *why)
@@ -132,14 +145,18 @@ static int place_and_launch(struct start *start, tool_work *launch, int *host)
     if (running_on != MODEL_NOWHERE)
         return tool_fail("%s: the VM is running on %s", vm->directory,
                          start->inventory->model.hosts[running_on].name);
-    *host = choose_host(start, &why);
+    *host = start->host_name != NULL ? check_named_host(start, &why) : choose_host(start, &why);
     if (*host == MODEL_NOWHERE)
         return tool_fail("cannot start %s: %s", vm->name, why.bytes);
     if (*host == (int)start->inventory->nodes.own)
         return launch(vm, start->options);
     text_init(&why, why_bytes, sizeof(why_bytes));
-    return host_request_start(start->inventory->model.hosts[*host].name, vm->directory,
-                              start->options->is_forced, &why)
+    const struct host_start request = {.directory = vm->directory,
+                                       .restores = !start->may_choose,
+                                       .is_eager = tool_is_given(start->options, "eager"),
+                                       .bandwidth = cli_value(start->options->call, "bandwidth"),
+                                       .is_forced = start->options->is_forced};
+    return host_request_start(start->inventory->model.hosts[*host].name, &request, &why)
                ? TOOL_EXIT_OK
                : tool_fail("%s", why.bytes);
 }
@@ -171,13 +188,16 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
 {
     struct start start = {.vm = vm,
                           .options = options,
+                          .host_name = cli_value(options->call, "on"),
                           .is_anywhere = tool_is_given(options, "any"),
                           .may_choose = may_choose};
     int host = MODEL_NOWHERE;
     TEXT(why, WHY_BYTES);
+    if (start.is_anywhere && start.host_name != NULL)
+        return tool_refuse("give either --any or --on, not both");
     if (!tool_is_given(options, "no-ha") && !protection_open(&start.protection, vm, &why))
         return tool_fail("%s", why.bytes);
-    if (!start.is_anywhere && start.protection.resource == NULL &&
+    if (!start.is_anywhere && start.host_name == NULL && start.protection.resource == NULL &&
         !resources_are_enabled(&start.protection.cib)) {
         protection_close(&start.protection);
         return launch(vm, options);

@@ -11,7 +11,8 @@ typedef int tool_work(struct vm *vm, const struct tool_options *options);
 extern const struct cli_option tool_no_ha_options[];
 
 // `launch` starts the VM on this host. With `may_choose`, it is booted on another one instead if
-// --any is given or this host is not allowed.
+// --any is given or this host is not allowed; without it, `launch` restores the VM. Either is
+// done on the host of --on if that is given.
 int tool_protected_start(struct vm *vm, const struct tool_options *options, tool_work *launch,
                          bool may_choose);
 // `stop` stops or saves it.

@@ -8,6 +8,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "hypervisor/cpu/cpu_features.h"
+#include "hypervisor/files/vm_notes.h"
 #include "hypervisor/ha/vm_status.h"
 #include "hypervisor/nvram/uefi_files.h"
 #include "hypervisor/storage/disk_capacity.h"
@@ -129,11 +130,16 @@ static int show(struct vm *vm, const struct tool_options *options)
     struct vm_runner runner;
     TEXT(state, 32);
     static struct vm_status_source source;
+    static struct vm_notes notes;
     TEXT(reason, 400);
+    TEXT(ignored, 1);
+    vm_notes_read(vm, &notes, &ignored);
     tool_find_state(vm, &runner, &state);
     const char *status = vm_status_find(&source, vm, state.bytes, &reason);
     if (!options->json) {
         print(vm, &runner, state.bytes);
+        if (*notes.text != '\0')
+            escape_printf("notes    %s\n", vm_notes_summarize(&notes));
         if (reason.length > 0)
             escape_printf("problem  %s: %s\n", status, reason.bytes);
         return TOOL_EXIT_OK;
@@ -145,6 +151,7 @@ static int show(struct vm *vm, const struct tool_options *options)
     cli_json_add_text(json, "status", status);
     cli_json_add_text(json, "reason", reason.length > 0 ? reason.bytes : NULL);
     cli_json_add_text(json, "node", runner.is_running ? runner.node : NULL);
+    cli_json_add_text(json, "notes", notes.text);
     cli_json_print(json);
     json_object_put(json);
     return TOOL_EXIT_OK;

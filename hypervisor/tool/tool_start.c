@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/host/progress.h"
 #include "base/text.h"
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/cluster/stale_claims.h"
@@ -33,6 +34,7 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
 {
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     setsid();
+    progress_drop_descriptor();
     if (nothing < 0 || dup2(nothing, STDIN_FILENO) < 0 || dup2(nothing, STDOUT_FILENO) < 0 ||
         dup2(log, STDERR_FILENO) < 0 || chdir("/") != 0)
         _exit(TOOL_EXIT_FAILURE);
@@ -153,21 +155,30 @@ static const struct cli_option start_options[] = {
     {0},
 };
 
+static const struct cli_option host_options[] = {
+    {.name = "on",
+     .value = "HOST",
+     .help = "Run it on this host (default: the local one)",
+     .details =
+         "Another host must run 'lunvm listen'. Placement rules and admission control apply."},
+    {0},
+};
+
 const struct cli_command tool_start_command = {
     .name = "start",
     .operands = "NAME",
     .summary = "Start a VM in the background",
     .notes = "A VM runs on one node at a time.",
     .examples = "lunvm start web && lunvm console web\n",
-    .options = {start_options, tool_no_ha_options, tool_outcome_options},
+    .options = {start_options, host_options, tool_no_ha_options, tool_outcome_options},
     .run = run_start,
 };
 
 const struct cli_command tool_restore_command = {
     .name = "restore",
     .operands = "NAME",
-    .summary = "Continue a saved VM on this node",
+    .summary = "Continue a saved VM",
     .examples = "lunvm restore web\n",
-    .options = {tool_restore_options, tool_no_ha_options, tool_outcome_options},
+    .options = {tool_restore_options, host_options, tool_no_ha_options, tool_outcome_options},
     .run = run_restore,
 };

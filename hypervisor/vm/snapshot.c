@@ -139,11 +139,19 @@ bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)
     return snapshot_find(vm, name, why) && ask_lunfs(vm, "delete", name, why);
 }
 
+// Emptied rather than removed, because an incremental backup removes no file.
+static bool clear_notes(const struct vm *vm)
+{
+    CLEANUP_CLOSE int file = vm_open(vm, VM_NOTES, O_WRONLY, 0);
+    return file == -ENOENT || (file >= 0 && ftruncate(file, 0) == 0 && fsync(file) == 0);
+}
+
 // A revert keeps the files that the snapshot does not have, but an RTC offset is part of its state.
 static bool remove_leftovers(const struct vm *vm, const char *name)
 {
     return vm_remove_file(vm, VM_STATE) && vm_remove_file(vm, SNAPSHOT_STATE) &&
-           (snapshot_has(vm, name, VM_CLOCK) || vm_remove_file(vm, VM_CLOCK));
+           (snapshot_has(vm, name, VM_CLOCK) || vm_remove_file(vm, VM_CLOCK)) &&
+           (snapshot_has(vm, name, VM_NOTES) || clear_notes(vm));
 }
 
 // The file that we have locked must not be replaced. A state that a crash leaves is refused: the

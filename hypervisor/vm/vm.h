@@ -116,6 +116,7 @@ uint64_t vm_reserved_bytes(const struct vm *vm);
 #define VM_UNPACKING   ".backup-next" // a link, while a backup is being unpacked
 #define VM_SERIALS     "serials.json"
 #define VM_CLOCK       "clock.json"
+#define VM_NOTES       "vm.notes"
 
 #define VM_UEFI_CODE        "uefi-code"
 #define VM_UEFI_SECURE_CODE "uefi-code-secure"

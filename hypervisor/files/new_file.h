@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+// A file that gets its name only when it is complete and durable. Until then it has none, or, on a
+// file system without O_TMPFILE, a hidden one that SIGINT, SIGTERM and SIGHUP remove.
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+
+struct new_file {
+    int descriptor; // open for writing, with mode 0600
+    int folder;
+    char name[NAME_MAX + 1];
+    char hidden[NAME_MAX + 1];
+    bool has_hidden_name, has_cleanup;
+};
+
+// Both return false with errno. Call new_file_close in any case. One at a time, and not inside
+// signal_cleanup_begin.
+bool new_file_open(struct new_file *file, const char *path);
+// Unless it `replaces`, it fails with EEXIST if the name is taken.
+bool new_file_publish(struct new_file *file, bool replaces);
+// Discards a file that was not published.
+void new_file_close(struct new_file *file);

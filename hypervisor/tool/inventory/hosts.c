@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm hosts. It has three sources, and each may fail alone: corosync for the members, each host's
+// listener for its size, and the volumes for VMs and maintenance mode. What is unknown is null.
+#include <json-c/json.h>
+#include <stdio.h>
+
+#include "base/cli/json.h"
+#include "base/cli/table.h"
+#include "base/text.h"
+#include "hypervisor/cluster/background.h"
+#include "hypervisor/cluster/host_report.h"
+#include "hypervisor/cluster/host_request.h"
+#include "hypervisor/cluster/members.h"
+#include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/ha/troubled_list.h"
+#include "hypervisor/host/local_vms.h"
+#include "hypervisor/moving/nodes.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_names.h"
+
+enum { REPORT_MS = 3000, WHY_BYTES = 2 * PATH_MAX };
+
+// --- the volumes ---------------------------------------------------------------------------------
+
+struct usage {
+    uint64_t vms, memory_bytes, vcpus;
+};
+
+static void count_vm(const struct nodes *nodes, const char *directory, struct usage *usages)
+{
+    static struct vm vm;
+    struct vm_runner runner = {.is_running = false};
+    TEXT(ignored, 1);
+    if (vm_find(&vm, directory, &ignored))
+        vm_find_runner(&vm, &runner);
+    unsigned node = runner.is_running ? nodes_find_host(nodes, runner.node) : NODES_MAX;
+    if (node == NODES_MAX)
+        return;
+    usages[node].vms++;
+    if (!vm_load(&vm, directory, &ignored))
+        return;
+    usages[node].memory_bytes += vm.machine.memory_bytes;
+    usages[node].vcpus += vm.machine.vcpu_count;
+    vm_unload(&vm);
+}
+
+// An object with a member for each host, or a sentence.
+static struct json_object *read_volumes(const void *unused)
+{
+    static struct nodes nodes;
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    struct usage usages[NODES_MAX] = {{0}};
+    TEXT(why, WHY_BYTES);
+    (void)unused;
+    if (!nodes_read(&nodes, &why) || !vm_names_list(NULL, &directories, &why))
+        return json_object_new_string(why.bytes);
+    for (size_t i = 0; i < directories.count; i++)
+        count_vm(&nodes, directories.each[i], usages);
+    struct json_object *hosts = json_object_new_object();
+    for (unsigned i = 0; i < nodes.count; i++) {
+        struct json_object *host = json_object_new_object();
+        cli_json_add_flag(host, "maintenance", maintenance_is_set(nodes.each[i].name));
+        cli_json_add_number(host, "vms", usages[i].vms);
+        cli_json_add_number(host, "vm_memory_bytes", usages[i].memory_bytes);
+        cli_json_add_number(host, "vm_vcpus", usages[i].vcpus);
+        json_object_object_add(hosts, nodes.each[i].name, host);
+    }
+    return hosts;
+}
+
+// --- rows ----------------------------------------------------------------------------------------
+
+static struct json_object *ask_listener(const void *host)
+{
+    TEXT(ignored, 1);
+    return host_request_report(host, 0, &ignored);
+}
+
+static void copy_members(struct json_object *row, struct json_object *from,
+                         const char *const *names)
+{
+    for (; *names != NULL; names++)
+        json_object_object_add(row, *names, json_object_get(json_object_object_get(from, *names)));
+}
+
+// Releases `report`, which is NULL if the listener has not answered.
+static void add_report(struct json_object *row, struct json_object *report, bool is_local)
+{
+    cli_json_add_flag(row, "listening", report != NULL);
+    if (report == NULL && is_local)
+        report = host_report_make(0);
+    copy_members(row, report, (const char *const[]){"cpus", "memory_bytes", "shutting_down", NULL});
+    json_object_put(report);
+}
+
+// `problem` gets a sentence if the volumes cannot be read.
+static struct json_object *describe_hosts(const struct nodes *nodes, struct text *problem)
+{
+    struct background jobs[NODES_MAX] = {{0}};
+    struct members members;
+    members_read(&members);
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if ((members.online >> i & 1) != 0)
+            background_begin(&jobs[i], ask_listener, nodes->each[i].name);
+    }
+    uint64_t deadline_ms = local_now_ms() + REPORT_MS;
+    struct json_object *volumes = troubled_list_try(read_volumes, NULL, problem);
+    if (json_object_is_type(volumes, json_type_string))
+        text_add(problem, "%s", json_object_get_string(volumes));
+    struct json_object *rows = json_object_new_array();
+    for (unsigned i = 0; i < nodes->count; i++) {
+        struct json_object *row = json_object_new_object();
+        bool is_online = (members.online >> i & 1) != 0;
+        cli_json_add_text(row, "name", nodes->each[i].name);
+        cli_json_add_text(row, "address", nodes->each[i].address);
+        cli_json_add_flag(row, "local", i == nodes->own);
+        cli_json_add_flag(row, "online", is_online);
+        add_report(row, is_online ? background_end(&jobs[i], deadline_ms) : NULL, i == nodes->own);
+        copy_members(
+            row, json_object_object_get(volumes, nodes->each[i].name),
+            (const char *const[]){"maintenance", "vms", "vm_memory_bytes", "vm_vcpus", NULL});
+        cli_json_add_text(row, "problem", problem->length > 0 ? problem->bytes : NULL);
+        json_object_array_add(rows, row);
+    }
+    json_object_put(volumes);
+    return rows;
+}
+
+// --- the table -----------------------------------------------------------------------------------
+
+static bool flag_of(struct json_object *row, const char *name)
+{
+    return json_object_get_boolean(json_object_object_get(row, name));
+}
+
+static void add_cell(struct cli_table *table, struct json_object *row, const char *name,
+                     bool is_size)
+{
+    struct json_object *value = json_object_object_get(row, name);
+    if (value != NULL && is_size)
+        cli_table_add_size(table, json_object_get_uint64(value));
+    else
+        cli_table_add(table, "%s", value != NULL ? json_object_get_string(value) : "-");
+}
+
+static void print_table(struct json_object *rows)
+{
+    struct cli_table table;
+    cli_table_init(&table, "HOST\tSTATE\t>CPUS\t>POOL\t>VMS\t>VM MEMORY");
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        bool is_online = flag_of(row, "online");
+        add_cell(&table, row, "name", false);
+        cli_table_add(&table, "%s%s%s%s", is_online ? "online" : "offline",
+                      flag_of(row, "maintenance") ? ", maintenance" : "",
+                      flag_of(row, "shutting_down") ? ", shutting down" : "",
+                      is_online && !flag_of(row, "listening") ? ", not listening" : "");
+        add_cell(&table, row, "cpus", false);
+        add_cell(&table, row, "memory_bytes", true);
+        add_cell(&table, row, "vms", false);
+        add_cell(&table, row, "vm_memory_bytes", true);
+    }
+    cli_table_finish(&table, stdout);
+}
+
+static int run_hosts(const struct cli_call *call)
+{
+    static struct nodes nodes;
+    TEXT(why, WHY_BYTES);
+    if (!nodes_read(&nodes, &why))
+        return tool_fail("%s", why.bytes);
+    struct json_object *rows = describe_hosts(&nodes, &why);
+    if (cli_has(call, "json"))
+        cli_json_print(rows);
+    else
+        print_table(rows);
+    json_object_put(rows);
+    if (why.length > 0 && !cli_has(call, "json"))
+        tool_fail("warning: VMs and maintenance mode are unknown: %s", why.bytes);
+    return TOOL_EXIT_OK;
+}
+
+const struct cli_command tool_hosts_command = {
+    .name = "hosts",
+    .summary = "List the hosts of the cluster with their state, size and running VMs",
+    .notes = "The CPUs and the memory pool of another host are known only while it runs 'lunvm "
+             "listen'.",
+    .examples = "lunvm hosts\n",
+    .options = {cli_json_options},
+    .run = run_hosts,
+};

@@ -24,6 +24,7 @@ extern const struct cli_command tool_label_command;
 extern const struct cli_command tool_io_control_command;
 extern const struct cli_command tool_locks_command;
 extern const struct cli_command tool_loop_command;
+extern const struct cli_command tool_map_command;
 extern const struct cli_command tool_nodes_command;
 extern const struct cli_command tool_probe_command;
 extern const struct cli_command tool_protect_command;
@@ -46,6 +47,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_nodes_command,
     &tool_health_command,
     &tool_df_command,
+    &tool_map_command,
     &tool_locks_command,
     &tool_events_command,
 

@@ -380,7 +380,7 @@ struct hello_wire {
     le16_t version_min;      // 4   of MESSAGE_VERSION that the sender speaks
     le16_t version_max;      // 6
     le64_t features_must;    // 8   the peer must know each of these
-    le64_t features_may;     // 16  used when all members have them, by an ordered message
+    le64_t features_may;     // 16  used only with a peer that has them, too
     le64_t incarnation;      // 24  of the sender
     le64_t peer_incarnation; // 32  whom it means to talk to; 0: does not know yet
     uint8_t volume_id[16];   // 40  the volume's UUID

@@ -17,6 +17,7 @@
 enum {
     TRANSPORT_PENDING_MAX = 128,
     TRANSPORT_UNACKED_BYTES_MAX = 64 << 20,
+    TRANSPORT_OPTIONAL_BYTES_MAX = 4 * SESSION_ACK_BYTES, // unconfirmed
     TRANSPORT_ADDRESS_TEXT_BYTES = 64,
 };
 
@@ -53,6 +54,7 @@ struct transport_peer {
     struct dlm_node node;
     struct transport_node host; // what corosync's node list last said of it
     uint16_t port;
+    uint64_t features; // features_may of its hello
     struct session *session;
     bool is_lost;    // the session cannot be resumed: nothing is tried any more
     bool is_removed; // freed once its callbacks have returned

@@ -14,6 +14,7 @@
 #include "fs/admin/volume_luns.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/freeze.h"
+#include "fs/query/query_exchange.h"
 #include "fs/volume/gated_device.h"
 
 // --- events ----------------------------------------------------------------------------------
@@ -159,8 +160,12 @@ static void corosync_reloaded(void *context, const struct corosync_config *fresh
 static void deliver(void *context, struct dlm_node from, const uint8_t *bytes, size_t length)
 {
     struct cluster *cluster = context;
-    if (!cluster_stall_take_report(cluster, from, bytes, length))
+    if (query_exchange_is_frame(bytes, length)) {
+        if (cluster->config.query_received != NULL)
+            cluster->config.query_received(cluster->config.context, from, bytes, length);
+    } else if (!cluster_stall_take_report(cluster, from, bytes, length)) {
         dlm_service_frame(cluster->locks, from, bytes, length);
+    }
 }
 
 static void link_changed(void *context, struct dlm_node peer, bool is_up, uint64_t since_ns)
@@ -187,6 +192,12 @@ static void send_frame(void *context, struct dlm_node to, const uint8_t *bytes, 
 {
     struct cluster *cluster = context;
     transport_send(cluster->transport, to, bytes, length);
+}
+
+int cluster_send_query(struct cluster *cluster, struct dlm_node to, const uint8_t *bytes,
+                       size_t length)
+{
+    return transport_send_optional(cluster->transport, to, CLUSTER_LINK_QUERIES, bytes, length);
 }
 
 static void bad_frame(void *context, struct dlm_node from, int error)
@@ -239,6 +250,7 @@ static int open_transport(struct cluster *cluster)
     config.hello.sender = (struct dlm_node){corosync->node_id, cluster->incarnation};
     config.hello.version_min = CLUSTER_PROTOCOL_VERSION;
     config.hello.version_max = CLUSTER_PROTOCOL_VERSION;
+    config.hello.features_may = CLUSTER_LINK_QUERIES;
     memcpy(config.hello.volume_id, geometry->uuid, 16);
     transport_key_derive(config.key, corosync->key, corosync->key_bytes, geometry->uuid);
     memcpy(cluster->link_key, config.key, sizeof(config.key));

@@ -17,6 +17,7 @@
 #include "base/block/block_device.h"
 #include "base/block/reservation.h"
 #include "base/runtime/environment.h"
+#include "dlm/dlm.h"
 #include "fs/cluster/fencing/lease.h"
 #include "fs/format/fence_history.h"
 #include "fs/volume/volume.h"
@@ -50,6 +51,9 @@ struct cluster_config {
     void (*ended)(void *context, int error);
     // Called for each host of corosync's node list whenever the list is read. May be NULL.
     void (*node_named)(void *context, uint32_t node_id, const char *name);
+    // A frame of fs/query/query_exchange.h has come. May be NULL.
+    void (*query_received)(void *context, struct dlm_node from, const uint8_t *bytes,
+                           size_t length);
 };
 
 // Never NULL. To be freed by cluster_leave or cluster_abandon.
@@ -103,6 +107,10 @@ void cluster_abandon(struct cluster *cluster);
 // fence under way against it; -EBUSY: this node does not run.
 int cluster_fence_confirm(struct cluster *cluster, const char *node);
 int cluster_fence(struct cluster *cluster, const char *node);
+
+// Sends a frame of fs/query/query_exchange.h to a member. Results as transport_send_optional.
+int cluster_send_query(struct cluster *cluster, struct dlm_node to, const uint8_t *bytes,
+                       size_t length);
 
 // For `lunfs nodes`.
 enum { CLUSTER_WHY_BYTES = 512, CLUSTER_MEANS_BYTES = 64 };

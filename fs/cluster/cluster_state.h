@@ -27,6 +27,8 @@ enum {
     CLUSTER_PEERS_MAX = 3 * MEMBERSHIP_NODES_MAX,
     // Bits of the membership's features: what all members have is switched on.
     CLUSTER_FEATURE_RESERVATIONS = 1 << 0, // a key on the LUN
+    // Bits of the hello's features_may: what the two ends of one link have.
+    CLUSTER_LINK_QUERIES = 1 << 0, // fs/query/query_exchange.h
 };
 #define CLUSTER_LINK_PATIENCE_NS ((uint64_t)3000 * 1000 * 1000) // rule 20
 

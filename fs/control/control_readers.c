@@ -26,6 +26,7 @@ static const struct {
     {"device-list", READER_ALLOWED_MAY_WAIT},
     {"io-control", READER_ALLOWED_MAY_WAIT},
     {"events", READER_ALLOWED_MAY_WAIT},
+    {"query", READER_ALLOWED_MAY_WAIT},
     {"df", READER_ALLOWED_MAY_WAIT},
     {"stat", READER_ALLOWED_MAY_WAIT},
     {"quota-state", READER_ALLOWED_MAY_WAIT},

@@ -25,6 +25,7 @@
 #include "fs/control/status_file_job.h"
 #include "fs/control/status_freeze.h"
 #include "fs/control/status_io_control.h"
+#include "fs/control/status_query.h"
 #include "fs/control/status_quota.h"
 #include "fs/control/status_remount.h"
 #include "fs/control/status_scrub.h"
@@ -688,6 +689,7 @@ static const struct {
     {"stats", status_stats, NEEDS_NOTHING},
     {"events", status_events, NEEDS_NOTHING},
     {"event-post", status_event_post, NEEDS_NOTHING},
+    {"query", status_query, NEEDS_VOLUME},
     {"df", handle_df, NEEDS_VOLUME},
     {"stat", handle_stat, NEEDS_VOLUME},
     {"fence", handle_fence, NEEDS_NOTHING},

@@ -28,6 +28,7 @@ struct log_daemon;
 struct lun_map;
 struct scrubber;
 struct solo;
+struct status_queries;
 struct volume;
 
 // All outlive the control server; a pointer may be NULL where said, and be set later.
@@ -47,6 +48,7 @@ struct status_source {
     struct scrubber *scrubber;      // likewise
     struct exports *exports;        // likewise
     struct file_jobs *file_jobs;    // likewise
+    struct status_queries *queries; // likewise
     bool are_exports_restored;      // until then the export verbs wait
     struct wait_queue restored;
 };

@@ -31,6 +31,7 @@
 #include "fs/control/control_server.h"
 #include "fs/control/long_waits.h"
 #include "fs/control/status.h"
+#include "fs/control/status_query.h"
 #include "fs/daemon/startup_progress.h"
 #include "fs/daemon/worker_events.h"
 #include "fs/daemon/worker_luns.h"
@@ -350,6 +351,12 @@ static void node_named(void *context, uint32_t node_id, const char *name)
     log_daemon_set_node_name(worker->context->log, node_id, name);
 }
 
+static void query_received(void *context, struct dlm_node from, const uint8_t *bytes, size_t length)
+{
+    struct worker *worker = context;
+    status_queries_receive(&worker->status, from, bytes, length);
+}
+
 static int join_cluster(struct worker *worker)
 {
     struct cluster_config config = {
@@ -379,6 +386,7 @@ static int join_cluster(struct worker *worker)
         .context = worker,
         .ended = member_ended,
         .node_named = node_named,
+        .query_received = query_received,
     };
     worker->cluster = cluster_new(&config);
     worker->status.cluster = worker->cluster; // whoever waits may ask what for
@@ -523,6 +531,7 @@ static int start_volume(struct worker *worker)
         .block_helper = worker->context->block_socket,
     });
     worker->status.exports = worker->exports;
+    status_queries_start(&worker->status);
     return 0;
 }
 
@@ -804,6 +813,7 @@ static void live(void *argument)
         report_failure(worker, result);
     long_waits_free(long_waits);
     control_server_free(worker->control);
+    status_queries_stop(&worker->status);
     if (worker->volume != NULL) {
         leave(worker);
         worker_events_free(worker->events);

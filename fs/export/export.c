@@ -314,6 +314,7 @@ static void status_of(const struct export *export, struct export_status *status)
         .generation = atomic_load(&export->served.disk.is_standby) ? 0 : export->claim.generation,
         .ownership = ownership_of(export),
         .is_connected = export->server != NULL && vhost_server_is_connected(export->server),
+        .client_pid = export->server != NULL ? vhost_server_client_pid(export->server) : 0,
         .core_requests = atomic_load(&export->served.core.requests),
         .waiting_count = atomic_load(&export->served.disk.space.waiting_count),
     };

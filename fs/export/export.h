@@ -113,6 +113,7 @@ struct export_status {
     uint64_t generation; // of its claim; 0 in standby
     enum export_ownership ownership;
     bool is_connected;
+    uint32_t client_pid; // of the vhost-user front end; 0: unknown
     uint64_t lane_reads, lane_writes, lane_read_bytes, lane_write_bytes, lane_errors;
     uint64_t core_requests;
     unsigned waiting_count;   // requests that wait for space

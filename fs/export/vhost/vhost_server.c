@@ -31,6 +31,7 @@ struct vhost_server {
     int listener, wake; // wake: an eventfd: one of the following has changed
     pthread_t thread;
     atomic_bool must_end, has_changed, is_connected;
+    _Atomic uint32_t client_pid;
     _Atomic(const char *) cut; // why the front end must go; NULL: it may stay
     struct vhost_session session;
     struct vhost_owner owner;
@@ -214,6 +215,14 @@ static bool hand_over(struct vhost_server *server, int socket)
     return result == 0;
 }
 
+static uint32_t peer_pid(int socket)
+{
+    struct ucred peer;
+    socklen_t length = sizeof(peer);
+    return getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 ? (uint32_t)peer.pid
+                                                                            : 0;
+}
+
 // `messages`: -1, or those that restore the session of the previous worker.
 static void serve(struct vhost_server *server, int socket, int messages)
 {
@@ -225,6 +234,7 @@ static void serve(struct vhost_server *server, int socket, int messages)
     vhost_session_init(&server->session, config->disk, config->queues, config->queue_count);
     server->owner =
         (struct vhost_owner){.handle = config->handle_event, .context = config->context};
+    atomic_store(&server->client_pid, peer_pid(socket));
     atomic_store(&server->is_connected, true);
     if (messages < 0)
         vhost_owner_report(&server->owner, VHOST_CONNECTED);
@@ -314,6 +324,11 @@ void vhost_server_tell_change(struct vhost_server *server)
 bool vhost_server_is_connected(const struct vhost_server *server)
 {
     return atomic_load(&server->is_connected);
+}
+
+uint32_t vhost_server_client_pid(const struct vhost_server *server)
+{
+    return atomic_load(&server->is_connected) ? atomic_load(&server->client_pid) : 0;
 }
 
 void vhost_server_plan_handover(struct vhost_server *server, int depot, uint64_t inode)

@@ -43,6 +43,8 @@ void vhost_server_cut(struct vhost_server *server, const char *why);
 // The disk's configuration has changed.
 void vhost_server_tell_change(struct vhost_server *server);
 bool vhost_server_is_connected(const struct vhost_server *server);
+// The process that connected; 0 if none is connected, or it is in another PID namespace.
+uint32_t vhost_server_client_pid(const struct vhost_server *server);
 // Hangs up, takes the socket away, and ends.
 void vhost_server_end(struct vhost_server *server);
 // Before vhost_server_end: it then puts the front end into the depot (vhost_handover.h) if it can.

@@ -4,6 +4,7 @@
 // under way when a connection breaks is lost, and the session brings it again over the next one.
 #include "dlm/transport/transport.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -422,6 +423,14 @@ void transport_send(struct transport *transport, struct dlm_node to, const uint8
         pump(peer);
     else
         cut_in(peer, 0); // the session says at the next connection that it is lost
+}
+
+// Simulated nodes have no control socket, so none of them asks a question.
+int transport_send_optional(struct transport *transport, struct dlm_node to, uint64_t feature,
+                            const uint8_t *bytes, size_t length)
+{
+    (void)transport, (void)to, (void)feature, (void)bytes, (void)length;
+    return -EOPNOTSUPP;
 }
 
 // --- what happens to the network ---------------------------------------------------------------

@@ -3,6 +3,7 @@
 // strangers, wrong keys, garbage. Nothing waits for the clock: each test turns the loop until what
 // it wants has happened, and a watchdog ends a loop that never sees it.
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <setjmp.h>
@@ -47,6 +48,7 @@ struct world {
     struct environment_timer watchdog;
     bool is_late;
     uint32_t complaints;
+    uint64_t features[NODES];
 };
 
 static const uint8_t volume_id[16] = {1, 2, 3};
@@ -148,6 +150,7 @@ static void start_side(struct world *world, uint32_t index, uint64_t incarnation
         .environment = world->environment,
         .log = &world->log,
         .hello = {.sender = side->self,
+                  .features_may = world->features[index],
                   .version_min = MESSAGE_VERSION_MIN,
                   .version_max = MESSAGE_VERSION},
         .nodes = world->nodes,
@@ -515,6 +518,28 @@ static void test_a_new_life_begins_a_new_session(void **state)
     assert_int_equal(world->sides[1].delivered, 0);
 }
 
+static void test_optional_frames_need_the_feature_and_room(void **state)
+{
+    static const uint8_t bytes[16384];
+    struct world *world = *state;
+    struct side *old = &world->sides[0], *new = &world->sides[1];
+    unsigned count = 0;
+    int result;
+    world->features[1] = 1;
+    start_side(world, 0, 10, 7);
+    start_side(world, 1, 20, 7);
+    introduce(world);
+    assert_int_equal(transport_send_optional(old->transport, new->self, 1, bytes, 8), -ENOTCONN);
+    run_until(world, both_are_up);
+    assert_int_equal(transport_send_optional(new->transport, old->self, 1, bytes, 8), -EOPNOTSUPP);
+    // The loop does not turn, so the peer confirms nothing.
+    while ((result = transport_send_optional(old->transport, new->self, 1, bytes, 16384)) == 0)
+        count++;
+    assert_int_equal(result, -ENOBUFS);
+    assert_in_range(count, 32, 128);
+    assert_int_equal(old->lost, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -531,6 +556,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_another_volume_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(test_nonsense_frames_cut_the_peer_off, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_new_life_begins_a_new_session, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_optional_frames_need_the_feature_and_room, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests_name("transport", tests, NULL, NULL);
 }

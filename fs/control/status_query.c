@@ -1,0 +1,275 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/control/status_query.h"
+
+#include <errno.h>
+#include <json-c/json.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/runtime/errand.h"
+#include "fs/cluster/cluster.h"
+#include "fs/control/long_waits.h"
+#include "fs/control/status.h"
+#include "fs/control/status_holders.h"
+#include "fs/protocol/status_json.h"
+#include "fs/query/process_usage.h"
+#include "fs/query/query_exchange.h"
+#include "fs/volume/volume.h"
+
+struct status_queries {
+    struct query_exchange *exchange;
+    struct process_reader *processes;
+};
+
+// --- this node's answers -------------------------------------------------------------------------
+
+// The result of a command that takes no arguments and does not wait.
+static struct json_object *result_of(struct status_source *source, const char *verb)
+{
+    struct json_object *arguments = json_object_new_object(), *result = json_object_new_object();
+    const char *why = NULL;
+    status_handle(source, verb, arguments, result, &why);
+    json_object_put(arguments);
+    return result;
+}
+
+struct conversion {
+    struct json_object *answer;
+    char *text;
+};
+
+static int convert(void *argument)
+{
+    struct conversion *conversion = argument;
+    conversion->text = strdup(json_object_to_json_string_ext(
+        conversion->answer, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE));
+    CHECK(conversion->text != NULL);
+    json_object_put(conversion->answer);
+    return 0;
+}
+
+// Releases `answer`. Hundreds of disks take milliseconds, so another thread does it (rule P4).
+static char *to_text(struct status_source *source, struct json_object *answer)
+{
+    struct conversion conversion = {.answer = answer};
+    if (errand_run(source->volume->environment, convert, &conversion) != 0)
+        convert(&conversion);
+    return conversion.text;
+}
+
+static char *answer_stats(struct status_source *source, struct status_queries *queries)
+{
+    (void)queries;
+    return to_text(source, result_of(source, "stats"));
+}
+
+static char *answer_holders(struct status_source *source, struct status_queries *queries)
+{
+    struct json_object *answer = json_object_new_object();
+    status_holders_add(source, queries->processes, answer);
+    return to_text(source, answer);
+}
+
+static char *answer_activity(struct status_source *source, struct status_queries *queries)
+{
+    struct json_object *answer = json_object_new_object(), *waits = json_object_new_object();
+    status_holders_add(source, queries->processes, answer);
+    long_waits_to_json(source, waits);
+    json_object_object_add(answer, "waits", waits);
+    json_object_object_add(answer, "stats", result_of(source, "stats"));
+    return to_text(source, answer);
+}
+
+// A question's index is its number on the wire: add new ones at the end.
+static const struct {
+    const char *name;
+    char *(*answer)(struct status_source *source, struct status_queries *queries);
+} questions[] = {
+    {"stats", answer_stats},
+    {"holders", answer_holders},
+    {"activity", answer_activity},
+};
+enum { QUESTION_COUNT = sizeof(questions) / sizeof(questions[0]) };
+_Static_assert((int)QUESTION_COUNT <= (int)QUERY_QUESTIONS_MAX, "too many questions");
+
+static char *produce(void *context, unsigned question)
+{
+    struct status_source *source = context;
+    return question < QUESTION_COUNT ? questions[question].answer(source, source->queries) : NULL;
+}
+
+// --- the answers of all nodes --------------------------------------------------------------------
+
+static const char *problem_of(const struct query_reply *reply)
+{
+    switch (reply != NULL ? reply->error : -EAGAIN) {
+    case 0:
+        return strchr(reply->text, '\n') == NULL ? NULL : "its answer is invalid";
+    case -EAGAIN:
+        return "it has only just joined";
+    case -EOPNOTSUPP:
+        return "it runs an older version of lunfs, which cannot answer";
+    case -ENOTCONN:
+        return "the lock connection to it is down";
+    case -EMSGSIZE:
+        return "its answer is too large";
+    default:
+        return "it did not answer in time";
+    }
+}
+
+// Passes the text through as it is: parsing megabytes would hold up the metadata thread.
+static struct json_object *verbatim(const char *text)
+{
+    struct json_object *object = json_object_new_object();
+    char *copy = strdup(text);
+    CHECK(copy != NULL);
+    json_object_set_serializer(object, json_object_userdata_to_json_string, copy,
+                               json_object_free_userdata);
+    return object;
+}
+
+static struct dlm_node node_of(struct json_object *member)
+{
+    return (struct dlm_node){
+        (uint32_t)json_object_get_uint64(json_object_object_get(member, "node_id")),
+        json_object_get_uint64(json_object_object_get(member, "incarnation"))};
+}
+
+static bool has_flag(struct json_object *object, const char *name)
+{
+    return json_object_get_boolean(json_object_object_get(object, name));
+}
+
+// One row a host: a dead incarnation is left out if the host is back.
+static void add_row(struct json_object *rows, struct json_object *node, const char *state,
+                    const struct query_round *round)
+{
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        if (node_of(json_object_array_get_idx(rows, i)).node_id == node_of(node).node_id)
+            return;
+    }
+    bool is_member = has_flag(node, "member");
+    const struct query_reply *reply = is_member ? query_round_find(round, node_of(node)) : NULL;
+    const char *problem = is_member ? problem_of(reply) : "it has failed, and has not rejoined";
+    struct json_object *row = json_object_new_object();
+    json_object_object_add(row, "node", json_object_get(json_object_object_get(node, "name")));
+    status_add_number(row, "node_id", node_of(node).node_id);
+    status_add_text(row, "state", state);
+    status_add_flag(row, "self", has_flag(node, "self"));
+    json_object_object_add(row, "answer",
+                           reply != NULL && problem == NULL ? verbatim(reply->text) : NULL);
+    json_object_object_add(row, "problem",
+                           problem != NULL ? json_object_new_string(problem) : NULL);
+    json_object_array_add(rows, row);
+}
+
+static struct json_object *rows_of(struct json_object *view, const struct query_round *round)
+{
+    struct json_object *nodes = json_object_object_get(view, "nodes");
+    struct json_object *fenced = json_object_object_get(view, "fenced");
+    struct json_object *rows = json_object_new_array();
+    for (size_t i = 0; i < json_object_array_length(nodes); i++) {
+        struct json_object *node = json_object_array_get_idx(nodes, i);
+        add_row(rows, node, json_object_get_string(json_object_object_get(node, "state")), round);
+    }
+    for (size_t i = 0; fenced != NULL && i < json_object_array_length(fenced); i++)
+        add_row(rows, json_object_array_get_idx(fenced, i), "fenced", round);
+    return rows;
+}
+
+// The members of the view, this node first. 0 if it is not one of them.
+static uint32_t list_members(struct json_object *view, struct dlm_node members[DLM_NODES_MAX])
+{
+    struct json_object *nodes = json_object_object_get(view, "nodes");
+    uint32_t count = 1;
+    bool has_self = false;
+    for (size_t i = 0; i < json_object_array_length(nodes); i++) {
+        struct json_object *node = json_object_array_get_idx(nodes, i);
+        if (has_flag(node, "self")) {
+            members[0] = node_of(node);
+            has_self = true;
+        } else if (has_flag(node, "member") && count < DLM_NODES_MAX) {
+            members[count++] = node_of(node);
+        }
+    }
+    return has_self ? count : 0;
+}
+
+static unsigned find_question(struct json_object *arguments)
+{
+    const char *name = json_object_get_string(json_object_object_get(arguments, "question"));
+    unsigned question = 0;
+    while (question < QUESTION_COUNT &&
+           (name == NULL || strcmp(name, questions[question].name) != 0))
+        question++;
+    return question;
+}
+
+int status_query(struct status_source *source, struct json_object *arguments,
+                 struct json_object *result, const char **why)
+{
+    struct dlm_node members[DLM_NODES_MAX];
+    unsigned question = find_question(arguments);
+    if (question == QUESTION_COUNT) {
+        *why = "invalid question: use stats, history, holders or activity";
+        return -EINVAL;
+    }
+    struct json_object *view = result_of(source, "nodes");
+    uint32_t member_count = list_members(view, members);
+    if (member_count == 0) {
+        json_object_put(view);
+        *why = "this node is not a member of the cluster now: `lunfs nodes` shows why";
+        return -EAGAIN;
+    }
+    struct query_round *round =
+        query_exchange_ask(source->queries->exchange, question, members, member_count);
+    json_object_object_add(result, "nodes", rows_of(view, round));
+    json_object_object_add(result, "why", json_object_get(json_object_object_get(view, "why")));
+    query_round_release(round);
+    json_object_put(view);
+    return 0;
+}
+
+// --- wiring --------------------------------------------------------------------------------------
+
+static int send_frame(void *context, struct dlm_node to, const uint8_t *bytes, size_t length)
+{
+    struct status_source *source = context;
+    return source->cluster != NULL ? cluster_send_query(source->cluster, to, bytes, length)
+                                   : -ENOTCONN;
+}
+
+void status_queries_receive(struct status_source *source, struct dlm_node from,
+                            const uint8_t *bytes, size_t length)
+{
+    if (source->queries != NULL && source->queries->exchange != NULL)
+        query_exchange_receive(source->queries->exchange, from, bytes, length);
+}
+
+void status_queries_start(struct status_source *source)
+{
+    struct status_queries *queries = memory_new(sizeof(*queries));
+    queries->processes = process_reader_new(source->volume->environment);
+    queries->exchange = query_exchange_new(&(struct query_exchange_config){
+        .environment = source->volume->environment,
+        .context = source,
+        .send = send_frame,
+        .produce = produce,
+    });
+    source->queries = queries;
+}
+
+void status_queries_stop(struct status_source *source)
+{
+    struct status_queries *queries = source->queries;
+    if (queries == NULL)
+        return;
+    struct query_exchange *exchange = queries->exchange;
+    queries->exchange = NULL; // no new question is taken while the last answers are produced
+    query_exchange_free(exchange);
+    process_reader_free(queries->processes);
+    free(queries);
+    source->queries = NULL;
+}

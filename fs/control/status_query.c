@@ -6,21 +6,67 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/runtime/environment.h"
 #include "base/runtime/errand.h"
 #include "fs/cluster/cluster.h"
 #include "fs/control/long_waits.h"
 #include "fs/control/status.h"
 #include "fs/control/status_holders.h"
+#include "fs/guard/guard_luns.h"
+#include "fs/locks/lock_statistics.h"
 #include "fs/protocol/status_json.h"
 #include "fs/query/process_usage.h"
 #include "fs/query/query_exchange.h"
+#include "fs/query/stats_history.h"
 #include "fs/volume/volume.h"
 
 struct status_queries {
+    struct environment_timer next_sample; // first
+    struct status_source *source;
     struct query_exchange *exchange;
     struct process_reader *processes;
+    struct stats_history history;
 };
+
+// Passes the text through as it is: parsing megabytes would hold up the metadata thread.
+static struct json_object *verbatim(const char *text)
+{
+    struct json_object *object = json_object_new_object();
+    char *copy = strdup(text);
+    CHECK(copy != NULL);
+    json_object_set_serializer(object, json_object_userdata_to_json_string, copy,
+                               json_object_free_userdata);
+    return object;
+}
+
+// --- the last hour -------------------------------------------------------------------------------
+
+static void take_sample(struct environment_timer *timer)
+{
+    struct status_queries *queries = (struct status_queries *)timer;
+    const struct lun_map *map = queries->source->lun_map;
+    const struct volume *volume = queries->source->volume;
+    const struct histogram *waits = &lock_table_statistics(volume->locks)->waits;
+    uint64_t now_ns = environment_boot_ns(volume->environment);
+    uint64_t time_ms = (uint64_t)environment_wall_ns(volume->environment) / 1000000;
+    struct history_counters now = {
+        .clock_ms = now_ns / 1000000,
+        .time_ms = time_ms,
+        .lock_waits = histogram_count(waits),
+        .lock_wait_ns = waits->sum_ns,
+    };
+    for (uint32_t number = 0; number < atomic_load(&map->count); number++) {
+        now.has_lun[number] = lun_map_descriptor(map, number) >= 0;
+        lun_meters_sum(map->meters, number, &now.luns[number]);
+    }
+    stats_history_add(&queries->history, &now);
+    // At multiples of the step on the wall clock, so that the samples of all nodes line up.
+    uint64_t wait_ms = HISTORY_STEP_MS - time_ms % HISTORY_STEP_MS;
+    wait_ms += wait_ms < HISTORY_STEP_MS / 10 ? HISTORY_STEP_MS : 0;
+    environment_timer_arm(volume->environment, timer, now_ns + wait_ms * 1000000);
+}
 
 // --- this node's answers -------------------------------------------------------------------------
 
@@ -64,6 +110,18 @@ static char *answer_stats(struct status_source *source, struct status_queries *q
     return to_text(source, result_of(source, "stats"));
 }
 
+static char *answer_history(struct status_source *source, struct status_queries *queries)
+{
+    struct json_object *answer = json_object_new_object(), *devices = json_object_new_array();
+    CLEANUP_FREE char *samples = stats_history_to_text(&queries->history);
+    json_object_array_add(devices, json_object_new_string(source->device));
+    for (uint32_t number = 1; number < atomic_load(&source->lun_map->count); number++)
+        json_object_array_add(devices, json_object_new_string(source->luns->luns[number - 1].path));
+    json_object_object_add(answer, "devices", devices);
+    json_object_object_add(answer, "samples", verbatim(samples));
+    return to_text(source, answer);
+}
+
 static char *answer_holders(struct status_source *source, struct status_queries *queries)
 {
     struct json_object *answer = json_object_new_object();
@@ -89,6 +147,7 @@ static const struct {
     {"stats", answer_stats},
     {"holders", answer_holders},
     {"activity", answer_activity},
+    {"history", answer_history},
 };
 enum { QUESTION_COUNT = sizeof(questions) / sizeof(questions[0]) };
 _Static_assert((int)QUESTION_COUNT <= (int)QUERY_QUESTIONS_MAX, "too many questions");
@@ -117,17 +176,6 @@ static const char *problem_of(const struct query_reply *reply)
     default:
         return "it did not answer in time";
     }
-}
-
-// Passes the text through as it is: parsing megabytes would hold up the metadata thread.
-static struct json_object *verbatim(const char *text)
-{
-    struct json_object *object = json_object_new_object();
-    char *copy = strdup(text);
-    CHECK(copy != NULL);
-    json_object_set_serializer(object, json_object_userdata_to_json_string, copy,
-                               json_object_free_userdata);
-    return object;
 }
 
 static struct dlm_node node_of(struct json_object *member)
@@ -259,6 +307,9 @@ void status_queries_start(struct status_source *source)
         .produce = produce,
     });
     source->queries = queries;
+    queries->source = source;
+    queries->next_sample.fire = take_sample;
+    take_sample(&queries->next_sample);
 }
 
 void status_queries_stop(struct status_source *source)
@@ -270,6 +321,8 @@ void status_queries_stop(struct status_source *source)
     queries->exchange = NULL; // no new question is taken while the last answers are produced
     query_exchange_free(exchange);
     process_reader_free(queries->processes);
+    environment_timer_disarm(source->volume->environment, &queries->next_sample);
+    stats_history_deinit(&queries->history);
     free(queries);
     source->queries = NULL;
 }

@@ -18,7 +18,7 @@ struct json_object;
 struct status_queries;
 struct status_source;
 
-// Sets source->queries. `source` outlives it.
+// Sets source->queries and begins the history, once the volume is started. `source` outlives it.
 void status_queries_start(struct status_source *source);
 // After the control server has ended, and before the cluster is left. Harmless if it was not
 // started. Waits.

@@ -77,6 +77,7 @@ static void take_guest(struct process_usage *process, const char *value)
 
 void process_usage_parse_guest(struct process_usage *process, const char *words, size_t length)
 {
+    snprintf(process->guest, sizeof(process->guest), "qemu-%u", process->pid);
     for (const char *word = words; word < words + length; word += strlen(word) + 1) {
         const char *next = word + strlen(word) + 1;
         if ((strcmp(word, "-name") == 0 || strcmp(word, "--name") == 0) && next < words + length)
@@ -98,7 +99,8 @@ static size_t read_file(uint32_t pid, const char *name, char buffer[FILE_BYTES_M
 // Proxmox VE runs QEMU as "kvm".
 static bool is_qemu(const char *command)
 {
-    return strncmp(command, "qemu", strlen("qemu")) == 0 || strcmp(command, "kvm") == 0;
+    return strncmp(command, "qemu-system", strlen("qemu-system")) == 0 ||
+           strcmp(command, "qemu-kvm") == 0 || strcmp(command, "kvm") == 0;
 }
 
 static void job_release(struct job *job)

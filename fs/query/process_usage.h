@@ -14,7 +14,7 @@ struct process_usage {
     uint32_t pid;
     bool is_known; // the members below are
     char command[16];
-    char guest[128]; // of QEMU: the value of -name; else empty
+    char guest[128]; // of QEMU: the value of -name, or "qemu-PID"; else empty
     uint64_t cpu_ms; // user and system time of all threads
     uint64_t memory_bytes;
 };

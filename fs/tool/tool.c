@@ -19,6 +19,7 @@ extern const struct cli_command tool_freeze_command;
 extern const struct cli_command tool_grow_command;
 extern const struct cli_command tool_image_command;
 extern const struct cli_command tool_health_command;
+extern const struct cli_command tool_holders_command;
 extern const struct cli_command tool_info_command;
 extern const struct cli_command tool_label_command;
 extern const struct cli_command tool_io_control_command;
@@ -35,6 +36,7 @@ extern const struct cli_command tool_scrub_command;
 extern const struct cli_command tool_slots_command;
 extern const struct cli_command tool_snapshot_command;
 extern const struct cli_command tool_stat_command;
+extern const struct cli_command tool_stats_command;
 extern const struct cli_command tool_superblocks_command;
 extern const struct cli_command tool_thaw_command;
 extern const struct cli_command tool_trim_command;
@@ -50,6 +52,8 @@ static const struct cli_command *const subcommands[] = {
     &tool_map_command,
     &tool_locks_command,
     &tool_events_command,
+    &tool_holders_command,
+    &tool_stats_command,
 
     CLI_HEADING("Work with files and disk images"),
     &tool_allocate_command,

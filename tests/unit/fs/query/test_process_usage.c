@@ -37,8 +37,8 @@ static void test_qemu_names(void **state)
     EXPECT_GUEST("qemu\0-name\0guest=web,debug-threads=on\0-S\0", "web");
     EXPECT_GUEST("kvm\0--name\0a,,b,debug-threads=on\0", "a,b");
     EXPECT_GUEST("qemu\0-name\0process=p,guest=web,\0", "web");
-    EXPECT_GUEST("qemu\0-name\0", "");
-    EXPECT_GUEST("qemu\0-name", "");
+    EXPECT_GUEST("qemu\0-name\0", "qemu-0");
+    EXPECT_GUEST("qemu\0-name", "qemu-0");
 }
 
 int main(void)

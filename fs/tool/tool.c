@@ -39,6 +39,7 @@ extern const struct cli_command tool_stat_command;
 extern const struct cli_command tool_stats_command;
 extern const struct cli_command tool_superblocks_command;
 extern const struct cli_command tool_thaw_command;
+extern const struct cli_command tool_top_command;
 extern const struct cli_command tool_trim_command;
 extern const struct cli_command tool_unreserve_command;
 extern const struct cli_command tool_uuid_command;
@@ -54,6 +55,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_events_command,
     &tool_holders_command,
     &tool_stats_command,
+    &tool_top_command,
 
     CLI_HEADING("Work with files and disk images"),
     &tool_allocate_command,

@@ -208,6 +208,7 @@ bool tool_target_of_file(const char *file, struct tool_target *target, struct te
     char path[PATH_MAX], resolved[PATH_MAX];
     *target = (struct tool_target){0};
     make_absolute(file, path);
+    text_copy(target->name, sizeof(target->name), path);
     if (find_mount(path, target) || find_enclosing(path, target) ||
         (realpath(file, resolved) != NULL && find_enclosing(resolved, target)))
         return true;

@@ -181,6 +181,9 @@ bool top_screen_run(struct top_state *state, struct top_sampler *sampler)
     curs_set(0);
     top_draw_init();
     int ending = run_loop(state, sampling, signals);
+    move(LINES - 1, 0); // for the prompt, on a terminal that keeps the picture
+    clrtoeol();
+    refresh();
     endwin();
     delscreen(screen);
     if (ending != 0 && ending != SIGINT) { // Ctrl-C is a way to quit

@@ -2,6 +2,7 @@
 # The web console. `make` alone needs neither Node.js nor a network, and so does not build it.
 #
 #   make console        $(BUILD)/console/, which lunvm-web serves
+#   make format-console lays its source out with Prettier
 #   make node-modules   only the libraries and tools of package-lock.json, in build/node/
 
 console_source := hypervisor/web/console
@@ -9,9 +10,11 @@ console_source := hypervisor/web/console
 node_root      := build/node
 node_stamp     := $(node_root)/node_modules/.installed
 
-.PHONY: console node-modules
+.PHONY: console format-console node-modules
 console: $(BUILD)/console/index.html
 node-modules: $(node_stamp)
+format-console: $(node_stamp)
+	@$(node_root)/node_modules/.bin/prettier --write --log-level warn '$(console_source)/src/**/*.{ts,tsx,css}'
 
 $(node_stamp): $(addprefix $(console_source)/,package.json package-lock.json .npmrc)
 	@command -v npm > /dev/null || tests/lib/install-packages console

@@ -1,4 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
+// The web console of lunvm. api/ talks to lunvm-web, ui/ has the components, and pages/ what the user sees.
 import { render } from "preact";
 
-render(<h1>lunvm</h1>, document.body);
+import { Store, StoreContext, useStore } from "./api/store";
+import { Login } from "./pages/login";
+import { Shell } from "./pages/shell";
+import { applyStoredTheme } from "./ui/theme";
+
+function Console() {
+    const { session } = useStore();
+    if (session === undefined) return null;
+    return session ? <Shell session={session} /> : <Login />;
+}
+
+const store = new Store();
+applyStoredTheme();
+render(
+    <StoreContext.Provider value={store}>
+        <Console />
+    </StoreContext.Provider>,
+    document.body,
+);
+void store.resume();
+
+addEventListener("beforeunload", (event) => {
+    if (store.uploads.size > 0) event.preventDefault();
+});

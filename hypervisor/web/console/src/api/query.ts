@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// useQuery(): the reply to a GET request, kept up to date.
+import { useEffect, useRef, useState } from "preact/hooks";
+
+import { ApiError, messageOf } from "./client";
+import { useStore } from "./store";
+
+const REPLIES_MAX = 40;
+const SETTLE_MS = 150; // one change causes several messages
+
+export interface Query<T> {
+    /** Kept when a later request fails. */
+    data?: T;
+    error?: string;
+    status?: number;
+}
+
+export interface QueryOptions {
+    everyMs?: number;
+    /** A file or mount point. While its volume is suspended no request is made, for it would block a connection. */
+    needs?: string;
+}
+
+/**
+ * Asks again after `everyMs` and after each change in the cluster. At most one request is under way, and a slow
+ * one is repeated less often, so that a large or troubled cluster is not kept busy by its consoles.
+ */
+export function useQuery<T>(route: string | null, { everyMs = 10000, needs }: QueryOptions = {}): Query<T> {
+    const store = useStore();
+    const [result, setResult] = useState<Query<T> & { route?: string }>({});
+    const hurry = useRef<() => void>();
+    const isSuspended = needs !== undefined && store.isSuspended(needs);
+    const isActive = !isSuspended && store.isConnected;
+
+    // Before the effect below, so that the first request is not followed by a second one.
+    useEffect(() => hurry.current?.(), [store.revision]);
+
+    useEffect(() => {
+        if (route === null || !isActive) return undefined;
+        const canceller = new AbortController();
+        const state = { isBusy: false, isOutdated: false, timer: 0, dueMs: 0 };
+
+        function askIn(delayMs: number) {
+            clearTimeout(state.timer);
+            state.dueMs = performance.now() + delayMs;
+            if (!document.hidden) state.timer = setTimeout(() => void ask(route as string), delayMs);
+        }
+
+        async function ask(route: string) {
+            const beginMs = performance.now();
+            Object.assign(state, { isBusy: true, isOutdated: false });
+            const reply = await store.request<T>("GET", route, { signal: canceller.signal }).then(
+                (data): Query<T> => ({ data }),
+                (error: unknown): Query<T> => ({
+                    data: store.replies.get(route) as T | undefined,
+                    error: messageOf(error),
+                    status: error instanceof ApiError ? error.status : 0,
+                }),
+            );
+            if (canceller.signal.aborted) return;
+            store.replies.delete(route);
+            store.replies.set(route, reply.data);
+            for (const oldest of [...store.replies.keys()].slice(0, -REPLIES_MAX)) store.replies.delete(oldest);
+            setResult({ ...reply, route });
+            state.isBusy = false;
+            askIn(state.isOutdated ? SETTLE_MS : Math.max(everyMs, 4 * (performance.now() - beginMs)));
+        }
+
+        hurry.current = () => {
+            const leftMs = state.dueMs - performance.now();
+            if (state.isBusy) state.isOutdated = true;
+            else askIn(Math.min(SETTLE_MS, leftMs));
+        };
+        void ask(route);
+        return () => {
+            hurry.current = undefined;
+            canceller.abort();
+            clearTimeout(state.timer);
+        };
+    }, [store, route, isActive, everyMs]);
+
+    const current: Query<T> =
+        result.route === route ? result : { data: store.replies.get(route ?? "") as T | undefined };
+    return isSuspended
+        ? { data: current.data, error: "Not available while this node has suspended the volume." }
+        : current;
+}

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+// The members of the API's replies that the console uses. docs/reference/openapi.json has all of them.
+
+export type Role = "viewer" | "operator" | "administrator";
+
+export interface Session {
+    user: string;
+    role: Role;
+    node: string;
+    csrf_token: string;
+}
+
+export interface VolumeStatus {
+    mount: string;
+    state: "running" | "waiting" | "stalled" | "joining" | "dead";
+    reason: string | null;
+}
+
+export interface Progress {
+    what: string;
+    done: number;
+    /** 0 if it is not known. */
+    total: number;
+    unit: string;
+}
+
+export interface Task {
+    id: string | number;
+    title: string;
+    vm: string | null;
+    user: string;
+    state: "running" | "succeeded" | "failed" | "cancelled";
+    started_ms: number;
+    ended_ms: number | null;
+    progress: Progress | null;
+    cancellable: boolean;
+    result: unknown;
+    error: string | null;
+}
+
+export interface ClusterEvent {
+    id: string;
+    time_ms: number;
+    node: string;
+    level: "info" | "warning" | "error";
+    kind: string;
+    message: string;
+    vm: string | null;
+    user: string | null;
+    origin: string | null;
+}
+
+export interface Token {
+    id: string;
+    name: string;
+    user: string;
+    role: Role;
+    created_ms: number;
+    expires_ms: number | null;
+}
+
+export interface Check {
+    name: string;
+    volume: string;
+    status: "ok" | "note" | "skipped" | "warning" | "error";
+    finding: string;
+    remedy: string;
+}
+
+export interface Health {
+    checks: Check[];
+}
+
+export interface Host {
+    name: string;
+    address: string;
+    online: boolean;
+    maintenance?: boolean | null;
+    problem: string | null;
+    cpus?: number | null;
+    cpu_percent?: number | null;
+    memory_bytes?: number | null;
+    vms?: number | null;
+    vm_memory_bytes?: number | null;
+    vm_vcpus?: number | null;
+}
+
+export interface BalancePlan {
+    hosts: { name: string; cpu_percent: number; memory_percent: number; disk_percent: number }[];
+    moves: { vm: string; directory: string; from: string; to: string; reason: string }[];
+}
+
+export interface HaVm {
+    directory: string;
+    protected: boolean;
+    never: boolean;
+    priority?: string;
+    at_boot?: boolean;
+    after?: string[];
+    with?: string[];
+    apart?: string[];
+    hosts?: string[];
+    on_isolation?: string;
+    on_watchdog?: string;
+    on_panic?: string;
+    lun_loss_timeout?: string;
+    max_restarts?: string;
+    restart_period?: string;
+}
+
+export interface HaStatus {
+    vms: HaVm[];
+    problems: string[];
+    tolerate?: number;
+    tolerates_now?: number;
+}
+
+/** What the list and the details of a VM have in common. */
+export interface VmState {
+    directory: string;
+    status: string;
+    node?: string | null;
+    reason?: string | null;
+    memory_bytes?: number;
+    vcpus?: number;
+    disk_capacity_bytes?: (number | null)[];
+}
+
+export interface VmRow extends VmState {
+    name: string;
+    problem?: string;
+    summary?: string | null;
+    cpu_percent?: number;
+}
+
+export interface Nic {
+    mac: string;
+    bridge?: string;
+    tap?: string;
+    vlan?: number;
+    model?: string;
+    link?: string;
+}
+
+export interface Vm extends VmState {
+    notes?: string | null;
+    disks: string[];
+    cards: Nic[];
+    /** Absent without a drive, and empty without a medium. */
+    cdrom?: string;
+    kernel?: string;
+    uefi?: string;
+    tpm?: boolean;
+    display?: string;
+    boot?: string;
+    cpu?: string;
+    clock?: string;
+    hyperv?: boolean;
+    nested?: boolean;
+    uuid?: string;
+    disk_bus?: string;
+    disk_shares?: string;
+    on_disk_loss?: string;
+    on_host_shutdown?: string;
+}
+
+export interface Snapshot {
+    name: string;
+    made: string;
+    memory: boolean;
+}
+
+export interface VolumeNodes {
+    fenced_by?: string;
+    why: string[];
+    nodes: { name: string; state: string; heartbeat_age_ms?: number }[];
+    fenced?: { name: string; method: string; time: number }[];
+}
+
+export interface Space {
+    size_bytes: number;
+    available_bytes: number;
+    free_bytes: number;
+}
+
+export interface Devices {
+    devices: { device: string; size_bytes: number }[];
+}
+
+export interface VolumeMap {
+    size_bytes: number;
+    used_bytes: number;
+    shared_bytes: number;
+    free_bytes: number;
+    regions: { offset_bytes: number; size_bytes: number; used_bytes: number; shared_bytes: number; lun: number }[];
+}
+
+export interface Holder {
+    file: string | null;
+    inode: number;
+    node: string;
+    how: string;
+    vm: string | null;
+}
+
+export interface FileEntry {
+    name: string;
+    type: "file" | "directory" | "link" | "other";
+    size_bytes: number;
+    allocated_bytes: number;
+    modified_ms: number;
+}
+
+export interface Listing {
+    path: string;
+    entries: FileEntry[];
+    truncated: boolean;
+}
+
+export interface Rate {
+    requests_per_s: number;
+    bytes_per_s: number;
+    latency_us: number | null;
+    latency_p99_us: number | null;
+}
+
+export interface History {
+    nodes: {
+        node: string;
+        problem: string | null;
+        history?: { time_ms: number; luns: { index: number; read: Rate; write: Rate }[] }[] | null;
+    }[];
+}

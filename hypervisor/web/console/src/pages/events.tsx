@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+// The cluster's event history, newest first.
+import { useState } from "preact/hooks";
+
+import { path } from "../api/client";
+import { useQuery } from "../api/query";
+import type { ClusterEvent } from "../api/types";
+import { Button, Filter, Search } from "../ui/controls";
+import { matches, time } from "../ui/format";
+import { Icon } from "../ui/icon";
+import { Empty, Loaded, PageHead } from "../ui/layout";
+
+const PAGE_EVENTS = 100;
+const SEARCHED_EVENTS = 2000;
+
+function Entries({ events }: { events: ClusterEvent[] }) {
+    if (events.length === 0) return <Empty>No events.</Empty>;
+    return (
+        <ul class="entries" aria-label="Events">
+            {events.map(({ id, level, message, time_ms, node, user, origin }) => (
+                <li key={id}>
+                    <Icon name={level === "info" ? "note" : level} />
+                    <div>
+                        <span class="unseen">{level}: </span>
+                        {message}
+                        <small>{[time(time_ms), node, user, origin].filter(Boolean).join(" · ")}</small>
+                    </div>
+                </li>
+            ))}
+        </ul>
+    );
+}
+
+export function EventList({ last, vm }: { last: number; vm?: string }) {
+    const events = useQuery<ClusterEvent[]>(vm ? path`/events?last=${last}&vm=${vm}` : path`/events?last=${last}`);
+    return <Loaded query={events}>{(rows) => <Entries events={[...rows].reverse()} />}</Loaded>;
+}
+
+export function EventsPage() {
+    const [search, setSearch] = useState("");
+    const [level, setLevel] = useState("");
+    const [shownCount, setShownCount] = useState(PAGE_EVENTS);
+    const events = useQuery<ClusterEvent[]>(path`/events?last=${SEARCHED_EVENTS}`, { everyMs: 30000 });
+    const found = (events.data ?? [])
+        .filter((event) => level === "" || event.level === "error" || event.level === level)
+        .filter((event) => matches(search, event.message, event.kind, event.node, event.vm, event.user))
+        .reverse();
+    return (
+        <>
+            <PageHead title="Events" />
+            <div class="toolbar">
+                <Search label="Search events" value={search} onChange={setSearch} />
+                <Filter
+                    label="Level"
+                    value={level}
+                    onChange={setLevel}
+                    options={[
+                        ["", "All levels"],
+                        ["warning", "Warnings and errors"],
+                        ["error", "Errors"],
+                    ]}
+                />
+                {events.data?.length === SEARCHED_EVENTS && (
+                    <small>Of the last {SEARCHED_EVENTS}; lunfs events shows all</small>
+                )}
+            </div>
+            <div class="card">
+                <Loaded query={events}>{() => <Entries events={found.slice(0, shownCount)} />}</Loaded>
+            </div>
+            <div class="buttons">
+                {found.length > shownCount && (
+                    <Button label="Show older events" run={() => setShownCount(shownCount + PAGE_EVENTS)} />
+                )}
+            </div>
+        </>
+    );
+}

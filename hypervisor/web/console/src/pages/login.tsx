@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+
+import { messageOf } from "../api/client";
+import { useStore } from "../api/store";
+import { Alert } from "../ui/layout";
+
+export function Login() {
+    const store = useStore();
+    const [state, setState] = useState<{ isBusy?: boolean; error?: string }>({});
+    const user = useRef<HTMLInputElement>(null);
+    const password = useRef<HTMLInputElement>(null);
+    useLayoutEffect(() => {
+        document.title = "Log in – lunvm";
+        user.current?.focus();
+    }, []);
+
+    function onSubmit(event: Event) {
+        event.preventDefault();
+        if (state.isBusy) return;
+        setState({ isBusy: true });
+        store.logIn(user.current?.value.trim() ?? "", password.current?.value ?? "").catch((error: unknown) => {
+            setState({ error: messageOf(error) });
+            password.current?.select();
+        });
+    }
+
+    return (
+        <main class="login">
+            <form class="card" onSubmit={onSubmit}>
+                <h1 class="brand">
+                    <img src="icon.svg" alt="" />
+                    lunvm
+                </h1>
+                <p>Log in with an account of this host.</p>
+                {store.logoutReason && !state.error && <Alert tone="note">{store.logoutReason}</Alert>}
+                {state.error && <Alert tone="error">{state.error}</Alert>}
+                <div class="field">
+                    <label for="user">User name</label>
+                    <input
+                        id="user"
+                        ref={user}
+                        required
+                        autocomplete="username"
+                        autocapitalize="off"
+                        spellcheck={false}
+                    />
+                </div>
+                <div class="field">
+                    <label for="password">Password</label>
+                    <input id="password" ref={password} required type="password" autocomplete="current-password" />
+                </div>
+                <button class="primary" aria-disabled={state.isBusy}>
+                    Log in
+                </button>
+            </form>
+        </main>
+    );
+}

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+// The cluster at a glance, and what is wrong with it.
+import type { ComponentChildren } from "preact";
+
+import { path } from "../api/client";
+import { type Query, useQuery } from "../api/query";
+import { useStore } from "../api/store";
+import type { Check, HaStatus, Health, Host, Space, VmRow, VolumeNodes, VolumeStatus } from "../api/types";
+import { capitalized, count, NONE, time } from "../ui/format";
+import { Icon } from "../ui/icon";
+import { Badge, Card, Empty, Facts, Loaded, Meter, PageHead, type Tone } from "../ui/layout";
+import { link } from "../ui/route";
+import { EventList } from "./events";
+import { HostTable, useHosts } from "./hosts";
+
+const RANKS = { error: 0, warning: 1, note: 2, ok: 3 };
+const TROUBLED_VMS_SHOWN = 5;
+
+interface Finding {
+    tone: Tone;
+    subject?: string;
+    text: string;
+    remedy?: string;
+    href?: string;
+}
+
+function worstOf(checks: Check[]): Tone {
+    return (["error", "warning"] as const).find((tone) => checks.some(({ status }) => status === tone)) ?? "ok";
+}
+
+function Tile({ label, tone, value, href }: { label: string; tone?: Tone; value: string; href?: string }) {
+    const content = (
+        <>
+            <small>{label}</small>
+            <strong>
+                {tone && <Icon name={tone} />}
+                {value}
+            </strong>
+        </>
+    );
+    return href ? (
+        <a class="card tile" href={href}>
+            {content}
+        </a>
+    ) : (
+        <div class="card tile">{content}</div>
+    );
+}
+
+/** Sums up the checks of `lunfs doctor` whose names match. */
+function CheckTile({ label, health, names, good }: { label: string; health?: Health; names: RegExp; good: string }) {
+    const checks = health?.checks.filter(({ name, status }) => names.test(name) && status !== "skipped") ?? [];
+    if (checks.length === 0) return <Tile label={label} value={health ? "Not checked" : NONE} />;
+    const tone = worstOf(checks);
+    return <Tile label={label} tone={tone} value={tone === "ok" ? good : tone === "error" ? "Failed" : "Degraded"} />;
+}
+
+function Tiles({ health, hosts, vms }: { health?: Health; hosts?: Host[]; vms?: VmRow[] }) {
+    const online = hosts?.filter((host) => host.online).length;
+    const running = vms?.filter(({ node }) => node).length ?? 0;
+    const fencing = health?.checks.find(({ name }) => name === "fencing.method")?.finding ?? "";
+    return (
+        <div class="tiles">
+            <Tile
+                label="Hosts online"
+                href={link("hosts")}
+                tone={hosts && (online === hosts.length ? "ok" : "error")}
+                value={hosts ? `${online ?? 0} of ${hosts.length}` : NONE}
+            />
+            <Tile label="VMs running" href={link("vms")} value={vms ? `${running} of ${vms.length}` : NONE} />
+            <CheckTile label="Quorum" health={health} names={/^quorum\.|^corosync\.running/} good="Quorate" />
+            <CheckTile
+                label="Fencing"
+                health={health}
+                names={/^fencing\./}
+                good={capitalized(/by .*/.exec(fencing)?.[0] ?? "ready")}
+            />
+            <CheckTile label="Storage paths" health={health} names={/^paths\./} good="No faults" />
+        </div>
+    );
+}
+
+function findingsOf(health: Health | undefined, vms: VmRow[], ha: HaStatus | undefined): Finding[] {
+    const findings: Finding[] = [];
+    for (const { status, volume, finding, remedy } of health?.checks ?? [])
+        if (status !== "ok" && status !== "skipped")
+            findings.push({ tone: status, subject: volume, text: finding, remedy });
+    for (const text of ha?.problems ?? []) findings.push({ tone: "warning", subject: "High availability", text });
+    const troubled = vms.filter((vm) => vm.problem ?? vm.reason);
+    for (const { name, directory, status, problem, reason } of troubled.slice(0, TROUBLED_VMS_SHOWN)) {
+        const text = `${status}: ${problem ?? reason ?? ""}`;
+        findings.push({ tone: "warning", subject: `VM ${name}`, text, href: link("vms", directory) });
+    }
+    if (troubled.length > TROUBLED_VMS_SHOWN) {
+        const text = `${count(troubled.length, "VM")} in all have a problem`;
+        findings.push({ tone: "warning", subject: "VMs", text, href: link("vms") });
+    }
+    return findings.sort((a, b) => RANKS[a.tone] - RANKS[b.tone]);
+}
+
+function FindingRow({ tone, subject, text, remedy, href }: Finding) {
+    return (
+        <li>
+            <Icon name={tone} />
+            <div>
+                <span class="unseen">{tone}: </span>
+                {href ? <a href={href}>{subject}</a> : subject}
+                {subject ? `: ${text}` : capitalized(text)}
+                {remedy && <small>{remedy}</small>}
+            </div>
+        </li>
+    );
+}
+
+function Problems({ health, findings }: { health: Query<Health>; findings: Finding[] }) {
+    const { session } = useStore();
+    const rows = (tones: Tone[]): ComponentChildren[] =>
+        findings
+            .filter(({ tone }) => tones.includes(tone))
+            .map((finding, index) => <FindingRow key={index} {...finding} />);
+    const [problems, notes] = [rows(["error", "warning"]), rows(["note"])];
+    return (
+        <Card title="Health" actions={<small>as {session?.node} sees it</small>}>
+            <Loaded query={health}>{() => null}</Loaded>
+            <ul class="entries">
+                {problems}
+                {problems.length === 0 && health.data && !health.error && (
+                    <FindingRow tone="ok" text="no problems found" />
+                )}
+            </ul>
+            {notes.length > 0 && (
+                <details>
+                    <summary>{count(notes.length, "recommendation")}</summary>
+                    <ul class="entries">{notes}</ul>
+                </details>
+            )}
+        </Card>
+    );
+}
+
+export function NodeBadges({ nodes, fenced = [] }: VolumeNodes) {
+    return (
+        <div class="badges">
+            {nodes.map(({ name, state }) => (
+                <span key={name} class={`badge ${state === "running" ? "ok" : "warning"}`}>
+                    {name} {state}
+                </span>
+            ))}
+            {fenced.map((host) => (
+                <span key={host.name} class="badge error" title={`Since ${time(host.time * 1000)}, by ${host.method}`}>
+                    {host.name} fenced
+                </span>
+            ))}
+        </div>
+    );
+}
+
+function Volume({ mount, state }: VolumeStatus) {
+    const space = useQuery<Space>(path`/volumes/${mount}/space`, { needs: mount }).data;
+    const nodes = useQuery<VolumeNodes>(path`/volumes/${mount}/nodes`, { everyMs: 3000 });
+    const used = space && space.size_bytes - space.free_bytes;
+    return (
+        <Facts
+            rows={[
+                ["Volume", <a href={link("storage", mount)}>{mount}</a>],
+                ["State", state !== "running" && <Badge tone="error" text={state} />],
+                ["Used", space && <Meter label="Used space" used={used ?? 0} total={space.size_bytes} />],
+                ["Hosts", nodes.error ?? (nodes.data && <NodeBadges {...nodes.data} />)],
+                ["Waiting", nodes.data?.why.join("; ")],
+            ]}
+        />
+    );
+}
+
+export function OverviewPage() {
+    const { volumes } = useStore();
+    const hosts = useHosts();
+    const health = useQuery<Health>("/health", { everyMs: 15000 });
+    const vms = useQuery<VmRow[]>("/vms?rates=false").data;
+    const ha = useQuery<HaStatus>("/ha", { everyMs: 60000 });
+    return (
+        <>
+            <PageHead title="Overview" />
+            <Tiles health={health.data} hosts={hosts.data} vms={vms} />
+            <Problems health={health} findings={findingsOf(health.data, vms ?? [], ha.error ? undefined : ha.data)} />
+            <Card title="Hosts">
+                <Loaded query={hosts}>{(rows) => <HostTable hosts={rows} />}</Loaded>
+            </Card>
+            <div class="columns">
+                <Card title="Storage">
+                    {volumes?.map((volume) => (
+                        <Volume key={volume.mount} {...volume} />
+                    ))}
+                    {volumes?.length === 0 && <Empty>No lunfs volume is mounted on this host.</Empty>}
+                </Card>
+                <Card title="Recent events" actions={<a href={link("events")}>All events</a>}>
+                    <EventList last={4} />
+                </Card>
+            </div>
+        </>
+    );
+}

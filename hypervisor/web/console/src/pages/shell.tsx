@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+// The frame around every page: navigation, the state of the connection and of this node, and current activity.
+import { Fragment } from "preact";
+import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+
+import { messageOf } from "../api/client";
+import { useStore } from "../api/store";
+import type { Session } from "../api/types";
+import { Button, CloseButton, Menu } from "../ui/controls";
+import { Icon, type IconName } from "../ui/icon";
+import { Alert, Empty, PageHead, ProgressBar } from "../ui/layout";
+import { link, useRoute } from "../ui/route";
+import { setTheme } from "../ui/theme";
+import { EventsPage } from "./events";
+import { HostsPage } from "./hosts";
+import { OverviewPage } from "./overview";
+import { StoragePage } from "./storage/page";
+import { TasksPage } from "./tasks";
+import { TokensPage } from "./tokens";
+import { VmListPage } from "./vms/list";
+import { VmPage } from "./vms/page";
+
+const SECTIONS: [name: string, label: string, icon: IconName][] = [
+    ["overview", "Overview", "overview"],
+    ["vms", "VMs", "vm"],
+    ["hosts", "Hosts", "host"],
+    ["storage", "Storage", "storage"],
+    ["events", "Events", "events"],
+    ["tasks", "Tasks", "tasks"],
+    ["tokens", "Tokens", "key"],
+];
+const ACTIVE_TASKS_SHOWN = 3;
+
+function Page({ route: [section = "overview", first, second, third] }: { route: string[] }) {
+    const [failure] = useErrorBoundary() as [unknown, unknown];
+    if (failure) return <Alert tone="error">This page cannot be shown: {messageOf(failure)}</Alert>;
+    switch (section) {
+        case "overview":
+            return <OverviewPage />;
+        case "vms":
+            return first ? <VmPage id={first} tab={second} /> : <VmListPage />;
+        case "hosts":
+            return first ? <VmListPage host={first} /> : <HostsPage />;
+        case "storage":
+            return <StoragePage mount={first} tab={second} directory={third} />;
+        case "events":
+            return <EventsPage />;
+        case "tasks":
+            return <TasksPage />;
+        case "tokens":
+            return <TokensPage />;
+        default:
+            return (
+                <>
+                    <PageHead title="Page not found" />
+                    <Empty>The console has no page at this address.</Empty>
+                </>
+            );
+    }
+}
+
+function Banners({ node }: { node: string }) {
+    const { isConnected, volumes = [] } = useStore();
+    const troubled = isConnected ? volumes.filter(({ state }) => state !== "running") : [];
+    return (
+        <div class="banners">
+            {!isConnected && (
+                <Alert tone="error">
+                    <strong>The connection to {node} is lost.</strong> What you see may be out of date. Reconnecting…
+                </Alert>
+            )}
+            {troubled.map(({ mount, state, reason }) => (
+                <Alert key={mount} tone="error">
+                    <strong>
+                        {node} has suspended I/O to {mount}.
+                    </strong>{" "}
+                    Its state is “{state}”{reason && `: ${reason}`}. The console of another host may still work.
+                </Alert>
+            ))}
+        </div>
+    );
+}
+
+function Activity() {
+    const store = useStore();
+    const running = [...store.tasks.values()].filter(({ state }) => state === "running");
+    return (
+        <section class="activity" aria-label="Activity">
+            {running.slice(0, ACTIVE_TASKS_SHOWN).map((task) => (
+                <div key={task.id} class="job">
+                    <span class="clipped">{task.title}</span>
+                    <ProgressBar label={task.title} progress={task.progress} />
+                    {task.cancellable && <Button label="Cancel" role="operator" run={() => store.cancelTask(task)} />}
+                </div>
+            ))}
+            {running.length > ACTIVE_TASKS_SHOWN && (
+                <a class="job" href={link("tasks")}>
+                    {running.length - ACTIVE_TASKS_SHOWN} more running
+                </a>
+            )}
+            {[...store.uploads].map(({ file, sentBytes, canceller }) => (
+                <div key={canceller} class="job">
+                    <span class="clipped">Upload {file.name}</span>
+                    <ProgressBar
+                        label={file.name}
+                        progress={{ what: "sent", done: sentBytes, total: file.size, unit: "bytes" }}
+                    />
+                    <Button label="Cancel" run={() => canceller.abort()} />
+                </div>
+            ))}
+            <div aria-live="polite">
+                {[...store.notices].map((notice) => (
+                    <div key={notice} class={notice.isError ? "notice error" : "notice"}>
+                        <Icon name={notice.isError ? "error" : "note"} />
+                        <span>{notice.text}</span>
+                        <CloseButton label="Dismiss" onClick={() => store.dismiss(notice)} />
+                    </div>
+                ))}
+            </div>
+        </section>
+    );
+}
+
+export function Shell({ session }: { session: Session }) {
+    const store = useStore();
+    const route = useRoute();
+    const main = useRef<HTMLElement>(null);
+    const pageKey = link(...route.slice(0, 2));
+    useEffect(() => main.current?.focus(), [pageKey]);
+    useEffect(() => {
+        const closeDialog = () => store.show(null);
+        addEventListener("popstate", closeDialog);
+        return () => removeEventListener("popstate", closeDialog);
+    }, [store]);
+    const logOut = () => void store.logOut().catch((error: unknown) => store.notify(messageOf(error), true));
+
+    return (
+        <div class="shell">
+            <header class="top">
+                <a class="brand" href={link("overview")}>
+                    <img src="icon.svg" alt="" />
+                    lunvm
+                </a>
+                <span class="node clipped">on {session.node}</span>
+                <Menu
+                    label={`${session.user} (${session.role})`}
+                    icon="user"
+                    actions={[
+                        { label: "Light theme", run: () => setTheme("light") },
+                        { label: "Dark theme", run: () => setTheme("dark") },
+                        { label: "System theme", run: () => setTheme("system") },
+                        { label: "Licenses", run: () => open("licenses.txt") },
+                        { label: "Log out", run: logOut },
+                    ]}
+                />
+            </header>
+            <nav class="sections" aria-label="Main">
+                {SECTIONS.map(([name, label, icon]) => (
+                    <a
+                        key={name}
+                        href={link(name)}
+                        aria-current={name === (route[0] ?? "overview") ? "page" : undefined}
+                    >
+                        <Icon name={icon} />
+                        {label}
+                    </a>
+                ))}
+            </nav>
+            <Banners node={session.node} />
+            <main ref={main} tabIndex={-1}>
+                <Page key={pageKey} route={route} />
+            </main>
+            <Activity />
+            {/* With a key, the next dialog never inherits the input of the last. */}
+            {store.dialog && <Fragment key={store.dialog}>{store.dialog}</Fragment>}
+        </div>
+    );
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// A line chart over time, with uPlot.
+import uPlot from "uplot";
+
+import { NONE, time } from "../../ui/format";
+
+// A canvas does not follow the theme, so these are legible on both backgrounds.
+const COLORS = ["#3b82f6", "#e08a1e", "#14a88a", "#b368e6", "#e5556e", "#8a9a2b", "#2aa7c9", "#8792a3"];
+const AXIS = { stroke: "#7d8899", grid: { stroke: "#7d889930", width: 1 }, ticks: { show: false } };
+const HEIGHT_PX = 190;
+
+export interface Line {
+    label: string;
+    seconds: number[];
+    values: (number | null)[];
+}
+
+function clockTimes(_: uPlot, seconds: number[], _axis: number, _space: number, step: number): string[] {
+    return seconds.map((second) => time(second * 1000).slice(11, step < 60 ? 19 : 16));
+}
+
+export class Chart {
+    private plot: uPlot | undefined;
+    private labels = "";
+    private readonly observer = new ResizeObserver(() => this.plot?.setSize(this.size()));
+
+    constructor(
+        private readonly parent: HTMLElement,
+        private readonly format: (value: number) => string,
+    ) {
+        this.observer.observe(parent);
+    }
+
+    private size() {
+        return { width: this.parent.clientWidth, height: HEIGHT_PX };
+    }
+
+    private options(lines: Line[]): uPlot.Options {
+        const font = `12px ${getComputedStyle(this.parent).fontFamily}`;
+        const series = lines.map(({ label }, index): uPlot.Series => {
+            const color = COLORS[index % COLORS.length];
+            const value = (_: uPlot, raw: number | null) => (raw == null ? NONE : this.format(raw));
+            return { label, stroke: color, width: 1.5, points: { size: 4, fill: color }, value };
+        });
+        return {
+            ...this.size(),
+            series: [
+                {
+                    label: "Time",
+                    value: (_, second: number | null) => (second == null ? NONE : time(second * 1000).slice(11)),
+                },
+                ...series,
+            ],
+            scales: { y: { range: (_, _least, most) => [0, most > 0 ? most * 1.1 : 1] } },
+            axes: [
+                { ...AXIS, font, size: 30, space: 80, values: clockTimes },
+                { ...AXIS, font, size: 84, values: (_, values) => values.map(this.format) },
+            ],
+            cursor: { y: false, drag: { x: false }, dataIdx: nearestValue },
+        };
+    }
+
+    show(lines: Line[]): void {
+        const data = uPlot.join(lines.map(({ seconds, values }) => [seconds, values]));
+        const labels = lines.map(({ label }) => label).join("\n");
+        if (this.plot && labels === this.labels) {
+            this.plot.setData(data);
+            return;
+        }
+        this.plot?.destroy();
+        this.plot = new uPlot(this.options(lines), data, this.parent);
+        this.labels = labels;
+    }
+
+    destroy(): void {
+        this.observer.disconnect();
+        this.plot?.destroy();
+    }
+}
+
+// Each host samples at its own times, and has no entry at those of the others.
+function nearestValue(plot: uPlot, series: number, hovered: number): number {
+    let index = hovered;
+    while (index > 0 && plot.data[series]?.[index] === undefined) index--;
+    return index;
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+// Latency and load of a LUN over the last hour, with one line for each host.
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+
+import { path } from "../../api/client";
+import { useQuery } from "../../api/query";
+import type { History, Rate } from "../../api/types";
+import { Filter } from "../../ui/controls";
+import { latency, size } from "../../ui/format";
+import { Alert, Card, Empty, Loaded } from "../../ui/layout";
+import type { Chart, Line } from "./chart";
+
+interface Measure {
+    title: string;
+    /** Null where there was no request to measure. */
+    valueOf: (read: Rate, write: Rate) => number | null;
+    format: (value: number) => string;
+}
+
+function measuresOf(statistic: "latency_us" | "latency_p99_us"): Measure[] {
+    const latencyOf = (rate: Rate) => (rate.requests_per_s > 0 ? rate[statistic] : null);
+    return [
+        { title: "Read latency", valueOf: (read) => latencyOf(read), format: latency },
+        { title: "Write latency", valueOf: (_, write) => latencyOf(write), format: latency },
+        {
+            title: "Requests",
+            valueOf: (read, write) => read.requests_per_s + write.requests_per_s,
+            format: (value) => `${Number(value.toFixed(1))}/s`,
+        },
+        {
+            title: "Throughput",
+            valueOf: (read, write) => read.bytes_per_s + write.bytes_per_s,
+            format: (value) => `${size(value)}/s`,
+        },
+    ];
+}
+
+function linesOf({ nodes }: History, lun: number, minutes: number, measure: Measure): Line[] {
+    const lastMs = Math.max(...nodes.map(({ history }) => history?.at(-1)?.time_ms ?? 0));
+    return nodes.map(({ node, history }) => {
+        const samples = (history ?? []).filter((sample) => sample.time_ms >= lastMs - minutes * 60000);
+        const rates = samples.map((sample) => sample.luns.find(({ index }) => index === lun));
+        return {
+            label: node,
+            seconds: samples.map((sample) => sample.time_ms / 1000),
+            values: rates.map((rate) => (rate ? measure.valueOf(rate.read, rate.write) : null)),
+        };
+    });
+}
+
+function Plot({ lines, format }: { lines: Line[]; format: Measure["format"] }) {
+    const parent = useRef<HTMLDivElement>(null);
+    const [chart, setChart] = useState<Chart>();
+    useEffect(() => {
+        const created = import("./chart").then(({ Chart }) => parent.current && new Chart(parent.current, format));
+        void created.then((result) => setChart(result ?? undefined));
+        return () => void created.then((result) => result?.destroy());
+    }, []);
+    useEffect(() => chart?.show(lines), [chart, lines]);
+    return <div class="plot" ref={parent} />;
+}
+
+export function PerformanceTab({ mount }: { mount: string }) {
+    const [lun, setLun] = useState("0");
+    const [minutes, setMinutes] = useState("60");
+    const [statistic, setStatistic] = useState("mean");
+    const query = useQuery<History>(path`/volumes/${mount}/stats?history=true`);
+    const nodes = query.data?.nodes ?? [];
+    const luns = new Set(nodes.flatMap(({ history }) => history?.at(-1)?.luns.map(({ index }) => String(index)) ?? []));
+    const charts = useMemo(() => {
+        const measures = measuresOf(statistic === "mean" ? "latency_us" : "latency_p99_us");
+        return measures.map((measure) => ({
+            ...measure,
+            lines: linesOf({ nodes }, Number(lun), Number(minutes), measure),
+        }));
+    }, [query.data, lun, minutes, statistic]);
+    return (
+        <>
+            <div class="toolbar">
+                {luns.size > 1 && (
+                    <Filter
+                        label="LUN"
+                        value={lun}
+                        onChange={setLun}
+                        options={[...luns].map((index) => [index, `LUN ${index}`])}
+                    />
+                )}
+                <Filter
+                    label="Period"
+                    value={minutes}
+                    onChange={setMinutes}
+                    options={[
+                        ["60", "Last hour"],
+                        ["10", "Last 10 minutes"],
+                    ]}
+                />
+                <Filter
+                    label="Latency"
+                    value={statistic}
+                    onChange={setStatistic}
+                    options={[
+                        ["mean", "Mean latency"],
+                        ["p99", "99th percentile"],
+                    ]}
+                />
+            </div>
+            {nodes.map(
+                ({ node, problem }) => problem && <Alert key={node} tone="warning">{`${node}: ${problem}`}</Alert>,
+            )}
+            <Loaded query={query}>
+                {() => (
+                    <div class="columns">
+                        {charts.map(({ title, lines, format }) => (
+                            <Card key={title} title={title}>
+                                {lines.some(({ values }) => values.some((value) => value !== null)) ? (
+                                    <Plot lines={lines} format={format} />
+                                ) : (
+                                    <Empty>Nothing has been measured in this period.</Empty>
+                                )}
+                            </Card>
+                        ))}
+                    </div>
+                )}
+            </Loaded>
+        </>
+    );
+}

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+// What can be done to a VM as a whole, in the list and on its own page.
+import type { VNode } from "preact";
+
+import type { Store } from "../../api/store";
+import type { VmState } from "../../api/types";
+import type { Action } from "../../ui/controls";
+import { filled, FormDialog } from "../../ui/dialog";
+import { CheckField, Group, SelectField, TextField } from "../../ui/fields";
+import { count, directoryName, size } from "../../ui/format";
+import { Loaded } from "../../ui/layout";
+import { go, link } from "../../ui/route";
+import { useHosts } from "../hosts";
+import { nameOf, routeOf, unlessOff, unlessRunning } from "./state";
+
+interface Props {
+    vm: VmState;
+}
+
+/** The hosts that can take the VM, the one with the most free memory first. */
+function HostField({ vm }: Props) {
+    return (
+        <Loaded query={useHosts()}>
+            {(hosts) => {
+                const options = hosts
+                    .filter(({ name, online, maintenance }) => online && !maintenance && name !== vm.node)
+                    .map((host) => ({
+                        ...host,
+                        free: Math.max(0, (host.memory_bytes ?? 0) - (host.vm_memory_bytes ?? 0)),
+                    }))
+                    .sort((a, b) => b.free - a.free)
+                    .map(
+                        ({ name, vms, free }) =>
+                            [name, `${name} (${count(vms ?? 0, "VM")}, ${size(free)} free)`] as const,
+                    );
+                const hint = options.length === 0 ? "No other host is online and out of maintenance mode." : undefined;
+                return <SelectField name="host" label="Host" options={options} hint={hint} isRequired />;
+            }}
+        </Loaded>
+    );
+}
+
+function StartOnDialog({ vm }: Props) {
+    return (
+        <FormDialog
+            title={`Start ${nameOf(vm)}`}
+            verb="Start"
+            submit={({ values, task }) => task("POST", routeOf(vm, "/start"), values)}
+        >
+            <HostField vm={vm} />
+        </FormDialog>
+    );
+}
+
+function MigrateDialog({ vm }: Props) {
+    return (
+        <FormDialog
+            title={`Migrate ${nameOf(vm)}`}
+            verb="Migrate"
+            submit={({ values, task }) => task("POST", routeOf(vm, "/migrate"), filled(values))}
+        >
+            <p>
+                The VM keeps running while its memory is copied from {vm.node}. If you cancel the task, it stays there.
+            </p>
+            <HostField vm={vm} />
+            <Group title="Options">
+                <TextField
+                    name="bandwidth"
+                    label="Bandwidth limit"
+                    placeholder="No limit"
+                    hint="For example 500M or 5Gbit"
+                />
+                <SelectField
+                    name="if_busy"
+                    label="If the guest is too busy"
+                    options={[
+                        ["cancel", "Cancel the migration"],
+                        ["force", "Pause the guest for longer"],
+                    ]}
+                />
+                <CheckField name="compress" label="Compress the memory" />
+            </Group>
+        </FormDialog>
+    );
+}
+
+function CloneDialog({ vm }: Props) {
+    const directoryOf = (name: unknown) => `${directoryName(vm.directory)}/${String(name)}`;
+    return (
+        <FormDialog
+            title={`Clone ${nameOf(vm)}`}
+            verb="Clone"
+            submit={({ values, task }) => task("POST", routeOf(vm, "/clone"), { name: directoryOf(values.name) })}
+            onDone={({ name }) => go("vms", directoryOf(name))}
+        >
+            <p>
+                The clone shares its disk blocks with the original, and gets new MAC addresses.
+                {vm.node && " The original is running, so the clone boots as after a power failure."}
+            </p>
+            <TextField name="name" label="Name of the clone" value={`${nameOf(vm)}-clone`} isRequired />
+        </FormDialog>
+    );
+}
+
+function isOnPageOf(vm: VmState): boolean {
+    return [vm.directory, nameOf(vm)].some((id) => `${location.hash}/`.startsWith(`${link("vms", id)}/`));
+}
+
+function RenameDialog({ vm }: Props) {
+    return (
+        <FormDialog
+            title={`Rename ${nameOf(vm)}`}
+            verb="Rename"
+            submit={({ values, task }) => task("POST", routeOf(vm, "/rename"), values)}
+            onDone={({ name }) => {
+                if (isOnPageOf(vm)) go("vms", `${directoryName(vm.directory)}/${String(name)}`);
+            }}
+        >
+            <TextField name="name" label="New name" value={nameOf(vm)} isRequired />
+        </FormDialog>
+    );
+}
+
+function MoveStorageDialog({ vm }: Props) {
+    return (
+        <FormDialog
+            title={`Move the disks of ${nameOf(vm)}`}
+            verb="Move"
+            submit={({ values, task }) => task("POST", routeOf(vm, "/move-storage"), filled(values))}
+        >
+            <TextField
+                name="target"
+                label="Target directory"
+                hint="On any lunfs volume. The VM can keep running."
+                isRequired
+            />
+            <SelectField name="format" label="Format" options={[["", "Keep the format"], "raw", "vhd", "vhdx"]} />
+        </FormDialog>
+    );
+}
+
+function DeleteDialog({ vm }: Props) {
+    return (
+        <FormDialog
+            title={`Delete ${nameOf(vm)}`}
+            verb="Delete"
+            isDangerous
+            submit={({ task }) => task("DELETE", routeOf(vm))}
+            onDone={() => {
+                if (isOnPageOf(vm)) go("vms");
+            }}
+        >
+            <p>Everything in {vm.directory} is deleted, with the disks and snapshots. This cannot be undone.</p>
+        </FormDialog>
+    );
+}
+
+/** `main` are the buttons of the VM's page, and `more` its menu. */
+export function actionsOf(store: Store, vm: VmState): { main: Action[]; more: Action[] } {
+    const direct = (label: string, route: string, body?: object): Action => ({
+        label,
+        role: "operator",
+        run: () => store.perform("POST", routeOf(vm, route), body),
+    });
+    const asking = (label: string, dialog: VNode): Action => ({
+        label,
+        role: "operator",
+        run: () => store.show(dialog),
+    });
+    const confirmed = (label: string, warning: string, route: string, body?: object): Action =>
+        asking(
+            label,
+            <FormDialog
+                title={`${label} ${nameOf(vm)}`}
+                verb={label}
+                isDangerous
+                submit={({ task }) => task("POST", routeOf(vm, route), body)}
+            >
+                <p>{warning}</p>
+            </FormDialog>,
+        );
+    const loss = "Data that the guest has not written to its disks is lost.";
+    const isPaused = vm.status === "paused";
+    const always: Action[] = [
+        asking("Clone", <CloneDialog vm={vm} />),
+        { label: "Snapshots and backups", run: () => go("vms", vm.directory, "snapshots") },
+        asking("Move disks", <MoveStorageDialog vm={vm} />),
+        { ...asking("Rename", <RenameDialog vm={vm} />), unless: unlessOff(vm) },
+        { ...asking("Delete", <DeleteDialog vm={vm} />), role: "administrator", kind: "danger", unless: unlessOff(vm) },
+    ];
+    if (vm.status === "saved") {
+        return {
+            main: [{ ...direct("Restore", "/restore"), icon: "play", kind: "primary" }],
+            more: [confirmed("Boot", `The saved memory is discarded. ${loss}`, "/start", { force: true }), ...always],
+        };
+    }
+    if (unlessRunning(vm)) {
+        return {
+            main: [{ ...direct("Start", "/start", { any: true }), icon: "play", kind: "primary" }],
+            more: [asking("Start on a host", <StartOnDialog vm={vm} />), ...always],
+        };
+    }
+    const shutDown = confirmed("Shut down", "The guest is asked to shut down, as by its power button.", "/stop");
+    return {
+        main: [
+            isPaused
+                ? { ...direct("Resume", "/resume"), icon: "play", kind: "primary" }
+                : { ...shutDown, icon: "power" },
+            { ...asking("Migrate", <MigrateDialog vm={vm} />), icon: "migrate" },
+        ],
+        more: [
+            ...(isPaused ? [] : [direct("Pause", "/pause")]),
+            direct("Save and stop", "/save"),
+            confirmed("Reset", `The VM restarts at once. ${loss}`, "/reset"),
+            confirmed("Power off", `The VM stops at once. ${loss}`, "/stop", { force: true }),
+            ...always,
+        ],
+    };
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// The three ways to a new VM: create, import, and restore from a backup.
+import { useState } from "preact/hooks";
+
+import { useStore } from "../../api/store";
+import { Button } from "../../ui/controls";
+import { filled, FormDialog, type Submission, type Values } from "../../ui/dialog";
+import { CheckField, FileField, Group, SelectField, TextField } from "../../ui/fields";
+import { go } from "../../ui/route";
+import { BUSES, FIRMWARES, NicFields, nicOf } from "./hardware_fields";
+
+// A bare name is enough if the host has only one volume.
+function idOf({ volume, name }: Values): string {
+    return volume ? `${String(volume)}/vms/${String(name)}` : String(name);
+}
+
+function NameFields() {
+    const mounts = (useStore().volumes ?? []).map(({ mount }) => mount);
+    return (
+        <>
+            <TextField name="name" label="Name" isRequired />
+            {mounts.length > 1 && <SelectField name="volume" label="Volume" options={mounts} />}
+        </>
+    );
+}
+
+function CommonFields() {
+    return (
+        <>
+            <NameFields />
+            <SelectField
+                name="system"
+                label="Guest system"
+                options={[
+                    ["", "Linux or other"],
+                    ["windows", "Windows (Hyper-V interface, local time)"],
+                ]}
+            />
+            <TextField name="vcpus" label="vCPUs" value="2" isNumber isRequired />
+            <TextField name="memory" label="Memory" value="2G" isRequired />
+        </>
+    );
+}
+
+function BoardFields() {
+    return (
+        <Group title="Firmware and disk bus">
+            <SelectField name="uefi" label="Firmware" options={FIRMWARES} />
+            <SelectField name="disk_bus" label="Disk bus" options={BUSES} />
+            <CheckField name="tpm" label="TPM 2.0" />
+        </Group>
+    );
+}
+
+function commonOptions(values: Values): object {
+    const { memory, uefi, disk_bus } = values;
+    const nic = nicOf(values);
+    return {
+        ...{ name: idOf(values), vcpus: Number(values.vcpus), memory, uefi, disk_bus, display: "vga" },
+        ...(values.tpm && { tpm: "on" }),
+        ...(values.system === "windows" && { hyperv: "on", clock: "local" }),
+        ...(nic && { net: [nic] }),
+    };
+}
+
+const open = (values: Values) => go("vms", idOf(values));
+
+export function CreateDialog() {
+    function submit({ values, task }: Submission) {
+        const { disk, image, cdrom, user, ssh_key, ip, gateway } = values;
+        const lists = Object.entries(filled({ ssh_key, ip, gateway })).map(([name, value]) => [name, [value]] as const);
+        return task("POST", "/vms", {
+            ...commonOptions(values),
+            ...filled({ cdrom, user }),
+            ...Object.fromEntries(lists),
+            ...(image ? filled({ image, image_size: disk }) : disk && { disk: [disk] }),
+        });
+    }
+    return (
+        <FormDialog title="Create a VM" verb="Create" isWide submit={submit} onDone={open}>
+            <CommonFields />
+            <TextField name="disk" label="Disk size" value="32G" hint="Thin: it takes space as the guest writes." />
+            <NicFields isOptional />
+            <FileField name="cdrom" label="Installation ISO" placeholder="None" />
+            <BoardFields />
+            <Group title="Cloud image">
+                <FileField
+                    name="image"
+                    label="Image"
+                    hint="A copy of it becomes the first disk, grown to the disk size."
+                />
+                <TextField name="user" label="User" />
+                <TextField name="ssh_key" label="Public SSH key" placeholder="ssh-ed25519 …" />
+                <TextField name="ip" label="IP address and prefix" placeholder="DHCP" />
+                <TextField name="gateway" label="Gateway" />
+            </Group>
+        </FormDialog>
+    );
+}
+
+export function ImportDialog() {
+    const [diskCount, setDiskCount] = useState(1);
+    const names = Array.from({ length: diskCount }, (_, index) => `disk${index}`);
+    const submit = ({ values, task }: Submission) =>
+        task("POST", "/vms/import", {
+            ...commonOptions(values),
+            disk: names.map((name) => values[name]).filter(Boolean),
+        });
+    return (
+        <FormDialog title="Import a VM" verb="Import" isWide submit={submit} onDone={open}>
+            <p>
+                The disks must be on a volume: VMDK, VHD, VHDX, qcow2, VDI or raw. They are copied and stay as they are.
+            </p>
+            <CommonFields />
+            {names.map((name, index) => (
+                <FileField key={name} name={name} label={`Disk ${index + 1}`} isRequired={index === 0} />
+            ))}
+            <div class="full">
+                <Button label="Add a disk" icon="plus" run={() => setDiskCount(diskCount + 1)} />
+            </div>
+            <NicFields isOptional />
+            <BoardFields />
+        </FormDialog>
+    );
+}
+
+export function UnpackDialog() {
+    const submit = ({ values, task }: Submission) =>
+        task("POST", "/vms/unpack", { name: idOf(values), input: values.input });
+    return (
+        <FormDialog title="Restore a backup" verb="Restore" submit={submit} onDone={open}>
+            <p>A full backup creates a new VM. For an incremental one, name the VM that holds the earlier backup.</p>
+            <NameFields />
+            <FileField name="input" label="Backup file" isRequired />
+        </FormDialog>
+    );
+}

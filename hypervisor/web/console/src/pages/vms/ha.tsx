@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+// A VM's protection by Pacemaker: its priority, placement rules and policies.
+import { useQuery } from "../../api/query";
+import { useStore } from "../../api/store";
+import type { HaStatus, HaVm, Vm } from "../../api/types";
+import { Button } from "../../ui/controls";
+import { FormDialog, type Submission } from "../../ui/dialog";
+import { SelectField, TextField } from "../../ui/fields";
+import { capitalized } from "../../ui/format";
+import { Badge, Card, Empty, Facts } from "../../ui/layout";
+import { link } from "../../ui/route";
+import { nameOf, routeOf } from "./state";
+
+// In each list of choices the first is the default.
+const CHOICES = [
+    ["priority", "Restart priority", ["normal", "highest", "high", "low", "lowest"]],
+    ["at_boot", "Start with the cluster", ["yes", "no"]],
+    ["on_isolation", "If its host is isolated", ["run", "shutdown", "power-off"]],
+    ["on_watchdog", "If its watchdog expires", ["restart", "reset", "stop"]],
+    ["on_panic", "If its kernel panics", ["restart", "ignore", "stop"]],
+] as const;
+const LIMITS = [
+    ["lun_loss_timeout", "Restart after LUN loss of", "60s"],
+    ["max_restarts", "Most restarts", "3"],
+    ["restart_period", "Within", "1h"],
+] as const;
+const RULES = [
+    ["after", "Start after", "VMs, separated by commas"],
+    ["with", "Keep with", "VMs, separated by commas"],
+    ["apart", "Keep apart from", "VMs, separated by commas"],
+    ["hosts", "Only on hosts", "Any host"],
+] as const;
+
+function choiceOf(ha: HaVm | undefined, name: (typeof CHOICES)[number][0]): string | undefined {
+    const value = ha?.[name];
+    return typeof value === "boolean" ? (value ? "yes" : "no") : value;
+}
+
+function HaDialog({ vm, ha }: { vm: Vm; ha?: HaVm }) {
+    function submit({ changes, task }: Submission) {
+        const options = Object.entries(changes).map(([name, value]): [string, unknown] => {
+            if (name === "max_restarts") return [name, Number(value)];
+            if (!RULES.some(([rule]) => rule === name)) return [name, value];
+            const names = String(value)
+                .split(/\s*,\s*/)
+                .filter(Boolean);
+            return [name, names.length > 0 ? names : ["none"]];
+        });
+        return task("PUT", routeOf(vm, "/ha"), Object.fromEntries(options));
+    }
+    return (
+        <FormDialog title={`High availability of ${nameOf(vm)}`} verb="Save" isWide submit={submit}>
+            {CHOICES.map(([name, label, choices]) => (
+                <SelectField
+                    key={name}
+                    name={name}
+                    label={label}
+                    value={choiceOf(ha, name)}
+                    options={choices.map((choice) => [choice, capitalized(choice)])}
+                />
+            ))}
+            {LIMITS.map(([name, label, fallback]) => (
+                <TextField
+                    key={name}
+                    name={name}
+                    label={label}
+                    value={ha?.[name] ?? fallback}
+                    isNumber={name === "max_restarts"}
+                    isRequired
+                />
+            ))}
+            {RULES.map(([name, label, placeholder]) => (
+                <TextField
+                    key={name}
+                    name={name}
+                    label={label}
+                    value={ha?.[name]?.join(", ")}
+                    placeholder={placeholder}
+                />
+            ))}
+            <p>If a new rule does not hold, VMs are live-migrated. None is stopped.</p>
+        </FormDialog>
+    );
+}
+
+export function HaTab({ vm }: { vm: Vm }) {
+    const store = useStore();
+    const { data, error } = useQuery<HaStatus>("/ha");
+    if (!data || error) {
+        return (
+            <Card title="High availability" actions={error && <a href={link("hosts")}>Set it up under Hosts</a>}>
+                <Empty>{error ?? "Loading…"}</Empty>
+            </Card>
+        );
+    }
+    const ha = data.vms.find(({ directory }) => directory === vm.directory);
+    const excluding = (
+        <FormDialog
+            title={`Never restart ${nameOf(vm)}`}
+            verb="Never restart"
+            isDangerous
+            submit={({ task }) => task("PUT", routeOf(vm, "/ha"), { never: true })}
+        >
+            <p>The VM stays off after a failure. Its rules and policies are deleted.</p>
+        </FormDialog>
+    );
+    const actions = (
+        <>
+            <Button
+                label={ha?.protected ? "Edit HA settings" : "Protect"}
+                role="operator"
+                run={() => store.show(<HaDialog vm={vm} ha={ha} />)}
+            />
+            {!ha?.never && <Button label="Never restart" role="operator" run={() => store.show(excluding)} />}
+        </>
+    );
+    const state = ha?.protected ? (
+        <Badge tone="ok" text="protected" />
+    ) : (
+        <Badge text={ha?.never ? "never restarted" : "not protected"} />
+    );
+    return (
+        <Card title="High availability" actions={actions}>
+            <Facts
+                rows={[
+                    ["State", state],
+                    ...CHOICES.map(([name, label]): [string, string] => [label, capitalized(choiceOf(ha, name) ?? "")]),
+                    ...LIMITS.map(([name, label]): [string, string] => [label, ha?.[name] ?? ""]),
+                    ...RULES.map(([name, label]): [string, string] => [label, ha?.[name]?.join(", ") ?? ""]),
+                ]}
+            />
+        </Card>
+    );
+}

@@ -1,0 +1,360 @@
+// SPDX-License-Identifier: Apache-2.0
+// A VM's settings, disks, NICs and CD-ROM drive.
+import { useStore } from "../../api/store";
+import type { Nic, Vm } from "../../api/types";
+import { Button } from "../../ui/controls";
+import { filled, FormDialog, type Submission } from "../../ui/dialog";
+import { CheckField, FileField, SelectField, TextField } from "../../ui/fields";
+import { size, sizeInput } from "../../ui/format";
+import { Alert, Badge, Card, Empty, Facts } from "../../ui/layout";
+import { Table } from "../../ui/table";
+import { BUSES, FIRMWARES, labelOf, NicFields, nicOf } from "./hardware_fields";
+import { nameOf, routeOf, unlessOff } from "./state";
+
+const DISPLAYS = [
+    ["vga", "VGA"],
+    ["none", "None"],
+] as const;
+const BOOT_ORDERS = [
+    ["disk,cdrom", "Disk, then CD"],
+    ["cdrom,disk", "CD, then disk"],
+] as const;
+const HOST_SHUTDOWNS = [
+    ["migrate", "Migrate"],
+    ["save", "Save"],
+    ["shutdown", "Shut down"],
+    ["power-off", "Power off"],
+] as const;
+const DISK_LOSSES = [
+    ["pause", "Pause"],
+    ["run", "Keep running"],
+    ["stop", "Power off"],
+] as const;
+const CLOCKS = [
+    ["utc", "UTC"],
+    ["local", "Local time"],
+] as const;
+const SHARES = [
+    ["500", "Low"],
+    ["1000", "Normal"],
+    ["2000", "High"],
+] as const;
+const CPUS = [["default", "Default of the volume"], "host", "x86-64-v2", "x86-64-v3", "x86-64-v4"] as const;
+
+// `lunvm show` leaves out what has its default value.
+function withDefaults(vm: Vm) {
+    const defaults = { uefi: "off", display: "none", boot: "disk,cdrom", cpu: "default", clock: "utc" };
+    return { ...defaults, disk_shares: "1000", on_disk_loss: "pause", on_host_shutdown: "migrate", ...vm };
+}
+
+function SettingsDialog({ vm: given }: { vm: Vm }) {
+    const vm = withDefaults(given);
+    const isDisabled = !!vm.node;
+    async function submit({ changes, task }: Submission) {
+        const options = Object.entries(changes).map(([name, value]) => {
+            if (typeof value === "boolean") return [name, value ? "on" : "off"] as const;
+            return [name, name === "vcpus" ? Number(value) : value] as const;
+        });
+        if (options.length > 0) await task("PATCH", routeOf(vm), Object.fromEntries(options));
+    }
+    return (
+        <FormDialog title={`Settings of ${nameOf(vm)}`} verb="Save" isWide submit={submit}>
+            {isDisabled && <Alert tone="note">Stop the VM to change its other settings.</Alert>}
+            <TextField
+                name="vcpus"
+                label="vCPUs"
+                value={String(vm.vcpus)}
+                isNumber
+                isRequired
+                isDisabled={isDisabled}
+            />
+            <TextField
+                name="memory"
+                label="Memory"
+                value={sizeInput(vm.memory_bytes ?? 0)}
+                isRequired
+                isDisabled={isDisabled}
+            />
+            <SelectField name="cpu" label="CPU baseline" value={vm.cpu} options={CPUS} isDisabled={isDisabled} />
+            <SelectField name="uefi" label="Firmware" value={vm.uefi} options={FIRMWARES} isDisabled={isDisabled} />
+            <SelectField name="boot" label="Boot order" value={vm.boot} options={BOOT_ORDERS} isDisabled={isDisabled} />
+            <SelectField name="display" label="Display" value={vm.display} options={DISPLAYS} isDisabled={isDisabled} />
+            <SelectField name="clock" label="Clock" value={vm.clock} options={CLOCKS} isDisabled={isDisabled} />
+            <SelectField
+                name="on_disk_loss"
+                label="If a disk is unavailable"
+                value={vm.on_disk_loss}
+                options={DISK_LOSSES}
+                isDisabled={isDisabled}
+            />
+            <SelectField
+                name="on_host_shutdown"
+                label="At host shutdown"
+                value={vm.on_host_shutdown}
+                options={HOST_SHUTDOWNS}
+            />
+            <SelectField name="disk_shares" label="Disk shares" value={vm.disk_shares} options={SHARES} />
+            <CheckField name="tpm" label="TPM 2.0" isChecked={vm.tpm} isDisabled={isDisabled} />
+            <CheckField
+                name="hyperv"
+                label="Hyper-V interface, for Windows"
+                isChecked={vm.hyperv}
+                isDisabled={isDisabled}
+            />
+            <CheckField name="nested" label="Nested virtualization" isChecked={vm.nested} isDisabled={isDisabled} />
+        </FormDialog>
+    );
+}
+
+function Settings({ vm: given }: { vm: Vm }) {
+    const store = useStore();
+    const vm = withDefaults(given);
+    const features = [vm.tpm && "TPM 2.0", vm.hyperv && "Hyper-V interface", vm.nested && "nested virtualization"];
+    return (
+        <Card
+            title="Settings"
+            actions={
+                <Button label="Edit settings" role="operator" run={() => store.show(<SettingsDialog vm={vm} />)} />
+            }
+        >
+            <div class="two-facts">
+                <Facts
+                    rows={[
+                        ["vCPUs", vm.vcpus],
+                        ["Memory", size(vm.memory_bytes)],
+                        ["CPU baseline", labelOf([CPUS[0]], vm.cpu)],
+                        ["Firmware", vm.kernel ? "Direct kernel boot" : labelOf(FIRMWARES, vm.uefi)],
+                        ["Boot order", labelOf(BOOT_ORDERS, vm.boot)],
+                        ["Display", labelOf(DISPLAYS, vm.display)],
+                        ["Clock", labelOf(CLOCKS, vm.clock)],
+                        ["Disk unavailable", labelOf(DISK_LOSSES, vm.on_disk_loss)],
+                        ["Host shutdown", labelOf(HOST_SHUTDOWNS, vm.on_host_shutdown)],
+                        ["Disk shares", labelOf(SHARES, vm.disk_shares)],
+                        ["Features", features.filter(Boolean).join(", ")],
+                    ]}
+                />
+            </div>
+        </Card>
+    );
+}
+
+function DetachDialog({ vm, title, text, device }: { vm: Vm; title: string; text: string; device: object }) {
+    return (
+        <FormDialog
+            title={title}
+            verb="Remove"
+            isDangerous
+            submit={({ values, task }) => task("POST", routeOf(vm, "/detach"), { ...device, ...filled(values) })}
+        >
+            <p>{text}</p>
+            {vm.node && <CheckField name="force" label="Do not ask the guest to release it" />}
+        </FormDialog>
+    );
+}
+
+function Disks({ vm }: { vm: Vm }) {
+    const store = useStore();
+    const buses = (vm.disk_bus ?? "virtio").split(",");
+    const rows = vm.disks.map((file, index) => ({
+        file,
+        bytes: vm.disk_capacity_bytes?.[index],
+        bus: buses[index] ?? buses.at(-1),
+    }));
+    const attach = ({ values: { file, bytes, disk_bus }, task }: Submission) =>
+        task("POST", routeOf(vm, "/attach"), { disk: [file === "" ? bytes : file], disk_bus });
+    const adding = (
+        <FormDialog title="Add a disk" verb="Add" submit={attach}>
+            <TextField name="bytes" label="Size" value="32G" />
+            <SelectField name="disk_bus" label="Bus" options={vm.node ? [BUSES[0]] : BUSES} />
+            <FileField name="file" label="Existing image" placeholder="None: create a new thin disk" />
+        </FormDialog>
+    );
+    const growing = (disk: string) => (
+        <FormDialog
+            title={`Grow ${disk}`}
+            verb="Grow"
+            submit={({ values, task }) => task("POST", routeOf(vm, "/resize"), { disk, ...values })}
+        >
+            <TextField
+                name="size"
+                label="New size"
+                hint="For example 80G, or +20G. Then grow the partitions in the guest."
+                isRequired
+            />
+        </FormDialog>
+    );
+    const removing = (file: string) => (
+        <DetachDialog
+            vm={vm}
+            title={`Remove ${file}`}
+            text="The guest loses the disk. Its file is kept."
+            device={{ disk: [file] }}
+        />
+    );
+    return (
+        <Card
+            title="Disks"
+            actions={<Button label="Add disk" icon="plus" role="operator" run={() => store.show(adding)} />}
+        >
+            <Table
+                label="Disks"
+                rows={rows}
+                keyOf={({ file }) => file}
+                empty="No disks."
+                columns={[
+                    { title: "File", width: "35%", cell: ({ file }) => file },
+                    { title: "Bus", cell: ({ bus }) => (bus === "ahci" ? "SATA" : "VirtIO") },
+                    {
+                        title: "Size",
+                        cell: ({ bytes }) => (bytes == null ? <Badge tone="error" text="unreadable" /> : size(bytes)),
+                    },
+                    {
+                        title: "",
+                        cell: ({ file }) => (
+                            <div class="buttons">
+                                <Button label="Grow" role="operator" run={() => store.show(growing(file))} />
+                                <Button label="Remove" role="operator" run={() => store.show(removing(file))} />
+                            </div>
+                        ),
+                    },
+                ]}
+            />
+        </Card>
+    );
+}
+
+export function networkOf({ bridge, vlan, tap = "" }: Nic): string {
+    if (bridge) return vlan ? `${bridge}, VLAN ${vlan}` : bridge;
+    return tap === "user" ? "NAT through the host" : tap;
+}
+
+function NicButtons({ vm, nic: { mac, link } }: { vm: Vm; nic: Nic }) {
+    const store = useStore();
+    const route = routeOf(vm, "/link");
+    const disconnecting = (
+        <FormDialog
+            title={`Disconnect ${mac}`}
+            verb="Disconnect"
+            isDangerous
+            submit={({ task }) => task("POST", route, { nic: mac, state: "down" })}
+        >
+            <p>The guest loses this network, as if the cable were pulled.</p>
+        </FormDialog>
+    );
+    const removing = (
+        <DetachDialog vm={vm} title={`Remove ${mac}`} text="The guest loses the NIC." device={{ net: [mac] }} />
+    );
+    return (
+        <div class="buttons">
+            {link === "down" ? (
+                <Button
+                    label="Connect"
+                    role="operator"
+                    run={() => store.perform("POST", route, { nic: mac, state: "up" })}
+                />
+            ) : (
+                <Button label="Disconnect" role="operator" run={() => store.show(disconnecting)} />
+            )}
+            <Button label="Remove" role="operator" run={() => store.show(removing)} />
+        </div>
+    );
+}
+
+function Nics({ vm }: { vm: Vm }) {
+    const store = useStore();
+    const adding = (
+        <FormDialog
+            title="Add a NIC"
+            verb="Add"
+            submit={({ values, task }) => task("POST", routeOf(vm, "/attach"), { net: [nicOf(values)] })}
+        >
+            <NicFields />
+        </FormDialog>
+    );
+    return (
+        <Card
+            title="NICs"
+            actions={<Button label="Add NIC" icon="plus" role="operator" run={() => store.show(adding)} />}
+        >
+            <Table
+                label="NICs"
+                rows={vm.cards}
+                keyOf={({ mac }) => mac}
+                empty="No NICs."
+                columns={[
+                    { title: "Network", cell: networkOf },
+                    { title: "MAC address", cell: ({ mac }) => mac },
+                    { title: "Model", cell: ({ model }) => model ?? "VirtIO" },
+                    {
+                        title: "Link",
+                        cell: ({ link }) =>
+                            link === "down" ? <Badge text="disconnected" /> : <Badge tone="ok" text="connected" />,
+                    },
+                    { title: "", cell: (nic) => <NicButtons vm={vm} nic={nic} /> },
+                ]}
+            />
+        </Card>
+    );
+}
+
+function Cdrom({ vm }: { vm: Vm }) {
+    const store = useStore();
+    const route = routeOf(vm, "/cdrom");
+    const setDrive = (cdrom: string) => () => store.perform("PATCH", routeOf(vm), { cdrom });
+    if (vm.cdrom === undefined) {
+        return (
+            <Card
+                title="CD-ROM drive"
+                actions={
+                    <Button
+                        label="Add drive"
+                        icon="plus"
+                        role="operator"
+                        unless={unlessOff(vm)}
+                        run={setDrive("empty")}
+                    />
+                }
+            >
+                <Empty>No drive.</Empty>
+            </Card>
+        );
+    }
+    const inserting = (
+        <FormDialog
+            title="Insert a CD"
+            verb="Insert"
+            submit={({ values, task }) => task("POST", route, filled(values))}
+        >
+            <FileField name="file" label="ISO image" isRequired />
+            {vm.node && <CheckField name="force" label="Even if the guest has locked the tray" />}
+        </FormDialog>
+    );
+    const actions = (
+        <>
+            <Button label="Insert" role="operator" run={() => store.show(inserting)} />
+            <Button
+                label="Eject"
+                role="operator"
+                unless={!vm.cdrom && "The drive is empty"}
+                run={() => store.perform("POST", route, { eject: true })}
+            />
+            <Button label="Remove drive" role="operator" unless={unlessOff(vm)} run={setDrive("none")} />
+        </>
+    );
+    return (
+        <Card title="CD-ROM drive" actions={actions}>
+            {vm.cdrom ? <Facts rows={[["Medium", vm.cdrom]]} /> : <Empty>The drive is empty.</Empty>}
+        </Card>
+    );
+}
+
+export function HardwareTab({ vm }: { vm: Vm }) {
+    return (
+        <>
+            <Settings vm={vm} />
+            <Disks vm={vm} />
+            <Nics vm={vm} />
+            <Cdrom vm={vm} />
+        </>
+    );
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+// One VM: its actions, its tabs, and the first of these.
+import { path } from "../../api/client";
+import { useQuery } from "../../api/query";
+import { useStore } from "../../api/store";
+import type { Vm } from "../../api/types";
+import { Button, Menu } from "../../ui/controls";
+import { FormDialog } from "../../ui/dialog";
+import { TextArea } from "../../ui/fields";
+import { baseName, count, size } from "../../ui/format";
+import { Alert, Card, Empty, Facts, Loaded, PageHead, Tabs } from "../../ui/layout";
+import { link } from "../../ui/route";
+import { EventList } from "../events";
+import { actionsOf } from "./actions";
+import { ScreenTab, SerialTab } from "./consoles";
+import { HaTab } from "./ha";
+import { HardwareTab, networkOf } from "./hardware";
+import { SnapshotsTab } from "./snapshots";
+import { diskBytesOf, nameOf, routeOf, StatusBadge } from "./state";
+
+function SummaryTab({ vm }: { vm: Vm }) {
+    const store = useStore();
+    const editor = (
+        <FormDialog
+            title={`Notes of ${nameOf(vm)}`}
+            verb="Save"
+            submit={({ values, task }) => task("PUT", routeOf(vm, "/notes"), values)}
+        >
+            <TextArea
+                name="notes"
+                label="Notes"
+                value={vm.notes ?? ""}
+                hint="The first line is shown in the list of VMs."
+            />
+        </FormDialog>
+    );
+    return (
+        <>
+            <div class="columns">
+                <Card title="Details">
+                    <Facts
+                        rows={[
+                            ["Host", vm.node && <a href={link("hosts", vm.node)}>{vm.node}</a>],
+                            ["vCPUs", vm.vcpus],
+                            ["Memory", size(vm.memory_bytes)],
+                            ["Storage", `${size(diskBytesOf(vm))} on ${count(vm.disks.length, "disk")}`],
+                            ["Networks", vm.cards.map(networkOf).join("; ") || "None"],
+                            ["Directory", vm.directory],
+                            ["UUID", vm.uuid],
+                        ]}
+                    />
+                </Card>
+                <Card
+                    title="Notes"
+                    actions={<Button label="Edit notes" role="operator" run={() => store.show(editor)} />}
+                >
+                    {vm.notes ? <p class="notes">{vm.notes}</p> : <Empty>No notes.</Empty>}
+                </Card>
+            </div>
+            <Card title="Recent events">
+                <EventList last={20} vm={nameOf(vm)} />
+            </Card>
+        </>
+    );
+}
+
+const TABS = [
+    { name: "summary", label: "Summary", Tab: SummaryTab },
+    { name: "screen", label: "Screen", Tab: ScreenTab },
+    { name: "serial", label: "Serial console", Tab: SerialTab },
+    { name: "hardware", label: "Hardware", Tab: HardwareTab },
+    { name: "snapshots", label: "Snapshots", Tab: SnapshotsTab },
+    { name: "ha", label: "HA", Tab: HaTab },
+] as const;
+
+/** `id` is the VM's name or directory. */
+export function VmPage({ id, tab }: { id: string; tab?: string }) {
+    const store = useStore();
+    const needs = id.startsWith("/") ? id : store.volumes?.[0]?.mount;
+    const query = useQuery<Vm>(path`/vms/${id}`, { everyMs: 3000, needs });
+    const vm = query.data;
+    const actions = vm && actionsOf(store, vm);
+    const { name: current, Tab } = TABS.find(({ name }) => name === tab) ?? TABS[0];
+    return (
+        <>
+            <PageHead title={baseName(id)} detail={vm && <StatusBadge vm={vm} />}>
+                {actions?.main.map((action) => (
+                    <Button key={action.label} {...action} />
+                ))}
+                {actions && <Menu label="More" actions={actions.more} />}
+            </PageHead>
+            {vm?.reason && <Alert tone="warning">{vm.reason}</Alert>}
+            {vm && (
+                <Tabs
+                    tabs={TABS.map(({ name, label }) => [label, link("vms", id, name)])}
+                    current={link("vms", id, current)}
+                />
+            )}
+            <Loaded query={query}>{(data) => <Tab vm={data} />}</Loaded>
+        </>
+    );
+}

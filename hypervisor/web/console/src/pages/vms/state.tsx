@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the pages of VMs need to know about any VM.
+import { path } from "../../api/client";
+import type { VmState } from "../../api/types";
+import { baseName } from "../../ui/format";
+import { Badge, type Tone } from "../../ui/layout";
+
+const TONES: Partial<Record<string, Tone>> = {
+    running: "ok",
+    starting: "note",
+    migrating: "note",
+    saved: "note",
+    paused: "warning",
+    restarting: "warning",
+    unknown: "warning",
+    crashed: "error",
+};
+
+export function StatusBadge({ vm }: { vm: VmState }) {
+    return <Badge tone={TONES[vm.status]} text={vm.status} />;
+}
+
+export function nameOf(vm: VmState): string {
+    return baseName(vm.directory);
+}
+
+/** By its directory, because two volumes can each have a VM of one name. */
+export function routeOf(vm: VmState, rest = ""): string {
+    return path`/vms/${vm.directory}` + rest;
+}
+
+export function diskBytesOf(vm: VmState): number | undefined {
+    return vm.disk_capacity_bytes?.reduce<number>((sum, bytes) => sum + (bytes ?? 0), 0);
+}
+
+// These two are for Action.unless.
+
+export function unlessRunning(vm: VmState): string | false {
+    return !vm.node && "The VM is not running";
+}
+
+export function unlessOff(vm: VmState): string | false {
+    return !!vm.node && "Stop the VM first";
+}

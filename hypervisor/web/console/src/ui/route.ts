@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// Pages are addressed by the URL's fragment: #/vms/NAME/snapshots, with each part percent-encoded.
+import { useEffect, useState } from "preact/hooks";
+
+export function link(...parts: string[]): string {
+    return `#/${parts.map(encodeURIComponent).join("/")}`;
+}
+
+export function go(...parts: string[]): void {
+    location.hash = link(...parts);
+}
+
+function currentRoute(): string[] {
+    try {
+        return location.hash.slice(2).split("/").filter(Boolean).map(decodeURIComponent);
+    } catch {
+        return [location.hash];
+    }
+}
+
+export function useRoute(): string[] {
+    const [route, setRoute] = useState(currentRoute);
+    useEffect(() => {
+        const update = () => setRoute(currentRoute());
+        addEventListener("hashchange", update);
+        update();
+        return () => removeEventListener("hashchange", update);
+    }, []);
+    return route;
+}

@@ -172,7 +172,8 @@ static int save_areas(struct image *image)
     if (result == 0)
         result = save_range(image, FORMAT_AG_MAP_BLOCK, g->ag_map_block_count);
     for (uint32_t slot = 0; slot < g->slot_count && result == 0; slot++) {
-        result = save_range(image, geometry_heartbeat_block(g, slot), FORMAT_SLOT_BLOCKS);
+        // Not the last block: its events have the names of files and users.
+        result = save_range(image, geometry_heartbeat_block(g, slot), FORMAT_SLOT_BLOCKS - 1);
         if (result == 0)
             result = save_journal(image, slot);
     }

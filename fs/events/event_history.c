@@ -163,9 +163,7 @@ static int store_block(struct event_history *history)
 
 static void store_queue(struct event_history *history)
 {
-    const struct volume *volume = history->volume;
-    uint64_t slots = volume->member_slots | (uint64_t)1 << volume->slot;
-    int result = event_store_refresh(history->store, history->may_hold_stored ? UINT64_MAX : slots);
+    int result = event_store_refresh(history->store);
     if (result == 0 && history->may_hold_stored)
         forget_stored(history);
     if (result == 0)
@@ -185,8 +183,7 @@ static void store_queue(struct event_history *history)
 static void serve_readers(struct event_history *history)
 {
     uint64_t wanted = history->reads_wanted;
-    if (volume_check_gate(history->volume) == 0 &&
-        event_store_refresh(history->store, UINT64_MAX) == 0)
+    if (volume_check_gate(history->volume) == 0 && event_store_refresh(history->store) == 0)
         history->reads_done = wanted;
     history->reads_tried = wanted;
 }

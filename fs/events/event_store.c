@@ -128,13 +128,11 @@ static int read_archive(struct event_store *store)
     return 0;
 }
 
-int event_store_refresh(struct event_store *store, uint64_t slots)
+int event_store_refresh(struct event_store *store)
 {
     const struct geometry *g = store->config.geometry;
     CLEANUP_FREE uint8_t *buffer = block_buffer_new(BLOCK_BYTES);
     for (uint32_t slot = 0; slot < g->slot_count; slot++) {
-        if ((slots >> slot & 1) == 0)
-            continue;
         int result = read_blocks(store, geometry_event_block(g, slot), 1, buffer);
         if (result != 0)
             return result;
@@ -213,9 +211,6 @@ static int archive_full_block(struct event_store *store, uint32_t slot, uint64_t
                                           store->volume_seed};
     struct event_eviction eviction;
     struct event_record record;
-    int result = event_store_refresh(store, UINT64_MAX);
-    if (result != 0)
-        return result;
     *end = start_block(store, block);
     if (!event_archive_choose(&archive, slot, member_slots, &eviction)) {
         keep_newer_half(store, slot, block, end);

@@ -28,11 +28,11 @@ struct event_store_config {
 struct event_store *event_store_new(const struct event_store_config *config);
 void event_store_free(struct event_store *store);
 
-// Brings the copy up to date with the blocks of `slots`, a bit each. 0 or -errno. Waits.
-int event_store_refresh(struct event_store *store, uint64_t slots);
+// Brings the copy up to date. 0 or -errno. Waits.
+int event_store_refresh(struct event_store *store);
 // Stores the first of the records and as many more as fit into the same block, and returns their
-// number, or -errno. The slot is this node's and has been refreshed. After an error they may be
-// stored or not, which a refresh shows. Waits.
+// number, or -errno. The slot is this node's, and the copy is up to date. After an error they may
+// be stored or not, which a refresh shows. Waits.
 int event_store_append(struct event_store *store, uint32_t slot, uint64_t member_slots,
                        const struct event_record *records, uint32_t count);
 

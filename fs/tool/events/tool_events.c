@@ -171,7 +171,7 @@ static void add_all_mounts(struct event_feed *feed, struct text *why)
     for (size_t i = 0; i < mounts.count; i++) {
         struct tool_target target;
         TEXT(reason, 512);
-        if (tool_target_of_file(mounts.each[i], &target, &reason))
+        if (tool_target_find(mounts.each[i], &target, &reason) && target.is_mounted)
             event_feed_add(feed, &target);
         else
             text_add(why, "%s\n", reason.bytes);

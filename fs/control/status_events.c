@@ -13,6 +13,7 @@
 #include "fs/control/control_request.h"
 #include "fs/control/status.h"
 #include "fs/events/event_history.h"
+#include "fs/protocol/control_protocol.h"
 #include "fs/protocol/event_post.h"
 #include "fs/protocol/run_lock.h"
 #include "fs/protocol/status_json.h"
@@ -86,7 +87,7 @@ void status_events_collect(struct event_history *history, const struct volume *v
     char path[RUN_PATH_BYTES];
     if (volume->options.no_recovery)
         return;
-    run_path(volume->geometry.uuid, EVENT_POSTED_SUFFIX, path);
+    run_path(volume->geometry.uuid, CONTROL_SOCKET_SUFFIX EVENT_POSTED_SUFFIX, path);
     CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (file < 0)
         return;

@@ -94,13 +94,13 @@ static struct json_object *request_of(const struct event_post *event)
     return request;
 }
 
-static void leave_for_next_worker(const uint8_t volume_id[16], const struct iovec line[2])
+static void leave_for_worker(const char *control_socket, const struct iovec line[2])
 {
-    char path[RUN_PATH_BYTES];
     struct stat status;
-    run_path(volume_id, EVENT_POSTED_SUFFIX, path);
+    TEXT(path, 2 * RUN_PATH_BYTES);
+    text_add(&path, "%s" EVENT_POSTED_SUFFIX, control_socket);
     CLEANUP_CLOSE int file =
-        open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        open(path.bytes, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (file >= 0 && fstat(file, &status) == 0 && status.st_size < EVENT_POSTED_BYTES_MAX &&
         writev(file, line, 2) < 0)
         return;
@@ -108,16 +108,12 @@ static void leave_for_next_worker(const uint8_t volume_id[16], const struct iove
 
 // Not through control_client_call, which waits for five seconds, and without limit for a daemon
 // whose backlog is full. A daemon that is only slow takes the request later.
-static void deliver(const char *directory, const char *request, int64_t deadline_ms)
+static void deliver(const char *control_socket, const char *request, int64_t deadline_ms)
 {
-    uint8_t volume_id[16];
     char reply;
     struct iovec line[2] = {{(char *)request, strlen(request)}, {(char *)"\n", 1}};
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    _Static_assert(sizeof(address.sun_path) >= RUN_PATH_BYTES, "run_path writes into it");
-    if (!run_lock_find(directory, volume_id))
-        return;
-    run_path(volume_id, CONTROL_SOCKET_SUFFIX, address.sun_path);
+    text_copy(address.sun_path, sizeof(address.sun_path), control_socket);
     CLEANUP_CLOSE int descriptor = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     bool is_taken =
         descriptor >= 0 && connect(descriptor, (struct sockaddr *)&address, sizeof(address)) == 0 &&
@@ -127,7 +123,7 @@ static void deliver(const char *directory, const char *request, int64_t deadline
     if (is_taken && poll(&readable, 1, left_ms > 0 ? (int)left_ms : 0) > 0)
         is_taken = recv(descriptor, &reply, 1, 0) == 1;
     if (!is_taken)
-        leave_for_next_worker(volume_id, line);
+        leave_for_worker(control_socket, line);
 }
 
 // The longest mount point that `path` lies below, or NULL.
@@ -163,9 +159,24 @@ void event_post(const char *path, const struct event_post *event)
     const char *holder = path != NULL ? find_holder(&volumes, path) : NULL;
     int64_t deadline_ms = clock_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
     for (size_t i = 0; i < volumes.count; i++) {
-        if (path == NULL || volumes.each[i] == holder)
-            deliver(volumes.each[i], line, deadline_ms);
+        uint8_t volume_id[16];
+        char control_socket[RUN_PATH_BYTES];
+        if ((path != NULL && volumes.each[i] != holder) ||
+            !run_lock_find(volumes.each[i], volume_id))
+            continue;
+        run_path(volume_id, CONTROL_SOCKET_SUFFIX, control_socket);
+        deliver(control_socket, line, deadline_ms);
     }
+    json_object_put(request);
+    errno = saved_errno;
+}
+
+void event_post_to_socket(const char *control_socket, const struct event_post *event)
+{
+    int saved_errno = errno;
+    struct json_object *request = request_of(event);
+    deliver(control_socket, json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN),
+            clock_ms(CLOCK_MONOTONIC) + PATIENCE_MS);
     json_object_put(request);
     errno = saved_errno;
 }

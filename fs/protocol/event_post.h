@@ -13,8 +13,8 @@ enum event_level { EVENT_INFO, EVENT_WARNING, EVENT_ERROR };
 #define EVENT_ORIGIN_VARIABLE "LUNFS_ORIGIN"
 
 // While a volume has no worker, as during a restart or a rejoin, or while its socket is busy, the
-// requests are appended to this file of it (run_lock.h), for the worker to collect.
-#define EVENT_POSTED_SUFFIX ".events-posted"
+// requests are appended to a file beside the socket, for the worker to collect.
+#define EVENT_POSTED_SUFFIX ".posted" // appended to the path of the control socket
 enum { EVENT_POSTED_BYTES_MAX = 256 << 10 };
 
 // With the terminating zero. Longer texts are cut.
@@ -38,6 +38,9 @@ struct event_post {
 // Best effort: it never touches the mount, reports no error, keeps errno, and returns within about
 // a second.
 void event_post(const char *path, const struct event_post *event);
+
+// The same for the volume with this control socket.
+void event_post_to_socket(const char *control_socket, const struct event_post *event);
 
 // Whether event_post would find a volume for `path`.
 bool event_post_has_volume(const char *path);

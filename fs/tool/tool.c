@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs: looks at a lunfs volume, mounted or not, and tells the cluster what only people know.
 #include "fs/tool/client/tool.h"
+#include "fs/tool/events/command_rows.h"
 
 // The table of each subcommand is in the file that implements it.
 extern const struct cli_command tool_allocate_command;
@@ -117,7 +118,10 @@ int main(int argc, char **argv)
     struct cli_call call;
     int exit_code = cli_parse(&program, argc, argv, &call);
     if (exit_code == CLI_CONTINUE) {
+        command_event_begin(lunfs_command_rows, &call);
         exit_code = tool_report_nothing(&call, call.command->run(&call));
+        // What scrub and doctor find is not their failure.
+        command_event_end(exit_code == TOOL_EXIT_OK || exit_code >= TOOL_EXIT_DAMAGED);
         cli_call_release(&call);
     }
     return exit_code == TOOL_EXIT_OK && !cli_flush_output("lunfs") ? TOOL_EXIT_FAILURE : exit_code;

@@ -7,6 +7,7 @@
 
 #include "base/cli/json.h"
 #include "base/text.h"
+#include "fs/protocol/command_event.h"
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/cluster/host_report.h"
@@ -64,6 +65,8 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
     if (json_object_object_get_ex(result, "error", &error))
         text_add(why, "%s: %s", host, json_object_get_string(error));
     bool has_started = result != NULL && error == NULL;
+    if (has_started)
+        command_event_note_host(host);
     json_object_put(result);
     return has_started;
 }

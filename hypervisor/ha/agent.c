@@ -8,6 +8,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "hypervisor/cluster/members.h"
+#include "hypervisor/events/vm_event.h"
 #include "hypervisor/ha/agent_private.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/keeper/control_call.h"
@@ -79,6 +80,17 @@ static bool boot(const struct agent *agent, const struct sighting *seen, struct 
     return agent_start_here(agent, false, why);
 }
 
+static void record_boot(const struct agent *agent, const struct sighting *seen)
+{
+    const struct run_record *record = &seen->record;
+    if (!seen->is_known || seen->is_saved || record->end == RUN_STOPPED || seen->is_unrecorded)
+        vm_event(agent->directory, EVENT_INFO, "ha.start", "was started on this host by HA");
+    else
+        vm_event(agent->directory, EVENT_WARNING, "ha.restart",
+                 "was restarted on this host by HA: %s",
+                 record->end == RUN_OPEN ? "its host or its supervisor failed" : record->reason);
+}
+
 // A VM that still runs elsewhere is never stopped there. It comes by live migration, or not at all.
 static bool bring_here(struct agent *agent, struct text *why)
 {
@@ -97,9 +109,12 @@ static bool bring_here(struct agent *agent, struct text *why)
         if (agent->folder[0] != '\0' && seen.is_known && !seen.is_running)
             agent_kill(agent);
         has_booted = !seen.is_running;
-        if (has_booted
-                ? boot(agent, &seen, why)
-                : nodes_read(&nodes, why) && agent_migrate(agent, nodes.each[nodes.own].name, why))
+        if (has_booted && boot(agent, &seen, why)) {
+            record_boot(agent, &seen);
+            return true;
+        }
+        if (!has_booted && nodes_read(&nodes, why) &&
+            agent_migrate(agent, nodes.each[nodes.own].name, why))
             return true;
     }
 }
@@ -116,8 +131,11 @@ static int start(struct agent *agent)
 {
     TEXT(why, AGENT_WHY_BYTES);
     bool was_here = agent_find_instance(agent);
-    if (!await_volume(agent, &why) || !bring_here(agent, &why))
+    if (!await_volume(agent, &why) || !bring_here(agent, &why)) {
+        vm_event(agent->directory, EVENT_ERROR, "ha.failed",
+                 "cannot be started on this host by HA: %s", why.bytes);
         return agent_fail(OCF_ERROR, "%s", why.bytes);
+    }
     begin_run(agent);
     if (!was_here && agent->folder[0] != '\0')
         local_vm_wait_gone(agent->folder, local_now_ms() + agent->policies[POLICY_READY_DELAY]);
@@ -162,6 +180,7 @@ static int stop(struct agent *agent)
     agent_note_age_ms(agent, NOTE_ENDED);
     if (!agent_find_instance(agent))
         return OCF_SUCCESS;
+    vm_event(agent->directory, EVENT_INFO, "ha.stop", "is being stopped on this host by HA");
     uint64_t deadline_ms = shutdown_deadline_ms(agent);
     bool can_shut_down = true;
     while (local_now_ms() < deadline_ms && (can_shut_down = press_button(agent))) {
@@ -265,6 +284,7 @@ int agent_run(const char *action)
     static struct agent agent;
     static char directory[PATH_MAX];
     TEXT(why, AGENT_WHY_BYTES);
+    vm_event_act_as_ha();
     bool is_valid = read_parameters(&agent, directory, &why);
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
         if (strcmp(actions[i].name, action) != 0)

@@ -146,6 +146,7 @@ static struct json_object *look(const void *directory)
     cli_json_add_flag(seen, "saved", vm_is_saved(&vm));
     // The supervisor of an earlier release records nothing, so its end may have been a crash.
     cli_json_add_number(seen, "end", record.since_s != 0 ? record.end : RUN_OPEN);
+    cli_json_add_flag(seen, "unrecorded", record.since_s == 0);
     cli_json_add_text(seen, "reason", record.reason);
     return seen;
 }
@@ -164,6 +165,7 @@ void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *s
               json_object_get_string(json_object_object_get(seen, "reason")));
     sighting->is_running = sighting->node[0] != '\0';
     sighting->is_here = strcmp(sighting->node, host) == 0;
+    sighting->is_unrecorded = json_object_get_boolean(json_object_object_get(seen, "unrecorded"));
     sighting->is_saved = json_object_get_boolean(json_object_object_get(seen, "saved"));
     sighting->record.end = (enum run_end)json_object_get_int(json_object_object_get(seen, "end"));
     json_object_put(seen);

@@ -8,6 +8,7 @@
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/cluster/members.h"
+#include "hypervisor/events/vm_event.h"
 #include "hypervisor/ha/agent_private.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/moving/nodes.h"
@@ -72,11 +73,13 @@ static int handle_crash(const struct agent *agent, const struct run_record *reco
         counted != NULL ? json_object_get_uint64(json_object_array_get_idx(counted, 0)) : 0;
     json_object_put(counted);
     agent_note_age_ms(agent, NOTE_ENDED);
-    if (stops && leave_off(agent))
-        return agent_fail(OCF_NOT_RUNNING, "%s; by its policy it stays off", reason);
-    if (crashes > agent->policies[POLICY_MAX_RESTARTS] && leave_off(agent))
-        return agent_fail(OCF_NOT_RUNNING, "%s; it has used up its restarts and stays off", reason);
-    return agent_fail(OCF_NOT_RUNNING, "%s", reason);
+    if ((!stops && crashes <= agent->policies[POLICY_MAX_RESTARTS]) || !leave_off(agent))
+        return agent_fail(OCF_NOT_RUNNING, "%s", reason);
+    const char *verdict =
+        stops ? "by its policy it stays off" : "it has used up its restarts and stays off";
+    vm_event(agent->directory, EVENT_ERROR, "ha.failed", "is not restarted: %s; %s", reason,
+             verdict);
+    return agent_fail(OCF_NOT_RUNNING, "%s; %s", reason, verdict);
 }
 
 static int monitor_absent(const struct agent *agent)
@@ -101,6 +104,7 @@ static int end_instance(struct agent *agent, enum ocf_status status, const char 
 {
     agent_note_age_ms(agent, NOTE_ENDED);
     agent_kill(agent);
+    vm_event(agent->directory, EVENT_ERROR, "ha.stop", "was powered off by HA: %s", reason);
     return agent_fail(status, "%s", reason);
 }
 

@@ -31,6 +31,7 @@ struct sighting {
     bool is_running, is_here, is_saved;
     char node[HOST_NAME_MAX + 1];
     struct run_record record;
+    bool is_unrecorded; // it has never run, or only under an earlier release
 };
 
 // agent.c. Tells Pacemaker the reason, and returns `status`.

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "fs/protocol/command_event.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/host/resume_list.h"
@@ -68,6 +69,19 @@ static void settle(const struct leaver *leaver)
 
 // --- the steps: each returns true when the VM has left this host ---------------------------------
 
+// The VM's volume is not looked up, because it may hang: all volumes get the event.
+static void record_departure(const struct leaver *leaver, const char *node)
+{
+    TEXT(message, EVENT_MESSAGE_BYTES);
+    if (node != NULL)
+        text_add(&message, "migrated %s to %s", leaver->name, node);
+    else
+        text_add(&message, "saved %s", leaver->name);
+    command_event_step("", &(struct event_post){.kind = node != NULL ? "vm.migrate" : "vm.save",
+                                                .message = message.bytes,
+                                                .vm = leaver->name});
+}
+
 // `node` is NULL for a save.
 static bool depart(const struct leaver *leaver, const char *node, uint64_t deadline_ms)
 {
@@ -78,8 +92,10 @@ static bool depart(const struct leaver *leaver, const char *node, uint64_t deadl
     bool is_done = local_vm_call(leaver->folder, node != NULL ? "migrate" : "save", arguments,
                                  deadline_ms, &why);
     json_object_put(arguments);
-    if (is_done)
+    if (is_done) {
+        record_departure(leaver, node);
         return local_vm_wait_gone(leaver->folder, deadline_of(leaver, ALL_PERCENT));
+    }
     vm_log("%s: cannot %s%s: %s", leaver->name, node != NULL ? "migrate to " : "save",
            node != NULL ? node : "", local_now_ms() < deadline_ms ? why.bytes : "out of time");
     settle(leaver);

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/devices/vm_log.h"
+#include "hypervisor/events/vm_event.h"
 #include "hypervisor/keeper/far_line.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
@@ -149,6 +150,10 @@ static void on_panic(struct keeper *keeper, bool is_dumping)
 {
     bool ends = keeper->outcome.panic_ends && !is_dumping;
     announce_action(keeper, "GUEST_PANICKED", ends ? "poweroff" : "run");
+    vm_event(keeper->vm->directory, EVENT_ERROR, "vm.panic", "had a guest kernel panic%s",
+             ends         ? " and is powered off"
+             : is_dumping ? " and writes a crash dump"
+                          : "");
     if (ends)
         keeper_outcome_crash(keeper, RUN_PANICKED, "the guest's kernel panicked");
 }
@@ -156,6 +161,8 @@ static void on_panic(struct keeper *keeper, bool is_dumping)
 static void on_watchdog(struct keeper *keeper)
 {
     announce_action(keeper, "WATCHDOG", keeper->outcome.watchdog_ends ? "poweroff" : "reset");
+    vm_event(keeper->vm->directory, EVENT_ERROR, "vm.watchdog", "is %s: its watchdog expired",
+             keeper->outcome.watchdog_ends ? "powered off" : "reset");
     if (keeper->outcome.watchdog_ends)
         keeper_outcome_crash(keeper, RUN_WATCHDOG, "the guest's watchdog expired");
 }
@@ -238,6 +245,8 @@ static bool tell_end(struct keeper *keeper)
         vm_log("the VM %s: %s", begins ? "was reset" : "stopped on this host", why);
     json_object_object_add(data, "guest", json_object_new_boolean(strncmp(why, "guest", 5) == 0));
     json_object_object_add(data, "reason", json_object_new_string(why));
+    if (!begins)
+        keeper_outcome_post(keeper);
     control_socket_settle(keeper->control, 0, "the VM has stopped");
     control_socket_announce(keeper->control, begins ? "RESET" : "SHUTDOWN", data);
     return begins;

@@ -5,6 +5,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "hypervisor/events/vm_event.h"
 #include "hypervisor/keeper/keeper_state.h"
 
 void keeper_outcome_begin(struct keeper *keeper)
@@ -20,6 +21,21 @@ void keeper_outcome_crash(struct keeper *keeper, enum run_end end, const char *r
     keeper->outcome.reason = reason;
     keeper->begins = false;
     keeper_cut(keeper);
+}
+
+// A panic and a watchdog have their own events, and so has a command that stops the VM.
+void keeper_outcome_post(const struct keeper *keeper)
+{
+    const struct keeper_outcome *outcome = &keeper->outcome;
+    const char *directory = keeper->vm->directory;
+    if (!outcome->is_recorded || keeper->move.has_left)
+        return;
+    if (outcome->reason != NULL && outcome->end == RUN_CRASHED)
+        vm_event(directory, EVENT_ERROR, "vm.crash", "crashed: %s", outcome->reason);
+    else if (!keeper->is_cut && keeper->status != 0)
+        vm_event(directory, EVENT_ERROR, "vm.crash", "crashed: the VM process died");
+    else if (!keeper->is_cut)
+        vm_event(directory, EVENT_INFO, "vm.poweroff", "was powered off by its guest");
 }
 
 // After a live migration the record is the destination's. If that has died, the run stays open.

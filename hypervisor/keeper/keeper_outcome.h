@@ -19,6 +19,9 @@ struct keeper_outcome {
 void keeper_outcome_begin(struct keeper *keeper);
 // Powers the VM off for good, as a failure.
 void keeper_outcome_crash(struct keeper *keeper, enum run_end end, const char *reason);
+// When the last VM process has ended: records a crash or the guest's power-off as an event. Does
+// not wait for the volume, whose loss may be the cause.
+void keeper_outcome_post(const struct keeper *keeper);
 // After the last VM process has ended.
 void keeper_outcome_end(struct keeper *keeper);
 // QMP: {"watchdog": "reset" or "poweroff", "panic": "none" or "shutdown"}; each is optional.

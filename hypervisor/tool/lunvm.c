@@ -2,6 +2,7 @@
 // lunvm: virtual machines on KVM. The table of each subcommand is beside its code.
 #include <string.h>
 
+#include "hypervisor/events/command_rows.h"
 #include "hypervisor/tool/tool.h"
 
 static const struct cli_command *const subcommands[] = {
@@ -108,7 +109,9 @@ int main(int argc, char **argv)
     struct cli_call call;
     int status = cli_parse(&program, argc, argv, &call);
     if (status == CLI_CONTINUE) {
+        command_event_begin(lunvm_command_rows, &call);
         status = call.command->run(&call);
+        command_event_end(status == TOOL_EXIT_OK);
         cli_call_release(&call);
     } else if (status == TOOL_EXIT_USAGE && wants_outcome(call.command, argc, argv)) {
         tool_outcome_keep();

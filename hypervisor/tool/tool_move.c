@@ -9,6 +9,7 @@
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
+#include "fs/protocol/command_event.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/tool/tool_protected.h"
@@ -99,6 +100,25 @@ static const struct {
             [TOOL_TO_STATE] = {"save", "saved"},
             [TOOL_TO_SNAPSHOT] = {"snapshot-save", "saved to snapshot "}};
 
+// `why` is NULL after a success.
+static void record_migration(const struct watch *watch, const char *node, const char *why)
+{
+    TEXT(message, EVENT_MESSAGE_BYTES);
+    if (why != NULL) {
+        text_add(&message, "failed to migrate %s to %s: %s", watch->vm->name, node, why);
+    } else {
+        text_add(&message, "migrated %s to %s: ", watch->vm->name, node);
+        text_add_size(&message, figure(watch, "copied_bytes"));
+        text_add(&message, " copied, downtime %.0f ms",
+                 (double)figure(watch, "downtime_us") / 1000);
+    }
+    command_event_step(watch->vm->directory,
+                       &(struct event_post){.kind = "vm.migrate",
+                                            .message = message.bytes,
+                                            .vm = watch->vm->name,
+                                            .level = why != NULL ? EVENT_WARNING : EVENT_INFO});
+}
+
 int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
                  const struct tool_options *options, struct stop_request *stop)
 {
@@ -114,6 +134,8 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
     if (is_done && !options->json)
         tool_say("%s %s%s: %s copied, downtime %.0f ms", vm->name, ways[way].outcome, name,
                  copied.bytes, (double)figure(&watch, "downtime_us") / 1000);
+    if (way == TOOL_TO_NODE)
+        record_migration(&watch, name, is_done ? NULL : why.bytes);
     json_object_put(watch.last);
     json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "fs/protocol/command_event.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/tool/tool.h"
 
@@ -35,6 +36,8 @@ static void tell(bool is_error, const char *format, va_list arguments)
     va_copy(again, arguments);
     CHECK(vasprintf(&sentence, format, again) >= 0);
     va_end(again);
+    if (is_error)
+        command_event_note_error(sentence);
     if (outcome != NULL)
         json_object_array_add(json_object_object_get(outcome, is_error ? "errors" : "notes"),
                               json_object_new_string(sentence));

@@ -11,12 +11,14 @@
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/cluster/stale_claims.h"
 #include "hypervisor/devices/vm_log.h"
+#include "hypervisor/events/vm_event.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/host/systemd_scope.h"
 #include "hypervisor/keeper/keeper.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/saved_state.h"
+#include "hypervisor/status/run_record.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm.h"
@@ -84,6 +86,17 @@ static bool settle(struct vm *vm, struct text *why)
            memory_pool_admit(vm, why) && card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
 }
 
+// A supervisor that died with its host, or was killed, could not say so itself.
+static void record_lost_run(const struct vm *vm)
+{
+    struct run_record record;
+    run_record_read(vm, &record);
+    if (record.end == RUN_OPEN)
+        vm_event(vm->directory, EVENT_ERROR, "vm.crash",
+                 "had crashed on %s: that host failed, or the VM's supervisor was killed",
+                 record.node);
+}
+
 static int take_and_start(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
@@ -99,6 +112,7 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
                          vm->name);
     if (!vm_remove_file(vm, VM_STATE) || !vm_remove_file(vm, VM_SPOOL))
         return tool_fail("%s: %s", vm->directory, strerror(errno));
+    record_lost_run(vm);
     stale_claims_ask_last_host(vm);
     return vm_mark_running(vm, &why) ? tool_launch(vm, NULL) : tool_fail("%s", why.bytes);
 }

@@ -2,6 +2,7 @@
 #include <json-c/json.h>
 
 #include "base/text.h"
+#include "fs/protocol/command_event.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/moving/saved_state.h"
 #include "hypervisor/tool/tool.h"
@@ -22,6 +23,7 @@ int tool_on_target(const struct tool_options *options,
                              ? "; the VM is incomplete: if the command that was creating it was "
                                "interrupted, remove it with `lunvm delete`"
                              : "");
+    command_event_note_vm(vm.directory);
     int status = work(&vm, options);
     vm_unload(&vm);
     return status;
@@ -65,6 +67,7 @@ int tool_make_machine(const char *target,
     TEXT(ignored, PATH_MAX + 300);
     if (!machine_directory_make(target, fill, context, &why) || !vm_load(&vm, target, &why))
         return tool_fail("%s", why.bytes);
+    command_event_note_vm(vm.directory);
     bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, &why);
     if (!is_done)
         machine_directory_remove(vm.directory, &ignored);

@@ -8,11 +8,17 @@
 #include "base/cli/json.h"
 #include "base/escape.h"
 #include "base/text.h"
+#include "fs/protocol/command_event.h"
 #include "fs/tool/client/tool.h"
 
 int tool_fail(int exit_code, const char *format, ...)
 {
     va_list arguments;
+    TEXT(sentence, EVENT_MESSAGE_BYTES);
+    va_start(arguments, format);
+    text_add_arguments(&sentence, format, arguments);
+    va_end(arguments);
+    command_event_note_error(sentence.bytes);
     va_start(arguments, format);
     fputs("lunfs: ", stderr);
     escape_vfprintf(stderr, format, arguments);

@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "fs/probe/volume_file.h"
 #include "fs/probe/volume_probe.h"
+#include "fs/protocol/command_event.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/run_lock.h"
@@ -42,6 +43,7 @@ static void set_mounted(struct tool_target *target, const uint8_t volume_id[16])
     run_path(volume_id, CONTROL_SOCKET_SUFFIX, path);
     snprintf(target->socket, sizeof(target->socket), "%s", path);
     target->is_mounted = true;
+    command_event_note_socket(path);
 }
 
 // The path from the root on, without looking at what it names.

@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/protocol/command_event.h"
+
+#include <libgen.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cli/cli.h"
+#include "base/text.h"
+#include "fs/protocol/run_lock.h"
+
+// The rest of a message is kept for the error.
+enum { SENTENCE_BYTES = 400 };
+
+struct command {
+    const struct cli_call *call; // NULL: there is none
+    const struct command_event_row *row;
+    bool is_due, has_steps;
+    char errors[EVENT_MESSAGE_BYTES];
+    char vm_directory[PATH_MAX];
+    char socket[RUN_PATH_BYTES];
+    char host[EVENT_NAME_BYTES];
+};
+
+static struct command *this_command(void)
+{
+    static struct command command;
+    return &command;
+}
+
+// --- the sentence ----------------------------------------------------------------------------
+
+static bool is_word_of(const char *name, const char *const *words)
+{
+    while (*words != NULL && strcmp(*words, name) != 0)
+        words++;
+    return *words != NULL;
+}
+
+static bool is_given(const struct cli_call *call, const char *name, size_t length)
+{
+    for (int i = 0; i < call->given_count; i++) {
+        const char *given = call->given[i].option->name;
+        if (given != NULL && strlen(given) == length && strncmp(given, name, length) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool command_event_is_due(const struct command_event_row *row, const struct cli_call *call)
+{
+    if (row->kind == NULL || row->when == NULL)
+        return row->kind != NULL;
+    for (const char *word = row->when; *word != '\0'; word += strspn(word, " ")) {
+        size_t length = strcspn(word, " ");
+        bool holds = word[0] == '!'                     ? !is_given(call, word + 1, length - 1)
+                     : word[0] >= '1' && word[0] <= '9' ? call->operand_count >= word[0] - '0'
+                                                        : is_given(call, word, length);
+        if (holds)
+            return true;
+        word += length;
+    }
+    return false;
+}
+
+// NULL if it is missing. `mark` points to a percent sign.
+static const char *operand_at(const char *mark, const struct cli_call *call)
+{
+    int index = mark[1] - '1';
+    return index < call->operand_count ? call->operands[index] : NULL;
+}
+
+static void add_object(struct text *sentence, const char *object, const struct cli_call *call)
+{
+    for (const char *next = object; *next != '\0'; next++) {
+        if (*next == '[' && operand_at(strchr(next, '%'), call) == NULL) {
+            next = strchr(next, ']');
+        } else if (*next == '%') {
+            const char *operand = operand_at(next++, call);
+            text_add(sentence, "%s", operand == NULL || operand[0] == '\0' ? "''" : operand);
+        } else if (*next != '[' && *next != ']') {
+            text_add(sentence, "%c", *next);
+        }
+    }
+}
+
+static void add_options(struct text *sentence, const struct cli_call *call)
+{
+    static const char *const unimportant[] = {"json", "yes", NULL};
+    static const char *const secret[] = {"text",  "append", "user-data", "ssh-key",
+                                         "token", "ticket", "password",  NULL};
+    const char *separator = " with";
+    for (int i = 0; i < call->given_count; i++) {
+        const char *name = call->given[i].option->name, *value = call->given[i].value;
+        if (name == NULL || is_word_of(name, unimportant))
+            continue;
+        text_add(sentence, "%s --%s", separator, name);
+        if (value != NULL)
+            text_add(sentence, " %s", is_word_of(name, secret) ? "(hidden)" : value);
+        separator = "";
+    }
+}
+
+void command_event_describe(const struct command_event_row *row, const struct cli_call *call,
+                            bool has_succeeded, struct text *sentence)
+{
+    text_add(sentence, "%s%s ", has_succeeded ? "" : "failed to ",
+             has_succeeded ? row->past : row->verb);
+    if (row->object != NULL)
+        add_object(sentence, row->object, call);
+    else
+        text_add(sentence, "%s", call->name);
+    add_options(sentence, call);
+}
+
+// --- notes -----------------------------------------------------------------------------------
+
+void command_event_note_error(const char *sentence)
+{
+    struct command *command = this_command();
+    struct text errors = {command->errors, sizeof(command->errors), strlen(command->errors), false};
+    text_add(&errors, "%s%s", errors.length > 0 ? "; " : "", sentence);
+}
+
+void command_event_note_vm(const char *directory)
+{
+    text_copy(this_command()->vm_directory, PATH_MAX, directory);
+}
+
+void command_event_note_socket(const char *control_socket)
+{
+    text_copy(this_command()->socket, RUN_PATH_BYTES, control_socket);
+}
+
+void command_event_note_host(const char *host)
+{
+    text_copy(this_command()->host, EVENT_NAME_BYTES, host);
+}
+
+// --- posting ---------------------------------------------------------------------------------
+
+// The file that an operand names may be gone by now, or not made; its directory is not.
+static bool find_volume(const char *operand, char path[PATH_MAX])
+{
+    char copy[PATH_MAX];
+    text_copy(path, PATH_MAX, operand);
+    text_copy(copy, sizeof(copy), operand);
+    return event_post_has_volume(path) ||
+           ((realpath(operand, path) != NULL || realpath(dirname(copy), path) != NULL) &&
+            event_post_has_volume(path));
+}
+
+static void deliver(const struct command *command, const struct event_post *event)
+{
+    char path[PATH_MAX];
+    if (command->socket[0] != '\0') {
+        event_post_to_socket(command->socket, event);
+    } else if ((command->row->flags & COMMAND_OF_VM) != 0) {
+        event_post(event_post_has_volume(command->vm_directory) ? command->vm_directory : NULL,
+                   event);
+    } else if ((command->row->flags & COMMAND_OF_HOST) != 0) {
+        event_post(NULL, event);
+    } else if (command->call->operand_count > 0 && find_volume(command->call->operands[0], path)) {
+        event_post(path, event);
+    }
+}
+
+void command_event_begin(const struct command_event_row *table, const struct cli_call *call)
+{
+    static const struct command_event_row unlisted = {
+        .kind = "command", .verb = "run", .past = "ran", .flags = COMMAND_OF_HOST | COMMAND_SECRET};
+    struct command *command = this_command();
+    const char *name = strchr(call->name, ' ');
+    while (table->name != NULL && (name == NULL || strcmp(table->name, name + 1) != 0))
+        table++;
+    command->call = call;
+    command->row = table->name != NULL ? table : &unlisted;
+    command->is_due = geteuid() == 0 && getenv(COMMAND_EVENT_NESTED_VARIABLE) == NULL &&
+                      command_event_is_due(command->row, call);
+    setenv(COMMAND_EVENT_NESTED_VARIABLE, "1", 1);
+}
+
+static void post(const struct command *command, bool has_succeeded)
+{
+    const struct command_event_row *row = command->row;
+    char directory[PATH_MAX];
+    TEXT(sentence, SENTENCE_BYTES);
+    TEXT(message, EVENT_MESSAGE_BYTES);
+    command_event_describe(row, command->call, has_succeeded, &sentence);
+    text_add(&message, "%s%s", sentence.bytes, sentence.truncated ? "..." : "");
+    if (has_succeeded && command->host[0] != '\0')
+        text_add(&message, " (runs on %s)", command->host);
+    if (!has_succeeded && command->errors[0] != '\0' && (row->flags & COMMAND_SECRET) == 0)
+        text_add(&message, ": %s", command->errors);
+    text_copy(directory, sizeof(directory),
+              command->vm_directory[0] != '\0'   ? command->vm_directory
+              : command->call->operand_count > 0 ? command->call->operands[0]
+                                                 : "");
+    bool has_vm = (row->flags & COMMAND_OF_VM) != 0 && directory[0] != '\0';
+    deliver(command, &(struct event_post){.kind = row->kind,
+                                          .message = message.bytes,
+                                          .vm = has_vm ? basename(directory) : NULL,
+                                          .level = has_succeeded ? EVENT_INFO : EVENT_WARNING});
+}
+
+void command_event_end(bool has_succeeded)
+{
+    struct command *command = this_command();
+    if (command->is_due && !(command->has_steps && (command->row->flags & COMMAND_IN_STEPS) != 0))
+        post(command, has_succeeded);
+    command->call = NULL;
+    command->is_due = false;
+}
+
+void command_event_step(const char *path, const struct event_post *event)
+{
+    struct command *command = this_command();
+    struct event_post step = *event;
+    TEXT(message, EVENT_MESSAGE_BYTES);
+    text_add(&message, "%s", event->message);
+    if (command->call != NULL && (command->row->flags & COMMAND_IN_STEPS) == 0)
+        text_add(&message, " (%s)", command->call->name);
+    step.message = message.bytes;
+    command->has_steps = true;
+    event_post(event_post_has_volume(path) ? path : NULL, &step);
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+// The event that says who ran a subcommand of lunfs or lunvm, on what, and how it ended. Each
+// program has a table with a row for every subcommand, and its main function brackets the run:
+//
+//   command_event_begin ─► the subcommand; its errors and its VM are noted ─► command_event_end
+//
+// Only the outermost command records one. Those that it runs, also through `lunvm listen` on
+// another host, are its means. The state is that of the process, because errors are reported from
+// everywhere without a context. For the main thread.
+#pragma once
+
+#include <stdbool.h>
+
+#include "fs/protocol/event_post.h"
+
+struct cli_call;
+struct text;
+
+// Set for the processes that a command starts.
+#define COMMAND_EVENT_NESTED_VARIABLE "LUNFS_NESTED"
+
+enum command_event_flag {
+    COMMAND_OF_VM = 1 << 0,    // its first operand is a VM, unless another is noted
+    COMMAND_OF_HOST = 1 << 1,  // if it names no volume, all volumes get the event
+    COMMAND_SECRET = 1 << 2,   // its error messages may quote a secret, and are left out
+    COMMAND_IN_STEPS = 1 << 3, // a step (command_event_step) takes the place of the event
+};
+
+struct command_event_row {
+    const char *name; // without the program's: "snapshot create". NULL ends the table.
+    const char *kind; // NULL: the subcommand changes nothing
+    const char *verb, *past;
+    // %1 to %3 are operands; others are never shown. [...] is left out if its operand is missing.
+    const char *object;
+    unsigned flags;
+    // NULL: it always changes something. Otherwise only if one of these words holds: "apply" (the
+    // option is given), "!dry-run" (it is not), "2" (there are at least two operands).
+    const char *when;
+};
+
+// A subcommand without a row is recorded as "command".
+void command_event_begin(const struct command_event_row *table, const struct cli_call *call);
+// Posts the event, if one is due. `call` is still valid.
+void command_event_end(bool has_succeeded);
+
+// These do nothing outside of a command.
+void command_event_note_error(const char *sentence);
+// A later call replaces an earlier one.
+void command_event_note_vm(const char *directory);
+void command_event_note_socket(const char *control_socket);
+void command_event_note_host(const char *host); // that did the work, if it is not this one
+
+// Posts an event of its own for a part of the work, such as one live migration of a drain. A nested
+// command does so too. The message gets the command's name, unless it has COMMAND_IN_STEPS.
+void command_event_step(const char *path, const struct event_post *event);
+
+// The pure parts. The sentence has the options that were given, without values that may be secret.
+bool command_event_is_due(const struct command_event_row *row, const struct cli_call *call);
+void command_event_describe(const struct command_event_row *row, const struct cli_call *call,
+                            bool has_succeeded, struct text *sentence);

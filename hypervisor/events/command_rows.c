@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/events/test-tables checks that every subcommand has a row, and that the manual has its
+// kind.
+#include "hypervisor/events/command_rows.h"
+
+#include <stddef.h>
+
+enum { VM = COMMAND_OF_VM, HOST = COMMAND_OF_HOST, SECRET = COMMAND_SECRET };
+
+const struct command_event_row lunvm_command_rows[] = {
+    {"create", "vm.create", "create", "created", "%1", VM, NULL},
+    {"import", "vm.import", "import", "imported", "%1[ and %2]", VM, NULL},
+    {"clone", "vm.clone", "clone", "cloned", "%1 as %2", VM, NULL},
+    {"define", "vm.define", "define", "defined", "%1 from %2", VM, NULL},
+    {"rename", "vm.rename", "rename", "renamed", "%1 to %2", VM, NULL},
+    {"delete", "vm.delete", "delete", "deleted", "%1", VM, NULL},
+    {"start", "vm.start", "start", "started", "%1", VM, NULL},
+    {"stop", "vm.stop", "stop", "stopped", "%1", VM, NULL},
+    {"pause", "vm.pause", "pause", "paused", "%1", VM, NULL},
+    {"resume", "vm.resume", "resume", "resumed", "%1", VM, NULL},
+    {"reset", "vm.reset", "reset", "reset", "%1", VM, NULL},
+    {"save", "vm.save", "save", "saved", "%1", VM, NULL},
+    {"restore", "vm.restore", "restore", "restored", "%1", VM, NULL},
+    {"sendkey", "vm.sendkey", "send", "sent", "keys to %1", VM | SECRET, NULL},
+    {"set", "vm.set", "change", "changed", "%1", VM, NULL},
+    {"edit", "vm.edit", "edit", "edited", "%1", VM, NULL},
+    {"notes", "vm.notes", "change", "changed", "the notes of %1", VM, "2 file"},
+    {"attach", "vm.attach", "attach", "attached", "a device to %1", VM, NULL},
+    {"detach", "vm.detach", "detach", "detached", "a device from %1", VM, NULL},
+    {"link", "vm.link", "set", "set", "the link of NIC %2 of %1 %3", VM, NULL},
+    {"resize", "vm.resize", "resize", "resized", "disk %2 of %1 to %3", VM, NULL},
+    {"cdrom", "vm.cdrom", "change", "changed", "the CD of %1[ to %2]", VM, "2 eject"},
+    {"migrate", "vm.migrate", "migrate", "migrated", "%1 to %2", VM | COMMAND_IN_STEPS, NULL},
+    {"cancel", "vm.cancel", "cancel", "cancelled", "the migration or save of %1", VM, NULL},
+    {"move-storage", "vm.move-storage", "move", "moved", "the storage of %1 to %2", VM, NULL},
+    {"snapshot create", "vm.snapshot.create", "create", "created", "snapshot %2 of %1", VM, NULL},
+    {"snapshot revert", "vm.snapshot.revert", "revert", "reverted", "%1 to snapshot %2", VM, NULL},
+    {"snapshot delete", "vm.snapshot.delete", "delete", "deleted", "snapshot %2 of %1", VM, NULL},
+    {"backup", "vm.backup", "back up", "backed up", "snapshot %2 of %1", VM, NULL},
+    {"unpack", "vm.unpack", "unpack", "unpacked", "a backup as %1", VM, NULL},
+    {"freeze", "vm.freeze", "freeze", "froze", "the file systems of %1", VM, NULL},
+    {"thaw", "vm.thaw", "thaw", "thawed", "the file systems of %1", VM, NULL},
+    {"ha set", "ha.set", "change", "changed", "the HA settings of %1", VM, NULL},
+    {"ha enable", "ha.enable", "enable", "enabled", "high availability", HOST, NULL},
+    {"ha disable", "ha.disable", "disable", "disabled", "high availability", HOST, NULL},
+    {"drain", "host.drain", "drain", "drained", "%1[ %2]", HOST, NULL},
+    {"maintenance enter", "host.maintenance", "begin", "began", "maintenance of %1", HOST, NULL},
+    {"maintenance leave", "host.maintenance", "end", "ended", "maintenance of %1", HOST, NULL},
+    {"rebalance", "host.rebalance", "rebalance", "rebalanced", "the VMs", HOST, "apply"},
+    {"cpu", "host.cpu", "change", "changed", "the CPU baselines[ of %1]", HOST, "default forget"},
+    {"host-shutdown", "host.shutdown", "clear", "cleared", "this host of its VMs", HOST, NULL},
+    {"host-start", "host.start", "bring back", "brought back", "the VMs of this host", HOST, NULL},
+
+    // These change nothing on a volume, or are services that record their own events.
+    {.name = "addresses"},
+    {.name = "balance"},
+    {.name = "console"},
+    {.name = "ha agent"},
+    {.name = "ha status"},
+    {.name = "hosts"},
+    {.name = "list"},
+    {.name = "listen"},
+    {.name = "metrics"},
+    {.name = "run"},
+    {.name = "screenshot"},
+    {.name = "show"},
+    {.name = "snapshot list"},
+    {.name = "view"},
+    {.name = NULL},
+};

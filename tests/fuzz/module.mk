@@ -49,6 +49,9 @@ FUZZ_vga          := $(FUZZ_BASE) $(wildcard hypervisor/devices/display/*.c) hyp
                      $(addprefix hypervisor/devices/,device_state.c pci/pci.c)
 FUZZ_input        := $(FUZZ_BASE) $(wildcard hypervisor/devices/input/*.c) hypervisor/devices/device_state.c
 
+FUZZ_TARGETS      += events
+FUZZ_events       := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/event_block.c
+
 define fuzz_program
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
 tests/libfuzzer-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_libfuzzer.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))

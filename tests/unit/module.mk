@@ -66,6 +66,16 @@ tests/unit/test_mkfs_geometry_SOURCES   := tests/unit/mkfs/test_mkfs_geometry.c
 tests/unit/test_mkfs_geometry_LIBRARIES := mkfs fs/probe fs/format base
 tests/unit/test_mkfs_geometry_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_event_store
+tests/unit/test_event_store_SOURCES   := tests/unit/fs/events/test_event_store.c fs/events/event_store.c fs/events/event_archive.c
+tests/unit/test_event_store_LIBRARIES := mkfs fs/probe fs/format base
+tests/unit/test_event_store_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_event_text
+tests/unit/test_event_text_SOURCES   := tests/unit/fs/events/test_event_text.c fs/tool/events/event_time.c
+tests/unit/test_event_text_LIBRARIES := fs/protocol base
+tests/unit/test_event_text_LDLIBS    := -lcmocka -ljson-c
+
 UNIT_TESTS += tests/unit/test_format_change
 tests/unit/test_format_change_SOURCES   := tests/unit/fs/format/test_format_change.c
 tests/unit/test_format_change_LIBRARIES := mkfs fs/probe fs/format base

@@ -27,6 +27,7 @@ extern const struct cli_command tool_io_control_command;
 extern const struct cli_command tool_locks_command;
 extern const struct cli_command tool_loop_command;
 extern const struct cli_command tool_map_command;
+extern const struct cli_command tool_metrics_command;
 extern const struct cli_command tool_nodes_command;
 extern const struct cli_command tool_probe_command;
 extern const struct cli_command tool_protect_command;
@@ -53,6 +54,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_df_command,
     &tool_map_command,
     &tool_locks_command,
+    &tool_metrics_command,
     &tool_events_command,
     &tool_holders_command,
     &tool_stats_command,

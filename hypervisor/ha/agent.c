@@ -12,6 +12,7 @@
 #include "hypervisor/ha/agent_private.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/keeper/control_call.h"
+#include "hypervisor/metrics/host_counters.h"
 #include "hypervisor/moving/nodes.h"
 #include "hypervisor/vm/cpu_baseline.h"
 
@@ -83,12 +84,13 @@ static bool boot(const struct agent *agent, const struct sighting *seen, struct 
 static void record_boot(const struct agent *agent, const struct sighting *seen)
 {
     const struct run_record *record = &seen->record;
-    if (!seen->is_known || seen->is_saved || record->end == RUN_STOPPED || seen->is_unrecorded)
+    if (!seen->is_known || seen->is_saved || record->end == RUN_STOPPED || seen->is_unrecorded) {
         vm_event(agent->directory, EVENT_INFO, "ha.start", "was started on this host by HA");
-    else
-        vm_event(agent->directory, EVENT_WARNING, "ha.restart",
-                 "was restarted on this host by HA: %s",
-                 record->end == RUN_OPEN ? "its host or its supervisor failed" : record->reason);
+        return;
+    }
+    host_counters_add_ha_restart();
+    vm_event(agent->directory, EVENT_WARNING, "ha.restart", "was restarted on this host by HA: %s",
+             record->end == RUN_OPEN ? "its host or its supervisor failed" : record->reason);
 }
 
 // A VM that still runs elsewhere is never stopped there. It comes by live migration, or not at all.

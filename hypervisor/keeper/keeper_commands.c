@@ -76,6 +76,24 @@ static int query_usage(struct keeper *keeper, struct json_object **result, const
     return 0;
 }
 
+// Unlike query-usage it does not ask lunfsd about the disks, so it is cheap and never waits.
+static int query_resources(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    const struct machine_options *machine = &keeper->vm->machine;
+    clockid_t clock;
+    *why = "the VM process has exited";
+    if (keeper->life <= 0 || clock_getcpuclockid(keeper->life, &clock) != 0)
+        return -ESRCH;
+    *result = json_object_new_object();
+    json_object_object_add(*result, "cpu_ns", json_object_new_uint64(host_clock_ns(clock)));
+    json_object_object_add(*result, "vcpus", json_object_new_uint64(machine->vcpu_count));
+    json_object_object_add(*result, "memory_bytes",
+                           json_object_new_int64(resident_bytes(keeper->life)));
+    json_object_object_add(*result, "memory_size_bytes",
+                           json_object_new_uint64(machine->memory_bytes));
+    return 0;
+}
+
 static int stop(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
@@ -247,6 +265,7 @@ static const struct {
     {"query-commands", query_commands, NULL},
     {"query-status", query_status, NULL},
     {"query-usage", query_usage, NULL},
+    {"query-resources", query_resources, NULL},
     {"stop", stop, NULL},
     {"cont", go_on, NULL},
     {"system_reset", reset, NULL},

@@ -18,6 +18,8 @@
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/metrics/host_counters.h"
 #include "hypervisor/moving/arrival.h"
 #include "hypervisor/moving/hand_over.h"
 #include "hypervisor/moving/shared_base.h"
@@ -65,6 +67,17 @@ static void stop_mover(struct keeper_move *move, const char *why)
         move->cancelled = why;
 }
 
+static void count_migration(const struct keeper_move *move)
+{
+    enum migration_outcome outcome = move->departure->is_done  ? MIGRATION_COMPLETED
+                                     : move->cancelled != NULL ? MIGRATION_CANCELLED
+                                                               : MIGRATION_FAILED;
+    if (move->departure->wish.kind == DEPARTURE_MIGRATES)
+        host_counters_add_migration(outcome,
+                                    (host_clock_ns(CLOCK_MONOTONIC) - move->began_ns) / 1000,
+                                    move->departure->downtime_us);
+}
+
 // `whereabouts`: of the machine, if it did not go as it should.
 static void end_departure(struct keeper *keeper, const char *whereabouts)
 {
@@ -78,6 +91,7 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
     if (!is_done)
         vm_log("%s", why.bytes);
     announce(keeper, is_done ? "completed" : move->cancelled != NULL ? "cancelled" : "failed");
+    count_migration(move);
     stop_timer(move);
     munmap(departure, sizeof(*departure));
     move->departure = NULL;
@@ -165,6 +179,7 @@ static void begin(struct keeper *keeper)
 {
     struct keeper_move *move = &keeper->move;
     move->cancelled = NULL;
+    move->began_ns = host_clock_ns(CLOCK_MONOTONIC);
     move->timer = event_new(keeper->base, -1, EV_PERSIST, on_tick, keeper);
     CHECK(move->timer != NULL &&
           event_add(move->timer, &(struct timeval){.tv_usec = TICK_US}) == 0);

@@ -27,6 +27,7 @@ struct keeper_move {
     struct hand_over hand_over;  // of an arrival, which ends it when its guest runs
     struct event *timer;
     uint64_t ticket;
+    uint64_t began_ns;     // CLOCK_MONOTONIC
     const char *cancelled; // why; NULL: it was not
     bool has_left;         // that is why it ends
 };

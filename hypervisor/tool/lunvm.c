@@ -5,6 +5,8 @@
 #include "hypervisor/events/command_rows.h"
 #include "hypervisor/tool/tool.h"
 
+extern const struct cli_command tool_metrics_command;
+
 static const struct cli_command *const subcommands[] = {
     CLI_HEADING("Create and delete VMs"),
     &tool_create_command,
@@ -32,6 +34,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_list_command,
     &tool_show_command,
     &tool_addresses_command,
+    &tool_metrics_command,
     &tool_hosts_command,
 
     CLI_HEADING("Change VMs"),

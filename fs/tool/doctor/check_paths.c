@@ -73,24 +73,14 @@ static void report_single(const struct volume_facts *volume, const struct lun_pa
                  "multipath-tools.");
 }
 
-// The status of a multipath target has "MAJOR:MINOR F" for each path that is not used. That
-// includes a path whose transport is up, but which fails multipathd's test.
-static bool is_failed_in(const char *map_status, const struct lun_path *path)
-{
-    TEXT(entry, 64);
-    text_add(&entry, " %s F ", path->number);
-    return strstr(map_status, entry.bytes) != NULL;
-}
-
 static void report_failed_paths(const struct lun_paths *lun, const char *map_status)
 {
     unsigned count = 0;
     TEXT(names, 1024);
     for (unsigned i = 0; i < lun->count; i++) {
         const struct lun_path *path = &lun->paths[i];
-        bool is_up = path->state[0] == '\0' || strcmp(path->state, "running") == 0 ||
-                     strcmp(path->state, "live") == 0;
-        if (!is_up || is_failed_in(map_status, path))
+        bool is_up = lun_path_works(path, "");
+        if (!lun_path_works(path, map_status))
             text_add(&names, "%s %s (%s)", count++ > 0 ? "," : ":", path->name,
                      is_up ? "failed" : path->state);
     }

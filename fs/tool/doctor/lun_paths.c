@@ -164,6 +164,22 @@ static void visit_device(struct walk *walk, const char *device)
         descend(walk, name, 0);
 }
 
+// The status of a multipath target has "MAJOR:MINOR F" for each path that is not used. That
+// includes a path whose transport is up, but which fails multipathd's test.
+static bool is_failed_in(const char *map_status, const struct lun_path *path)
+{
+    TEXT(entry, 64);
+    text_add(&entry, " %s F ", path->number);
+    return strstr(map_status, entry.bytes) != NULL;
+}
+
+bool lun_path_works(const struct lun_path *path, const char *map_status)
+{
+    bool is_up = path->state[0] == '\0' || strcmp(path->state, "running") == 0 ||
+                 strcmp(path->state, "live") == 0;
+    return is_up && !is_failed_in(map_status, path);
+}
+
 unsigned lun_paths_visit(const struct volume_facts *volume, lun_paths_visitor *visit)
 {
     struct walk walk = {volume, visit, 0};

@@ -32,6 +32,10 @@ struct lun_paths {
     struct lun_path paths[LUN_PATHS_MAX];
 };
 
+// Whether its transport is up, and dm-multipath has not failed it. `map_status` is the output of
+// `dmsetup status` for its map, or "".
+bool lun_path_works(const struct lun_path *path, const char *map_status);
+
 typedef void lun_paths_visitor(const struct volume_facts *volume, const struct lun_paths *lun);
 
 // Calls `visit`, unless it is NULL, for each LUN of the volume. Returns their number.

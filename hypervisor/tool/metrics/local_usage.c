@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/tool/metrics/local_usage.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <json-c/json.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/host/local_vms.h"
+#include "hypervisor/vm/vm.h"
+
+#define LAST_ID "\"last\""
+
+enum { ANSWERS_BYTES_MAX = 16384 };
+
+// The supervisor of an earlier release refuses the last command, but still tells the status.
+static const char requests[] = "{\"execute\":\"qmp_capabilities\"}\n"
+                               "{\"execute\":\"query-status\"}\n"
+                               "{\"execute\":\"query-resources\",\"id\":" LAST_ID "}\n";
+
+// Does not block, even if a supervisor hangs and its backlog is full. A socket or -errno.
+static int send_requests(const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    int peer = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (peer < 0)
+        return -errno;
+    text_copy(address.sun_path, sizeof(address.sun_path), path);
+    if (connect(peer, (struct sockaddr *)&address, sizeof(address)) == 0 &&
+        send(peer, requests, strlen(requests), MSG_NOSIGNAL) > 0)
+        return peer;
+    int error = errno;
+    close(peer);
+    return -error;
+}
+
+// After the deadline it still takes what has arrived.
+static void receive(int peer, uint64_t deadline_ms, char answers[ANSWERS_BYTES_MAX])
+{
+    size_t length = 0;
+    answers[0] = '\0';
+    while (strstr(answers, LAST_ID) == NULL || answers[length - 1] != '\n') {
+        uint64_t now_ms = local_now_ms();
+        poll(&(struct pollfd){.fd = peer, .events = POLLIN}, 1,
+             now_ms < deadline_ms ? (int)(deadline_ms - now_ms) : 0);
+        ssize_t got = recv(peer, answers + length, ANSWERS_BYTES_MAX - 1 - length, 0);
+        if (got <= 0)
+            return;
+        length += (size_t)got;
+        answers[length] = '\0';
+    }
+}
+
+static void merge_answers(struct json_object *row, char *answers)
+{
+    for (char *rest = answers; rest != NULL;) {
+        struct json_object *message = json_tokener_parse(strsep(&rest, "\n"));
+        struct json_object *result = json_object_object_get(message, "return");
+        if (json_object_is_type(result, json_type_object)) {
+            json_object_object_foreach(result, name, value)
+                json_object_object_add(row, name, json_object_get(value));
+        }
+        json_object_put(message);
+    }
+}
+
+// A VM that an earlier release has started has no link. Its folder's name is then the best there
+// is.
+static void add_directory(struct json_object *row, const char *socket_path)
+{
+    char directory[PATH_MAX];
+    TEXT(link, PATH_MAX);
+    int folder_length = (int)(strrchr(socket_path, '/') - socket_path);
+    text_add(&link, "%.*s/" VM_RUN_LINK, folder_length, socket_path);
+    ssize_t length = readlink(link.bytes, directory, sizeof(directory) - 1);
+    if (length > 0)
+        directory[length] = '\0';
+    else
+        snprintf(directory, sizeof(directory), "%.*s", folder_length, socket_path);
+    cli_json_add_text(row, "directory", directory);
+}
+
+static void allow_many_sockets(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+// local_vms_list would take each folder's lock for a moment, which can fail a VM that is starting.
+struct json_object *local_usage_collect(unsigned timeout_ms)
+{
+    struct json_object *rows = json_object_new_array();
+    char answers[ANSWERS_BYTES_MAX];
+    glob_t sockets = {.gl_pathc = 0};
+    allow_many_sockets();
+    glob(VM_RUN "/*/control", 0, NULL, &sockets);
+    CLEANUP_FREE int *peers = memory_resize(NULL, sockets.gl_pathc + 1, sizeof(*peers));
+    for (size_t i = 0; i < sockets.gl_pathc; i++)
+        peers[i] = send_requests(sockets.gl_pathv[i]);
+    uint64_t deadline_ms = local_now_ms() + timeout_ms;
+    for (size_t i = 0; i < sockets.gl_pathc; i++) {
+        if (peers[i] == -ECONNREFUSED || peers[i] == -ENOENT)
+            continue; // it has ended
+        struct json_object *row = json_object_new_object();
+        if (peers[i] >= 0) {
+            receive(peers[i], deadline_ms, answers);
+            merge_answers(row, answers);
+            close(peers[i]);
+        }
+        add_directory(row, sockets.gl_pathv[i]);
+        json_object_array_add(rows, row);
+    }
+    globfree(&sockets);
+    return rows;
+}

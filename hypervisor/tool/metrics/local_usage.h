@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks the supervisors of all VMs on this host for their state and usage, side by side. It uses
+// only /run/lunvm, and so works while a volume is stalled.
+#pragma once
+
+struct json_object;
+
+// An array, for the caller to release, with an object for each VM: its `directory`, and the members
+// of query-status and query-resources that its supervisor has sent within `timeout_ms`.
+struct json_object *local_usage_collect(unsigned timeout_ms);

@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm metrics. The VMs of this host are asked directly. The states of all VMs are on the volumes,
+// which may be slow or stalled, so they come from an inventory that is renewed in the background.
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cli/json.h"
+#include "base/cli/metrics.h"
+#include "base/host/cached_result.h"
+#include "base/text.h"
+#include "hypervisor/ha/vm_status.h"
+#include "hypervisor/metrics/host_counters.h"
+#include "hypervisor/tool/metrics/local_usage.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_names.h"
+
+enum {
+    SUPERVISORS_MS = 1500,
+    INVENTORY_INTERVAL_S = 10,
+    INVENTORY_WAIT_MS = 500,
+    NS_PER_US = 1000
+};
+
+enum vm_metric {
+    VMS,
+    VM_DOWN,
+    INVENTORY_AGE,
+    LOCAL_STATE,
+    CPU_TIME,
+    VCPUS,
+    MEMORY_SIZE,
+    MEMORY_RESIDENT,
+    MIGRATIONS,
+    MIGRATION_DURATION,
+    MIGRATION_DOWNTIME,
+    HA_RESTARTS,
+    VM_METRICS
+};
+
+static const struct metric table[VM_METRICS] = {
+    [VMS] = {"lunvm_vms", METRIC_GAUGE, "VMs of the whole cluster in each state."},
+    [VM_DOWN] = {"lunvm_vm_down", METRIC_GAUGE,
+                 "1 for each VM of the cluster that has crashed or waits for its restart."},
+    [INVENTORY_AGE] = {"lunvm_inventory_age_seconds", METRIC_GAUGE,
+                       "Time since the states of the cluster's VMs were read."},
+    [LOCAL_STATE] = {"lunvm_vm_state", METRIC_GAUGE, "1 for the state of each VM on this host."},
+    [CPU_TIME] = {"lunvm_vm_cpu_seconds_total", METRIC_COUNTER,
+                  "CPU time of a VM's process on this host."},
+    [VCPUS] = {"lunvm_vm_vcpus", METRIC_GAUGE, "vCPUs of a VM."},
+    [MEMORY_SIZE] = {"lunvm_vm_memory_size_bytes", METRIC_GAUGE, "Configured memory of a VM."},
+    [MEMORY_RESIDENT] = {"lunvm_vm_memory_resident_bytes", METRIC_GAUGE,
+                         "Host memory that a VM's process uses."},
+    [MIGRATIONS] = {"lunvm_migrations_total", METRIC_COUNTER,
+                    "Outgoing live migrations of this host."},
+    [MIGRATION_DURATION] = {"lunvm_migration_duration_seconds", METRIC_HISTOGRAM,
+                            "Duration of the completed outgoing migrations."},
+    [MIGRATION_DOWNTIME] = {"lunvm_migration_downtime_seconds", METRIC_HISTOGRAM,
+                            "Time for which those migrations paused the guest."},
+    [HA_RESTARTS] =
+        {"lunvm_ha_restarts_total", METRIC_COUNTER,
+         "VMs that Pacemaker has started on this host after they or their host failed."},
+};
+
+static uint64_t number_of(struct json_object *object, const char *name)
+{
+    return json_object_get_uint64(json_object_object_get(object, name));
+}
+
+static const char *text_of(struct json_object *object, const char *name)
+{
+    const char *text = json_object_get_string(json_object_object_get(object, name));
+    return text != NULL ? text : "";
+}
+
+// --- the cluster's VMs ---------------------------------------------------------------------------
+
+// No supervisor is asked, so a VM that is paused or migrating counts as running.
+static const char *find_state(struct vm_status_source *source, const char *directory)
+{
+    static struct vm vm;
+    struct vm_runner runner;
+    TEXT(ignored, 1);
+    if (!vm_find(&vm, directory, &ignored))
+        return "unknown";
+    vm_find_runner(&vm, &runner);
+    if (runner.is_running)
+        return runner.error == 0 ? "running" : "unknown";
+    return vm_status_find(source, &vm, vm_is_saved(&vm) ? "saved" : "off", &ignored);
+}
+
+// The state of each VM by its directory.
+static struct json_object *take_inventory(const void *unused)
+{
+    static struct vm_status_source source;
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    TEXT(ignored, 1);
+    (void)unused;
+    if (!vm_names_list(NULL, &directories, &ignored))
+        return NULL;
+    struct json_object *states = json_object_new_object();
+    for (size_t i = 0; i < directories.count; i++)
+        cli_json_add_text(states, directories.each[i], find_state(&source, directories.each[i]));
+    return states;
+}
+
+static void add_state_count(struct metrics *metrics, struct json_object *states, const char *state)
+{
+    bool is_down = strcmp(state, "crashed") == 0 || strcmp(state, "restarting") == 0;
+    uint64_t count = 0;
+    json_object_object_foreach(states, directory, value)
+    {
+        if (strcmp(json_object_get_string(value), state) != 0)
+            continue;
+        count++;
+        if (is_down)
+            metrics_add(
+                metrics, VM_DOWN,
+                METRIC_LABELS("vm", basename(directory), "directory", directory, "state", state),
+                1);
+    }
+    metrics_add(metrics, VMS, METRIC_LABELS("state", state), count);
+}
+
+static void add_inventory(struct metrics *metrics)
+{
+    static const char *const all[] = {"running", "stopped",    "saved",
+                                      "crashed", "restarting", "unknown"};
+    static const struct cached_result cache = {VM_RUN "/.inventory", 0600, INVENTORY_INTERVAL_S,
+                                               take_inventory, NULL};
+    uint64_t age_s;
+    mkdir(VM_RUN, S_IRWXU);
+    cached_result_renew_if_due(&cache, INVENTORY_WAIT_MS);
+    struct json_object *states = cached_result_read(&cache, &age_s);
+    if (states == NULL)
+        return;
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+        add_state_count(metrics, states, all[i]);
+    metrics_add(metrics, INVENTORY_AGE, NULL, age_s);
+    json_object_put(states);
+}
+
+// --- this host -----------------------------------------------------------------------------------
+
+static const char *state_label(const char *status)
+{
+    static const char *const labels[][2] = {
+        {"running", "running"},          {"paused", "paused"},
+        {"io-error", "io_error"},        {"prelaunch", "starting"},
+        {"finish-migrate", "migrating"},
+    };
+    for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++) {
+        if (strcmp(status, labels[i][0]) == 0)
+            return labels[i][1];
+    }
+    return "unknown";
+}
+
+static void add_local_vm(struct metrics *metrics, struct json_object *row)
+{
+    const char *directory = text_of(row, "directory"), *name = basename(directory);
+    const char *const *labels = METRIC_LABELS("vm", name, "directory", directory);
+    metrics_add(metrics, LOCAL_STATE,
+                METRIC_LABELS("vm", name, "directory", directory, "state",
+                              state_label(text_of(row, "status"))),
+                1);
+    if (json_object_object_get(row, "cpu_ns") == NULL)
+        return;
+    metrics_add_us(metrics, CPU_TIME, labels, number_of(row, "cpu_ns") / NS_PER_US);
+    metrics_add(metrics, VCPUS, labels, number_of(row, "vcpus"));
+    metrics_add(metrics, MEMORY_SIZE, labels, number_of(row, "memory_size_bytes"));
+    metrics_add(metrics, MEMORY_RESIDENT, labels, number_of(row, "memory_bytes"));
+}
+
+static void add_histogram(struct metrics *metrics, enum vm_metric metric, const uint64_t *bounds_us,
+                          const struct migration_histogram *counted)
+{
+    metrics_add_histogram(
+        metrics, metric, NULL,
+        &(struct metric_histogram){MIGRATION_BOUNDS, bounds_us, counted->buckets, counted->sum_us});
+}
+
+static void add_counters(struct metrics *metrics)
+{
+    static const char *const outcomes[MIGRATION_OUTCOMES] = {"completed", "cancelled", "failed"};
+    struct host_counters counters;
+    host_counters_read(&counters);
+    for (int i = 0; i < MIGRATION_OUTCOMES; i++)
+        metrics_add(metrics, MIGRATIONS, METRIC_LABELS("outcome", outcomes[i]),
+                    counters.migrations[i]);
+    add_histogram(metrics, MIGRATION_DURATION, migration_duration_bounds_us, &counters.duration);
+    add_histogram(metrics, MIGRATION_DOWNTIME, migration_downtime_bounds_us, &counters.downtime);
+    metrics_add(metrics, HA_RESTARTS, NULL, counters.ha_restarts);
+}
+
+static int run_metrics(const struct cli_call *call)
+{
+    if (cli_has(call, "describe")) {
+        metrics_describe(table, VM_METRICS, cli_has(call, "json"), stdout);
+        return TOOL_EXIT_OK;
+    }
+    if (geteuid() != 0)
+        return tool_fail("permission denied: run as root");
+    struct metrics *metrics = metrics_new(table, VM_METRICS, cli_has(call, "json"));
+    add_inventory(metrics);
+    struct json_object *rows = local_usage_collect(SUPERVISORS_MS);
+    for (size_t i = 0; i < json_object_array_length(rows); i++)
+        add_local_vm(metrics, json_object_array_get_idx(rows, i));
+    json_object_put(rows);
+    add_counters(metrics);
+    metrics_finish(metrics, stdout);
+    return TOOL_EXIT_OK;
+}
+
+const struct cli_command tool_metrics_command = {
+    .name = "metrics",
+    .summary = "Print metrics for Prometheus",
+    .examples = "lunvm metrics\n",
+    .options = {CLI_OPTIONS(
+                    {.name = "describe", .help = "List the metrics with their types and meanings"}),
+                cli_json_options},
+    .run = run_metrics,
+};

@@ -5,12 +5,12 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/text.h"
 #include "fs/allocator/allocator.h"
-#include "fs/protocol/event_log.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t interval_ns = UINT64_C(30000000000);

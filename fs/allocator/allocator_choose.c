@@ -12,11 +12,11 @@
 // decide nothing: 5 and 6 look at every group.
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
-#include "fs/protocol/event_log.h"
 #include "fs/volume/volume.h"
 
 // Foreign groups that step 3 asks for.

@@ -7,13 +7,13 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/sabotage.h"
 #include "base/text.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/cluster/recovery.h"
 #include "fs/cluster/slot_takeover.h"
 #include "fs/guard/guard.h"
-#include "fs/protocol/event_log.h"
 #include "fs/volume/gated_device.h"
 
 // --- views -----------------------------------------------------------------------------------

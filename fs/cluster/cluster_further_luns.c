@@ -4,8 +4,8 @@
 #include "base/block/lun_map.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "fs/cluster/cluster_state.h"
-#include "fs/protocol/event_log.h"
 #include "fs/volume/io_retry.h"
 
 static uint32_t lun_count(const struct cluster *cluster)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The evidence for a member's grace period (rule 57): whether its heartbeat still moves on the LUN.
+#include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
-#include "fs/protocol/event_log.h"
 
 // A node counts as alive until two of its heartbeats are overdue. With a very short beat, the
 // minimum keeps one slow write from counting as a death.

@@ -9,11 +9,11 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/sabotage.h"
 #include "base/text.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/cluster/recovery.h"
-#include "fs/protocol/event_log.h"
 
 enum { REPLAY_AGAIN_NS = 1000 * 1000 * 1000 };
 

@@ -11,10 +11,10 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/cluster/cluster_state.h"
 #include "fs/locks/cluster_lock.h"
-#include "fs/protocol/event_log.h"
 
 struct stall_report_wire {
     le32_t magic; // 0   STALL_REPORT_MAGIC; a lock frame begins with another one

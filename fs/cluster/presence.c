@@ -8,9 +8,9 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/guard/guard.h"
-#include "fs/protocol/event_log.h"
 
 struct presence {
     struct presence_config config;

@@ -5,11 +5,11 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/admin/lun_move.h"
 #include "fs/cluster/fencing/heartbeat.h"
 #include "fs/operations/operation.h"
-#include "fs/protocol/event_log.h"
 #include "fs/quota/quota.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"

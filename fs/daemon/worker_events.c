@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/event_log.h"
 #include "base/memory.h"
 #include "base/runtime/environment_event.h"
 #include "base/text.h"
 #include "fs/cluster/cluster.h"
 #include "fs/control/status_events.h"
 #include "fs/events/event_history.h"
-#include "fs/protocol/event_log.h"
 #include "fs/protocol/event_post.h"
 #include "fs/protocol/log_daemon.h"
 #include "fs/protocol/run_lock.h"

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/event_log.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment_event.h"
@@ -18,7 +19,6 @@
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
-#include "fs/protocol/event_log.h"
 #include "fs/protocol/startup.h"
 #include "fs/volume/volume.h"
 

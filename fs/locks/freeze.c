@@ -7,12 +7,12 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze_gate.h"
 #include "fs/locks/lock_types.h"
-#include "fs/protocol/event_log.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 

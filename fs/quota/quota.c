@@ -16,11 +16,11 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
-#include "fs/protocol/event_log.h"
 #include "fs/quota/quota_private.h"
 #include "fs/volume/volume.h"
 

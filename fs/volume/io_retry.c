@@ -6,9 +6,9 @@
 #include "base/block/block_device.h"
 #include "base/block/lun_map.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/log.h"
 #include "base/sabotage.h"
-#include "fs/protocol/event_log.h"
 #include "fs/volume/gate.h"
 
 enum { BAD_BLOCK_TRIES = 3 };

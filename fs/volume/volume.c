@@ -6,8 +6,8 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "fs/format/format_find.h"
-#include "fs/protocol/event_log.h"
 #include "journal/journal.h"
 
 // --- the superblock --------------------------------------------------------------------------

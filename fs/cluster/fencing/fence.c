@@ -7,9 +7,9 @@
 #include <sys/queue.h>
 
 #include "base/check.h"
+#include "base/event_log.h"
 #include "fs/cluster/fencing/fence_attempt.h"
 #include "fs/cluster/fencing/heartbeat.h"
-#include "fs/protocol/event_log.h"
 
 struct fence {
     struct fence_config config;

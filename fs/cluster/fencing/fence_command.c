@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 
 #include "base/error.h"
+#include "base/event_log.h"
 #include "fs/cluster/fencing/fence_attempt.h"
-#include "fs/protocol/event_log.h"
 
 #define COMMAND_RETRY_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 

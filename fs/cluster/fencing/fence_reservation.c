@@ -14,10 +14,10 @@
 #include <string.h>
 
 #include "base/block/reservation.h"
+#include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/cluster/fencing/fence_attempt.h"
 #include "fs/cluster/fencing/heartbeat.h"
-#include "fs/protocol/event_log.h"
 
 #define RESERVATION_RETRY_NS ((uint64_t)1000 * 1000 * 1000)
 #define RESERVATION_YIELD_NS ((uint64_t)500 * 1000 * 1000)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/protocol/event_log.h"
+#include "base/event_log.h"
 
 #include <stddef.h>
 

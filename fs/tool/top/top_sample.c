@@ -35,12 +35,17 @@ static void add_waits(struct json_object *rows, struct json_object *node)
     struct json_object *waits = answer_member(answer_member(node, "answer"), "waits");
     struct json_object *waiters = answer_member(waits, "waiters");
     for (size_t i = 0; i < answer_length(waiters); i++) {
-        struct json_object *wait = answer_at(waiters, i), *row = json_object_new_object();
+        struct json_object *wait = answer_at(waiters, i);
+        // The daemon lists every request in flight.
+        if (answer_member(wait, "type") == NULL && answer_number(wait, "waited_ms") < WAIT_MS_MIN)
+            continue;
+        struct json_object *row = json_object_new_object();
         bool is_for_inode = strcmp(answer_text(wait, "type"), "inode") == 0;
         cli_json_add_text(row, "how", "wait");
         cli_json_add_text(row, "node", answer_text(node, "node"));
         cli_json_add_number(row, "node_id", answer_number(node, "node_id"));
         cli_json_add_number(row, "inode", answer_number(wait, is_for_inode ? "id" : "inode"));
+        json_object_object_add(row, "file", json_object_get(answer_member(wait, "export")));
         json_object_object_add(row, "wait", json_object_get(wait));
         json_object_array_add(rows, row);
     }

@@ -63,7 +63,7 @@ const struct top_view top_views[TOP_VIEW_COUNT] = {
     [TOP_LOCKS] = {"locks", "Locks", "No file is locked, and no request is waiting.", 4, {
         {"file", "FILE", TOP_PATH, 9, "The file, or its inode if no name was found"},
         NODE_COLUMN("Where it is held or waited for"),
-        {"state", "STATE", TOP_TEXT, 8, "held or waiting"},
+        {"state", "STATE", TOP_TEXT, 8, "held, or waiting for a lock, the LUN or the lease"},
         {"lock", "LOCK", TOP_TEXT, 4, "disk (an export), fcntl, flock, or a cluster lock's type"},
         {"waited_us", "WAITED", TOP_TIME, 7, "How long it has waited"},
         {"who", "WHO", TOP_TEXT, 5, "The VM, process or operation"},

@@ -23,3 +23,9 @@ PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-vnc)
 lunvm-vnc_SOURCES   := hypervisor/vnc/lunvm_vnc.c
 lunvm-vnc_LIBRARIES := hypervisor/vnc hypervisor/screen hypervisor/devices/display base
 lunvm-vnc_LDLIBS    := -lvncserver -lpng
+
+PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-web)
+lunvm-web_SOURCES   := hypervisor/web/lunvm_web.c
+lunvm-web_LIBRARIES := hypervisor/web hypervisor/cluster hypervisor/host fs/protocol base
+lunvm-web_LDLIBS    := -lmicrohttpd -lgnutls -lwslay -lpam
+$(BUILD)/hypervisor/web/api/openapi.o: hypervisor/web/api/schemas.json

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reading JSON that is not trusted. A missing object or a member of another type reads as absent.
+#pragma once
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct json_object;
+struct text;
+
+// One JSON value in strict syntax, with nothing but white space after it; the caller's. NULL, with
+// a phrase in `why` unless that is NULL.
+struct json_object *members_parse(const char *bytes, size_t length, int depth, struct text *why);
+
+// NULL if absent, or if the string contains a zero byte.
+const char *member_text(struct json_object *object, const char *name);
+// 0 if absent.
+int64_t member_number(struct json_object *object, const char *name);
+// One line of valid UTF-8, which the caller frees.
+char *members_to_text(struct json_object *value);
+
+void members_release(struct json_object **value);
+#define CLEANUP_MEMBERS __attribute__((cleanup(members_release)))

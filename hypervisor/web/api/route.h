@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// The routes of the API. One table gives the front and the broker the role that each needs, gives
+// the broker the command to run and the arguments to accept, and generates the OpenAPI document.
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "hypervisor/web/api/role.h"
+
+#define API_PREFIX "/api/v1"
+
+// A command runs as root, so every value that it could take for a path has a kind that confines it
+// to the volumes (broker/places.h).
+enum field_kind {
+    FIELD_FLAG,
+    FIELD_NUMBER,
+    FIELD_TEXT,      // a string or a whole number; never opened as a file
+    FIELD_SWITCH,    // the same, or a boolean for "on" and "off"
+    FIELD_CONTENT,   // a long string, which the command reads from a file
+    FIELD_SSH_KEY,   // a public key, or "none"
+    FIELD_NEW_VM,    // a name, or a new directory
+    FIELD_DIRECTORY, // one that exists
+    FIELD_FILE,      // a regular file, which is only read
+    FIELD_IMAGE,     // a regular file that is named like a disk or CD image
+    FIELD_DISK,      // an image, or the size of a new disk
+    FIELD_CD,        // an image, "empty" or "none"
+    FIELD_NEW_IMAGE,
+    FIELD_NEW_BACKUP,
+};
+
+struct field {
+    const char *name; // NULL ends a set
+    enum field_kind kind;
+    const char *help;
+    const char *option; // NULL: the name, with dashes for underscores
+    bool is_required;
+    bool repeats; // an array, or one value
+};
+
+enum handler {
+    HANDLER_QUERY, // the reply is the JSON that the command prints
+    HANDLER_TASK,  // the command runs as a task
+    HANDLER_LOGIN,
+    HANDLER_SESSION,
+    HANDLER_LOGOUT,
+    HANDLER_TOKENS,
+    HANDLER_TOKEN_CREATE,
+    HANDLER_TOKEN_REVOKE,
+    HANDLER_STATUS,
+    HANDLER_STREAM,
+    HANDLER_TASKS,
+    HANDLER_TASK_SHOW,
+    HANDLER_TASK_CANCEL,
+    HANDLER_FILES,
+    HANDLER_UPLOAD,
+    HANDLER_DOWNLOAD,
+    HANDLER_DIRECTORY_CREATE,
+    HANDLER_FILE_DELETE,
+    HANDLER_SCREENSHOT,
+    HANDLER_SCREEN,
+    HANDLER_SERIAL,
+    HANDLER_METRICS,
+    HANDLER_OPENAPI,
+    HANDLER_COUNT,
+};
+
+enum { ROUTE_FIELD_SETS = 6, ROUTE_PARAMETERS = 2, ROUTE_NAME_BYTES = 32 };
+
+struct route {
+    const char *method; // NULL ends a table
+    const char *path;   // "/api/v1/vms/{vm}"
+    const char *id;     // the operationId
+    enum role role;
+    enum handler handler;
+    const char *summary;
+    // "lunvm clone --json {vm} {name}". A word in braces is an operand: a parameter of the path, or
+    // a field. All other fields become options.
+    const char *command;
+    const char *title;  // of the task, with such words: "Clone {vm} to {name}"
+    const char *schema; // of the reply, in schemas.json
+    const struct field *fields[ROUTE_FIELD_SETS];
+    unsigned cache_s;    // callers share the output of an expensive query for so long
+    bool is_cancellable; // SIGINT makes the command undo its work
+};
+
+#define ROUTE_FIELDS(...) ((const struct field[]){__VA_ARGS__, {0}})
+
+extern const struct route routes_service[], routes_cluster[], routes_storage[], routes_vms[];
+
+// The route with this index, counted over all tables; NULL after the last.
+const struct route *route_at(size_t index);
+// The same for the route's fields.
+const struct field *route_field_at(const struct route *route, size_t index);
+const struct field *route_find_field(const struct route *route, const char *name);
+// Whether the fields are members of a JSON body. Otherwise they are parameters of the query.
+bool route_has_body(const struct route *route);
+// Whether it accepts ?wait=.
+bool route_can_wait(const struct route *route);
+bool route_is_websocket(const struct route *route);
+
+struct route_match {
+    const struct route *route;
+    size_t parameter_count;
+    struct {
+        char name[ROUTE_NAME_BYTES];
+        char value[PATH_MAX]; // decoded, and not empty
+    } parameters[ROUTE_PARAMETERS];
+    char allowed[64]; // the methods of this path, for the header Allow
+};
+
+// `path` is still percent-encoded. Returns 0, or the HTTP status 404 or 405.
+int route_find(const char *method, const char *path, struct route_match *match);
+// NULL if the path has no such parameter.
+const char *route_parameter(const struct route_match *match, const char *name);
+
+// Decodes `length` bytes. False if an escape is invalid or a zero byte, or the result does not fit.
+bool percent_decode(const char *from, size_t length, char *to, size_t capacity);

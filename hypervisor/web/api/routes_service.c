@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// Routes of the service itself: logins, tokens, tasks and events.
+#include "hypervisor/web/api/route_table.h"
+
+const struct route routes_service[] = {
+    {ROUTE("POST", "/session", "login", NONE, LOGIN), .summary = "Log in with a password",
+     .schema = "Session",
+     .fields = {ROUTE_FIELDS({FIELD("user", TEXT, "An account of this host"), .is_required = true},
+                             {FIELD("password", TEXT, "Its password"), .is_required = true})}},
+    {ROUTE("GET", "/session", "getSession", VIEWER, SESSION),
+     .summary = "Show the caller's user and role", .schema = "Session"},
+    {ROUTE("DELETE", "/session", "logout", VIEWER, LOGOUT), .summary = "Log out"},
+
+    {ROUTE("GET", "/tokens", "listTokens", VIEWER, TOKENS),
+     .summary = "List the caller's API tokens, or all for an administrator", .schema = "Tokens"},
+    {ROUTE("POST", "/tokens", "createToken", VIEWER, TOKEN_CREATE),
+     .summary = "Create an API token; needs a login with a password", .schema = "NewToken",
+     .fields = {ROUTE_FIELDS(
+         {FIELD("name", TEXT, "What the token is for"), .is_required = true},
+         {FIELD("role", TEXT, "viewer (default), operator or administrator; at most the caller's")},
+         {FIELD("expires_days", NUMBER, "Days until it expires (default: never)")})}},
+    {ROUTE("DELETE", "/tokens/{id}", "revokeToken", VIEWER, TOKEN_REVOKE),
+     .summary = "Revoke one of the caller's API tokens, or any for an administrator"},
+
+    {ROUTE("GET", "/status", "getStatus", VIEWER, STATUS),
+     .summary = "Show whether this node can use its volumes", .schema = "Status"},
+    {ROUTE("GET", "/stream", "stream", VIEWER, STREAM),
+     .summary = "Stream the server-sent events 'status', 'task' and 'event'"},
+    {ROUTE("GET", "/events", "listEvents", VIEWER, QUERY), .summary = "List the cluster's events",
+     .command = "lunfs events --json", .schema = "Events",
+     .fields = {ROUTE_FIELDS({FIELD("last", NUMBER, "Only so many of the newest")},
+                             {FIELD("since", TEXT, "Only from this time on, or of this period")},
+                             {FIELD("vm", TEXT, "Only of this VM")},
+                             {FIELD("kind", TEXT, "Only kinds that begin with this")})}},
+
+    {ROUTE("GET", "/tasks", "listTasks", VIEWER, TASKS),
+     .summary = "List this node's tasks, newest first", .schema = "Tasks"},
+    {ROUTE("GET", "/tasks/{id}", "getTask", VIEWER, TASK_SHOW), .summary = "Show a task",
+     .schema = "Task"},
+    {ROUTE("POST", "/tasks/{id}/cancel", "cancelTask", OPERATOR, TASK_CANCEL),
+     .summary = "Cancel a task that the caller's role could have started", .schema = "Task"},
+
+    {ROUTE("GET", "/openapi.json", "getOpenApi", VIEWER, OPENAPI), .summary = "Get this document",
+     .schema = "OpenApi"},
+    {.method = "GET",
+     .path = "/metrics",
+     .id = "getMetrics",
+     .role = ROLE_VIEWER,
+     .handler = HANDLER_METRICS,
+     .summary = "Get this node's metrics in the text format of Prometheus"},
+    {0},
+};

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/web/broker/arguments.h"
+
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/check.h"
+#include "base/cli/value.h"
+#include "base/text.h"
+#include "hypervisor/web/api/fields.h"
+#include "hypervisor/web/api/limits.h"
+#include "hypervisor/web/broker/places.h"
+
+struct builder {
+    struct request *request;
+    const char *content_path;
+    struct arguments *arguments;
+};
+
+// --- values --------------------------------------------------------------------------------------
+
+static bool begins_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+static bool check_image_name(struct request *request, const char *path)
+{
+    return places_is_image_name(path) ||
+           request_refuse(request, 400, "%s: the name of an image must end in " PLACES_IMAGE_NAMES,
+                          path);
+}
+
+static bool find_image(struct request *request, const char *path, char found[PATH_MAX])
+{
+    return places_find(request, path, S_IFREG, found) && check_image_name(request, found);
+}
+
+// Commands run in an empty directory, so a word that passes here without a slash names no file.
+static bool confine(struct request *request, const struct field *field, const char *value,
+                    char word[WEB_TEXT_BYTES + 1])
+{
+    uint64_t bytes;
+    TEXT(why, VALUE_WHY_BYTES);
+    bool has_slash = strchr(value, '/') != NULL;
+    text_copy(word, WEB_TEXT_BYTES + 1, value);
+    switch (field->kind) {
+    case FIELD_SSH_KEY:
+        value += strspn(value, " \t\r\n");
+        return begins_with(value, "ssh-") || begins_with(value, "ecdsa-") ||
+               begins_with(value, "sk-") || strcmp(value, "none") == 0 ||
+               request_refuse(request, 400, "'ssh_key' must be a public key in OpenSSH's format");
+    case FIELD_NEW_VM:
+        if (has_slash)
+            return places_find_entry(request, value, word);
+        return (value[0] != '\0' && value[0] != '.') ||
+               request_refuse(request, 400, "a VM's name must not be empty or begin with a dot");
+    case FIELD_DIRECTORY:
+        return places_find(request, value, S_IFDIR, word);
+    case FIELD_FILE:
+        return places_find(request, value, S_IFREG, word);
+    case FIELD_DISK:
+        if (has_slash)
+            return find_image(request, value, word);
+        return value_parse_size(value, NULL, &bytes, &why) ||
+               request_refuse(request, 400, "'disk' is neither a path nor a size: %s", why.bytes);
+    case FIELD_CD:
+        return strcasecmp(value, "empty") == 0 || strcasecmp(value, "none") == 0 ||
+               find_image(request, value, word);
+    case FIELD_IMAGE:
+        return find_image(request, value, word);
+    case FIELD_NEW_IMAGE:
+        return places_find_entry(request, value, word) && check_image_name(request, word);
+    case FIELD_NEW_BACKUP:
+        return places_find_entry(request, value, word) &&
+               (places_is_backup_name(word) ||
+                request_refuse(request, 400, "%s: the name of a backup must end in .backup", word));
+    case FIELD_FLAG:
+    case FIELD_NUMBER:
+    case FIELD_TEXT:
+    case FIELD_SWITCH:
+    case FIELD_CONTENT:
+        break;
+    }
+    return true;
+}
+
+// Adds one word for each value of the field, after `prefix`.
+static bool add_values(struct builder *builder, const struct field *field, const char *prefix)
+{
+    struct json_object *items = json_object_object_get(builder->request->values, field->name);
+    for (size_t i = 0; items != NULL && i < json_object_array_length(items); i++) {
+        const char *value = json_object_get_string(json_object_array_get_idx(items, i));
+        char confined[WEB_TEXT_BYTES + 1];
+        TEXT(word, WEB_TEXT_BYTES + 2 * ROUTE_NAME_BYTES);
+        if (field->kind == FIELD_CONTENT) {
+            CHECK(builder->content_path != NULL && builder->arguments->content == NULL);
+            builder->arguments->content = value;
+            value = builder->content_path;
+        }
+        if (!confine(builder->request, field, value, confined))
+            return false;
+        text_add(&word, "%s%s", prefix, confined);
+        paths_add(&builder->arguments->words, word.bytes);
+    }
+    return true;
+}
+
+// --- options and operands ------------------------------------------------------------------------
+
+static bool add_option(struct builder *builder, const struct field *field)
+{
+    TEXT(operand, ROUTE_NAME_BYTES + 2);
+    TEXT(option, ROUTE_NAME_BYTES + 3);
+    text_add(&operand, "{%s}", field->name);
+    if (strstr(builder->request->match.route->command, operand.bytes) != NULL ||
+        !json_object_object_get_ex(builder->request->values, field->name, NULL))
+        return true;
+    text_add(&option, "--%s", field->option != NULL ? field->option : field->name);
+    for (char *at = strchr(option.bytes, '_'); at != NULL; at = strchr(at, '_'))
+        *at = '-';
+    if (field->kind == FIELD_FLAG) {
+        paths_add(&builder->arguments->words, option.bytes);
+        return true;
+    }
+    text_add(&option, "=");
+    return add_values(builder, field, option.bytes);
+}
+
+static bool add_operand(struct builder *builder, const char *name)
+{
+    struct request *request = builder->request;
+    const char *value = route_parameter(&request->match, name);
+    char volume[PATH_MAX];
+    if (value == NULL) {
+        const struct field *field = route_find_field(request->match.route, name);
+        CHECK(field != NULL);
+        return add_values(builder, field, "");
+    }
+    if (strcmp(name, "vm") == 0) {
+        if (!places_find_vm(request, value, request->vm))
+            return false;
+        value = request->vm;
+    } else if (strcmp(name, "volume") == 0) {
+        if (!places_find_volume(request, value, volume))
+            return false;
+        value = volume;
+    } else if (strchr(value, '/') != NULL || value[0] == '.') {
+        return request_refuse(request, 400, "invalid %s name '%.255s'", name, value);
+    }
+    paths_add(&builder->arguments->words, value);
+    return true;
+}
+
+bool arguments_build(struct request *request, const char *content_path, struct arguments *arguments)
+{
+    const struct route *route = request->match.route;
+    struct builder builder = {request, content_path, arguments};
+    char template[128], *rest;
+    text_copy(template, sizeof(template), route->command);
+    char *word = strtok_r(template, " ", &rest);
+    for (; word != NULL && word[0] != '{'; word = strtok_r(NULL, " ", &rest))
+        paths_add(&arguments->words, word);
+    for (size_t i = 0; route_field_at(route, i) != NULL; i++) {
+        if (!add_option(&builder, route_field_at(route, i)))
+            return false;
+    }
+    paths_add(&arguments->words, "--");
+    for (; word != NULL; word = strtok_r(NULL, " ", &rest)) {
+        word[strlen(word) - 1] = '\0';
+        if (!add_operand(&builder, word + 1))
+            return false;
+    }
+    return true;
+}
+
+void arguments_add_title(const struct request *request, struct text *title)
+{
+    for (const char *at = request->match.route->title; *at != '\0';) {
+        char name[ROUTE_NAME_BYTES];
+        size_t length = strcspn(at, "{");
+        text_add(title, "%.*s", (int)length, at);
+        at += length;
+        if (*at == '\0')
+            break;
+        length = strcspn(at, "}");
+        text_copy(name, length, at + 1);
+        at += length + 1;
+        const char *value = route_parameter(&request->match, name);
+        if (value == NULL)
+            value = fields_value(request->values, name);
+        CHECK(value != NULL);
+        text_add(title, "%s",
+                 strcmp(name, "vm") == 0     ? basename(request->vm)
+                 : strcmp(name, "name") == 0 ? basename(value)
+                                             : value);
+    }
+}

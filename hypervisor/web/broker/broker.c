@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/web/broker/broker.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "hypervisor/web/api/channel.h"
+#include "hypervisor/web/api/limits.h"
+#include "hypervisor/web/broker/worker.h"
+
+static int take_signals(sigset_t *ours)
+{
+    sigemptyset(ours);
+    sigaddset(ours, SIGINT);
+    sigaddset(ours, SIGTERM);
+    sigaddset(ours, SIGCHLD);
+    CHECK(sigprocmask(SIG_BLOCK, ours, NULL) == 0);
+    int signals = signalfd(-1, ours, SFD_CLOEXEC);
+    CHECK(signals >= 0);
+    return signals;
+}
+
+bool broker_run(int control, const char *programs)
+{
+    sigset_t ours;
+    CLEANUP_CLOSE int signals = take_signals(&ours);
+    for (unsigned workers = 0;;) {
+        struct pollfd files[] = {{signals, POLLIN, 0}, {control, POLLIN, 0}};
+        struct signalfd_siginfo signal;
+        if (poll(files, 2, -1) < 0)
+            continue;
+        if (files[0].revents != 0 && read(signals, &signal, sizeof(signal)) == sizeof(signal) &&
+            signal.ssi_signo != SIGCHLD)
+            return true;
+        while (workers > 0 && waitpid(-1, NULL, WNOHANG) > 0)
+            workers--;
+        if (files[1].revents == 0)
+            continue;
+        CLEANUP_CLOSE int channel = channel_accept(control);
+        if (channel < 0 && errno != EPROTO)
+            return false;
+        // The front takes a channel that closes at once for a busy service.
+        pid_t worker = channel >= 0 && workers < WEB_WORKERS ? fork() : -1;
+        if (worker == 0) {
+            close(control);
+            close(signals);
+            setsid(); // Ctrl-C would end it before it has stopped its command
+            sigprocmask(SIG_UNBLOCK, &ours, NULL);
+            worker_serve(channel, programs);
+            exit(0);
+        }
+        workers += worker > 0;
+    }
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+// The file browser: listing, creating directories, and deleting.
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
+#include "hypervisor/web/api/fields.h"
+#include "hypervisor/web/api/limits.h"
+#include "hypervisor/web/api/members.h"
+#include "hypervisor/web/broker/child.h"
+#include "hypervisor/web/broker/handlers.h"
+#include "hypervisor/web/broker/places.h"
+#include "hypervisor/web/broker/query_cache.h"
+#include "hypervisor/web/broker/state.h"
+
+// --- listing -------------------------------------------------------------------------------------
+
+static struct json_object *describe(const char *name, const struct stat *status)
+{
+    struct json_object *entry = json_object_new_object();
+    cli_json_add_text(entry, "name", name);
+    cli_json_add_text(entry, "type",
+                      S_ISREG(status->st_mode)   ? "file"
+                      : S_ISDIR(status->st_mode) ? "directory"
+                      : S_ISLNK(status->st_mode) ? "link"
+                                                 : "other");
+    cli_json_add_number(entry, "size_bytes", (uint64_t)status->st_size);
+    cli_json_add_number(entry, "allocated_bytes", (uint64_t)status->st_blocks * 512);
+    json_object_object_add(
+        entry, "modified_ms",
+        json_object_new_int64(status->st_mtim.tv_sec % (INT64_MAX / 1001) * 1000 +
+                              status->st_mtim.tv_nsec / 1000000));
+    return entry;
+}
+
+static int by_name(const void *one, const void *other)
+{
+    return strverscmp(member_text(*(struct json_object *const *)one, "name"),
+                      member_text(*(struct json_object *const *)other, "name"));
+}
+
+// False if there are more than the limit.
+static bool add_entries(struct json_object *entries, DIR *directory)
+{
+    for (const struct dirent *entry = readdir(directory); entry != NULL;
+         entry = readdir(directory)) {
+        const char *name = entry->d_name;
+        struct stat status;
+        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, PLACES_PRIVATE) == 0)
+            continue;
+        if (json_object_array_length(entries) == WEB_LISTED_FILES)
+            return false;
+        if (fstatat(dirfd(directory), name, &status, AT_SYMLINK_NOFOLLOW) == 0)
+            json_object_array_add(entries, describe(name, &status));
+    }
+    return true;
+}
+
+void handle_files(struct request *request)
+{
+    char path[PATH_MAX];
+    if (!places_find(request, fields_value(request->values, "path"), S_IFDIR, path))
+        return;
+    int folder = path_named_open(path, O_RDONLY | O_DIRECTORY, 0);
+    DIR *directory = folder >= 0 ? fdopendir(folder) : NULL;
+    if (directory == NULL) {
+        request_refuse_errno(request, path, errno);
+        return;
+    }
+    struct json_object *listing = json_object_new_object(), *entries = json_object_new_array();
+    bool is_whole = add_entries(entries, directory);
+    closedir(directory);
+    json_object_array_sort(entries, by_name);
+    cli_json_add_text(listing, "path", path);
+    json_object_object_add(listing, "entries", entries);
+    cli_json_add_flag(listing, "truncated", !is_whole);
+    request_reply_json(request, 200, listing, NULL);
+}
+
+void handle_directory_create(struct request *request)
+{
+    char path[PATH_MAX];
+    if (!places_find_entry(request, fields_value(request->values, "path"), path))
+        return;
+    int error = path_named_mkdir(path, 0755);
+    if (error != 0) {
+        request_refuse_errno(request, path, -error);
+        return;
+    }
+    struct json_object *made = json_object_new_object();
+    cli_json_add_text(made, "path", path);
+    request_record(request, EVENT_INFO, "file.create", path, "Created the directory %s", path);
+    request_reply_json(request, 201, made, NULL);
+}
+
+// --- deleting ------------------------------------------------------------------------------------
+
+static bool mentions(struct json_object *value, const char *name)
+{
+    CLEANUP_MEMBERS struct json_object *string = json_object_new_string(name);
+    CLEANUP_FREE char *all = members_to_text(value);
+    CLEANUP_FREE char *quoted = members_to_text(string);
+    return strstr(all, quoted + 1) != NULL; // at the end of a path too
+}
+
+// In a VM's directory, only a detached disk, an ejected CD or a backup may go.
+static bool check_not_of_vm(struct request *request, int folder, const char *name, const char *path)
+{
+    if (faccessat(folder, "vm.json", F_OK, 0) != 0)
+        return true;
+    CLEANUP_MEMBERS struct json_object *description = state_read_json(folder, "vm.json");
+    return ((places_is_image_name(name) || places_is_backup_name(name)) && description != NULL &&
+            !mentions(description, name)) ||
+           request_refuse(request, 409, "%s belongs to a VM; detach it, or delete the VM", path);
+}
+
+static bool check_not_held(struct request *request, const char *path)
+{
+    const char *const command[] = {"lunfs", "holders", "--json", "--", path};
+    CLEANUP_PATHS struct paths words = {.count = 0};
+    CLEANUP_CHILD struct child child = CHILD_NONE;
+    size_t length = 0;
+    TEXT(why, PATH_MAX);
+    for (size_t i = 0; i < sizeof(command) / sizeof(command[0]); i++)
+        paths_add(&words, command[i]);
+    if (child_run(&child, request, &words, WEB_QUERY_S * 1000, &why) && child.status != 0)
+        child_add_failure(&child, &why);
+    CLEANUP_FREE char *output = why.length == 0 ? child_output(&child, &length) : NULL;
+    CLEANUP_MEMBERS struct json_object *holders =
+        output != NULL ? members_parse(output, length, WEB_BODY_DEPTH, &why) : NULL;
+    if (!json_object_is_type(holders, json_type_array))
+        return request_refuse(request, 503, "cannot tell whether %s is in use: %s", path,
+                              why.bytes);
+    if (json_object_array_length(holders) == 0)
+        return true;
+    const char *node = member_text(json_object_array_get_idx(holders, 0), "node");
+    return request_refuse(request, 409, "%s is in use on %s", path, node != NULL ? node : "a node");
+}
+
+static bool delete_entry(struct request *request, const char *path)
+{
+    char name[NAME_MAX + 1];
+    struct stat status;
+    CLEANUP_CLOSE int folder = path_named_parent(path, name);
+    if (folder < 0 || fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
+        return request_refuse_errno(request, path, errno);
+    if (!S_ISDIR(status.st_mode) && !check_not_of_vm(request, folder, name, path))
+        return false;
+    if (S_ISREG(status.st_mode) && !check_not_held(request, path))
+        return false;
+    return unlinkat(folder, name, S_ISDIR(status.st_mode) ? AT_REMOVEDIR : 0) == 0 ||
+           request_refuse_errno(request, path, errno);
+}
+
+void handle_file_delete(struct request *request)
+{
+    char path[PATH_MAX];
+    if (!places_find_entry(request, fields_value(request->values, "path"), path) ||
+        !delete_entry(request, path))
+        return;
+    query_cache_invalidate();
+    request_record(request, EVENT_INFO, "file.delete", path, "Deleted %s", path);
+    request_reply_json(request, 204, NULL, NULL);
+}

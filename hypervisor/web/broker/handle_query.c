@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+// Requests that are answered with what a command prints.
+#include <poll.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/web/api/limits.h"
+#include "hypervisor/web/api/openapi.h"
+#include "hypervisor/web/broker/arguments.h"
+#include "hypervisor/web/broker/child.h"
+#include "hypervisor/web/broker/handlers.h"
+#include "hypervisor/web/broker/query_cache.h"
+
+enum {
+    EXIT_USAGE = 2,
+    EXIT_FINDINGS = 4, // of lunfs doctor
+    EXIT_SKIPPED = 5,
+    METRICS_MS = 8000, // Prometheus waits for 10 s
+};
+
+// The output, which the caller frees. On NULL it has refused the request.
+static char *run(struct request *request, const struct paths *words, size_t *length)
+{
+    CLEANUP_CHILD struct child child = CHILD_NONE;
+    TEXT(why, PATH_MAX);
+    if (!child_run(&child, request, words, WEB_QUERY_S * 1000, &why)) {
+        request_refuse(request, child.pid != 0 ? 504 : 500, "%s", why.bytes);
+        return NULL;
+    }
+    if (child.status != 0 && child.status != EXIT_FINDINGS && child.status != EXIT_SKIPPED) {
+        child_add_failure(&child, &why);
+        request_refuse(request, child.status == EXIT_USAGE ? 400 : 409, "%s", why.bytes);
+        return NULL;
+    }
+    char *output = child_output(&child, length);
+    if (output == NULL)
+        request_refuse(request, 500, "the reply would have more than %d bytes", WEB_OUTPUT_BYTES);
+    return output;
+}
+
+static bool has_hung_up(const struct request *request)
+{
+    return poll(&(struct pollfd){request->channel, POLLRDHUP, 0}, 1, 0) > 0;
+}
+
+static char *run_or_share(struct request *request, const struct paths *words, size_t *length)
+{
+    struct query_cache cache;
+    char *output = query_cache_open(&cache, words, request->match.route->cache_s, length);
+    // Callers that gave up behind a hanging command must not each run it again.
+    if (output == NULL && !has_hung_up(request)) {
+        output = run(request, words, length);
+        if (output != NULL)
+            query_cache_store(&cache, output, *length);
+    }
+    query_cache_close(&cache);
+    return output;
+}
+
+static void reply_with_output(struct request *request, const char *type, const char *last_word)
+{
+    struct arguments arguments = {.content = NULL};
+    size_t length;
+    if (arguments_build(request, NULL, &arguments)) {
+        if (last_word != NULL)
+            paths_add(&arguments.words, last_word);
+        CLEANUP_FREE char *output = run_or_share(request, &arguments.words, &length);
+        if (output != NULL)
+            request_reply_bytes(request, type, output, length);
+    }
+    paths_deinit(&arguments.words);
+}
+
+void handle_query(struct request *request)
+{
+    reply_with_output(request, "application/json", NULL);
+}
+
+void handle_screenshot(struct request *request)
+{
+    reply_with_output(request, "image/png", "-");
+}
+
+// One program that fails must not cost the metrics of the other.
+void handle_metrics(struct request *request)
+{
+    static const char *const programs[] = {"lunfs", "lunvm"};
+    struct child children[2] = {CHILD_NONE, CHILD_NONE};
+    CLEANUP_FREE char *all = NULL;
+    size_t all_length = 0;
+    TEXT(why, PATH_MAX);
+    for (size_t i = 0; i < 2; i++) {
+        CLEANUP_PATHS struct paths words = {.count = 0};
+        paths_add(&words, programs[i]);
+        paths_add(&words, "metrics");
+        child_start(&children[i], request, &words, -1, -1);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        size_t length = 0;
+        bool has_ended = child_wait(&children[i], METRICS_MS / 2);
+        CLEANUP_FREE char *output = has_ended ? child_output(&children[i], &length) : NULL;
+        if (output != NULL && length > 0 && children[i].status == 0) {
+            all = memory_resize(all, all_length + length, 1);
+            memcpy(all + all_length, output, length);
+            all_length += length;
+        } else {
+            text_add(&why, "%s`%s metrics`: ", why.length > 0 ? "; " : "", programs[i]);
+            if (has_ended)
+                child_add_failure(&children[i], &why);
+            else
+                text_add(&why, "no result in time");
+        }
+    }
+    if (all != NULL)
+        request_reply_bytes(request, "text/plain; version=0.0.4; charset=utf-8", all, all_length);
+    else
+        request_refuse(request, 503, "%s", why.bytes);
+    if (why.length > 0)
+        escape_fprintf(stderr, "%s\n", why.bytes);
+    child_release(&children[0]);
+    child_release(&children[1]);
+}
+
+void handle_openapi(struct request *request)
+{
+    request_reply_json(request, 200, openapi_make(), NULL);
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+// The node's status, and the stream of server-sent events. Neither touches a volume.
+#include <errno.h>
+#include <json-c/json.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <sys/socket.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/host/mount_type.h"
+#include "base/text.h"
+#include "fs/protocol/mount_health.h"
+#include "hypervisor/web/api/channel.h"
+#include "hypervisor/web/api/members.h"
+#include "hypervisor/web/broker/caller.h"
+#include "hypervisor/web/broker/child.h"
+#include "hypervisor/web/broker/handlers.h"
+#include "hypervisor/web/broker/tasks.h"
+
+struct stream {
+    struct request *request;
+    struct child follower; // lunfs events --follow
+    int events;            // its output, or -1
+    char line[16 * 1024];
+    size_t line_length;
+};
+
+static struct json_object *make_status(void)
+{
+    CLEANUP_PATHS struct paths mounts = {.count = 0};
+    struct json_object *status = json_object_new_object(), *volumes = json_object_new_array();
+    char node[HOST_NAME_MAX + 1];
+    state_node_name(node);
+    mount_type_list_volumes(&mounts);
+    for (size_t i = 0; i < mounts.count; i++) {
+        struct json_object *volume = json_object_new_object();
+        struct mount_health health;
+        mount_health_read(mounts.each[i], &health);
+        cli_json_add_text(volume, "mount", mounts.each[i]);
+        cli_json_add_text(volume, "state", mount_state_name(health.state));
+        cli_json_add_text(volume, "reason", health.reason[0] != '\0' ? health.reason : NULL);
+        json_object_array_add(volumes, volume);
+    }
+    cli_json_add_text(status, "node", node);
+    cli_json_add_number(status, "time_ms", (uint64_t)state_time_ms());
+    json_object_object_add(status, "volumes", volumes);
+    return status;
+}
+
+void handle_status(struct request *request)
+{
+    request_reply_json(request, 200, make_status(), NULL);
+}
+
+// --- the stream ----------------------------------------------------------------------------------
+
+static bool send_line(struct stream *stream, const char *name, const char *data, size_t length)
+{
+    int channel = stream->request->channel;
+    TEXT(head, 32);
+    text_add(&head, "event: %s\ndata: ", name);
+    return channel_write(channel, head.bytes, head.length) &&
+           channel_write(channel, data, length) && channel_write(channel, "\n\n", 2);
+}
+
+// Releases `value`, which may be NULL.
+static bool send_value(struct stream *stream, const char *name, struct json_object *value)
+{
+    if (value == NULL)
+        return true;
+    CLEANUP_FREE char *text = members_to_text(value);
+    json_object_put(value);
+    return send_line(stream, name, text, strlen(text));
+}
+
+static bool send_tasks(struct stream *stream, int watch)
+{
+    _Alignas(struct inotify_event) char bytes[4096];
+    ssize_t count = read(watch, bytes, sizeof(bytes));
+    for (ssize_t at = 0; at < count;) {
+        const struct inotify_event *change = (const void *)(bytes + at);
+        if (change->len > 0 && !send_value(stream, "task", task_read(change->name)))
+            return false;
+        at += (ssize_t)(sizeof(*change) + change->len);
+    }
+    return true;
+}
+
+static void stop_following(struct stream *stream)
+{
+    child_release(&stream->follower);
+    cleanup_close_descriptor(&stream->events);
+    stream->events = -1;
+    stream->line_length = 0;
+}
+
+static void follow(struct stream *stream)
+{
+    static const char *const command[] = {"lunfs", "events", "--follow", "--json", "--last=0"};
+    CLEANUP_PATHS struct paths words = {.count = 0};
+    int ends[2];
+    if (stream->events >= 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return;
+    for (size_t i = 0; i < sizeof(command) / sizeof(command[0]); i++)
+        paths_add(&words, command[i]);
+    stream->events = ends[0];
+    if (!child_start(&stream->follower, stream->request, &words, ends[1], -1))
+        stop_following(stream);
+    close(ends[1]);
+}
+
+static bool send_events(struct stream *stream)
+{
+    ssize_t count = read(stream->events, stream->line + stream->line_length,
+                         sizeof(stream->line) - stream->line_length);
+    if (count <= 0) {
+        stop_following(stream);
+        return true;
+    }
+    stream->line_length += (size_t)count;
+    for (;;) {
+        const char *end = memchr(stream->line, '\n', stream->line_length);
+        if (end == NULL)
+            return true;
+        size_t length = (size_t)(end - stream->line);
+        if (!send_line(stream, "event", stream->line, length))
+            return false;
+        stream->line_length -= length + 1;
+        memmove(stream->line, end + 1, stream->line_length);
+    }
+}
+
+static void serve(struct stream *stream, int watch)
+{
+    for (int64_t next_ms = 0;;) {
+        if (state_clock_ms() >= next_ms) {
+            follow(stream);
+            if (!caller_is_still_allowed(stream->request) ||
+                !send_value(stream, "status", make_status()))
+                return;
+            next_ms = state_clock_ms() + CALLER_CHECK_MS;
+        }
+        struct pollfd files[] = {
+            {stream->request->channel, POLLIN, 0}, {watch, POLLIN, 0}, {stream->events, POLLIN, 0}};
+        int64_t left_ms = next_ms - state_clock_ms();
+        if (poll(files, 3, left_ms > 0 ? (int)left_ms : 0) <= 0)
+            continue;
+        if (files[0].revents != 0 || (files[1].revents != 0 && !send_tasks(stream, watch)) ||
+            (files[2].revents != 0 && !send_events(stream)))
+            return;
+    }
+}
+
+void handle_stream(struct request *request)
+{
+    struct stream stream = {.request = request, .follower = CHILD_NONE, .events = -1};
+    CLEANUP_CLOSE int watch = inotify_init1(IN_CLOEXEC);
+    if (watch < 0 || inotify_add_watch(watch, STATE_TASKS, IN_MOVED_TO) < 0) {
+        request_refuse(request, 503, "cannot watch the tasks: %s", strerror(errno));
+        return;
+    }
+    if (request_reply_head(request, 200, "text/event-stream", -1, NULL))
+        serve(&stream, watch);
+    stop_following(&stream);
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+// Starting, showing and cancelling tasks.
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/text.h"
+#include "hypervisor/web/api/fields.h"
+#include "hypervisor/web/api/limits.h"
+#include "hypervisor/web/api/members.h"
+#include "hypervisor/web/broker/arguments.h"
+#include "hypervisor/web/broker/handlers.h"
+#include "hypervisor/web/broker/tasks.h"
+
+static bool read_wait(struct request *request, unsigned *seconds)
+{
+    const char *text = fields_value(request->values, "wait");
+    unsigned long long given = text != NULL ? strtoull(text, NULL, 10) : 0;
+    *seconds = (unsigned)given;
+    return given <= WEB_WAIT_S ||
+           request_refuse(request, 400, "'wait' is at most %d seconds", WEB_WAIT_S);
+}
+
+// --- starting ------------------------------------------------------------------------------------
+
+static const char *vm_of(const struct request *request)
+{
+    const struct field *name = route_find_field(request->match.route, "name");
+    if (request->vm[0] != '\0')
+        return basename(request->vm);
+    return name != NULL && name->kind == FIELD_NEW_VM
+               ? basename(fields_value(request->values, "name"))
+               : NULL;
+}
+
+static struct json_object *describe(const struct request *request, const char *id)
+{
+    struct json_object *task = json_object_new_object();
+    char node[HOST_NAME_MAX + 1];
+    TEXT(title, 600);
+    state_node_name(node);
+    arguments_add_title(request, &title);
+    cli_json_add_text(task, "id", id);
+    cli_json_add_text(task, "title", title.bytes);
+    cli_json_add_text(task, "operation", request->match.route->id);
+    cli_json_add_text(task, "role", role_name(request->match.route->role));
+    cli_json_add_text(task, "vm", vm_of(request));
+    cli_json_add_text(task, "user", request->caller.user);
+    cli_json_add_text(task, "node", node);
+    cli_json_add_text(task, "state", "running");
+    cli_json_add_number(task, "started_ms", (uint64_t)state_time_ms());
+    cli_json_add_text(task, "ended_ms", NULL);
+    cli_json_add_text(task, "progress", NULL);
+    cli_json_add_flag(task, "cancellable", request->match.route->is_cancellable);
+    cli_json_add_text(task, "result", NULL);
+    cli_json_add_text(task, "error", NULL);
+    return task;
+}
+
+static bool start(struct request *request, const char *id, struct arguments *arguments)
+{
+    char input[TASK_PATH_BYTES];
+    task_path(id, ".input", input);
+    if (!arguments_build(request, input, arguments))
+        return false;
+    CLEANUP_MEMBERS struct json_object *task = describe(request, id);
+    int lock = task_admit(id, task);
+    if (lock < 0 && errno == EAGAIN)
+        return request_refuse(request, 429, "%d tasks are running on this node; try again later",
+                              WEB_TASKS_RUNNING);
+    if (lock < 0)
+        return request_refuse_errno(request, STATE_TASKS, errno);
+    if (arguments->content != NULL &&
+        !state_write(AT_FDCWD, input, arguments->content, strlen(arguments->content))) {
+        request_refuse_errno(request, STATE_TASKS, errno);
+        close(lock);
+        return false;
+    }
+    return task_launch(request, id, task, &arguments->words, lock) ||
+           request_refuse(request, 503, "cannot start the task: %s", strerror(errno));
+}
+
+void handle_task(struct request *request)
+{
+    struct arguments arguments = {.content = NULL};
+    char id[ID_LENGTH + 1];
+    unsigned wait_s;
+    TEXT(location, 64);
+    task_make_id(id);
+    bool is_started = read_wait(request, &wait_s) && start(request, id, &arguments);
+    paths_deinit(&arguments.words);
+    if (!is_started)
+        return;
+    task_wait(id, wait_s);
+    struct json_object *task = task_read(id), *head = json_object_new_object();
+    text_add(&location, API_PREFIX "/tasks/%s", id);
+    cli_json_add_text(head, "location", location.bytes);
+    int status = wait_s == 0 || task_is_running(task) ? 202
+                 : member_text(task, "error") == NULL ? 200
+                                                      : 409;
+    request_reply_json(request, status, task, head);
+}
+
+// --- existing ones -------------------------------------------------------------------------------
+
+void handle_tasks(struct request *request)
+{
+    CLEANUP_PATHS struct paths ids = {.count = 0};
+    struct json_object *tasks = json_object_new_array();
+    state_list(AT_FDCWD, STATE_TASKS, ID_LENGTH, &ids);
+    for (size_t i = ids.count; i-- > 0;) {
+        struct json_object *task = task_read(ids.each[i]);
+        if (task != NULL)
+            json_object_array_add(tasks, task);
+    }
+    request_reply_json(request, 200, tasks, NULL);
+}
+
+static struct json_object *find(struct request *request, const char *id)
+{
+    struct json_object *task = task_read(id);
+    if (task == NULL)
+        request_refuse(request, 404, "this node has no task '%.40s'", id);
+    return task;
+}
+
+void handle_task_show(struct request *request)
+{
+    const char *id = route_parameter(&request->match, "id");
+    unsigned wait_s;
+    if (!read_wait(request, &wait_s))
+        return;
+    if (state_is_digits(id, ID_LENGTH))
+        task_wait(id, wait_s);
+    struct json_object *task = find(request, id);
+    if (task != NULL)
+        request_reply_json(request, 200, task, NULL);
+}
+
+static bool may_cancel(struct request *request, struct json_object *task)
+{
+    if (role_parse(member_text(task, "role")) > request->caller.role)
+        return request_refuse(request, 403, "only an administrator can cancel this task");
+    if (!task_is_running(task))
+        return request_refuse(request, 409, "the task has ended");
+    return json_object_get_boolean(json_object_object_get(task, "cancellable")) ||
+           request_refuse(request, 409, "this task cannot be cancelled, or is being cancelled");
+}
+
+void handle_task_cancel(struct request *request)
+{
+    const char *id = route_parameter(&request->match, "id");
+    char path[TASK_PATH_BYTES];
+    CLEANUP_MEMBERS struct json_object *task = find(request, id);
+    if (task == NULL || !may_cancel(request, task))
+        return;
+    task_path(id, ".cancel", path);
+    if (!state_write(AT_FDCWD, path, "", 0)) {
+        request_refuse_errno(request, path, errno);
+        return;
+    }
+    if (member_text(task, "vm") != NULL)
+        text_copy(request->vm, sizeof(request->vm), member_text(task, "vm"));
+    request_record(request, EVENT_INFO, "web.cancel", NULL, "Cancelled the task \"%s\" of %s",
+                   member_text(task, "title"), member_text(task, "user"));
+    request_reply_json(request, 202, json_object_get(task), NULL);
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Listing, creating and revoking API tokens.
+#include <json-c/json.h>
+#include <stdlib.h>
+
+#include "base/text.h"
+#include "hypervisor/web/api/fields.h"
+#include "hypervisor/web/api/members.h"
+#include "hypervisor/web/broker/handlers.h"
+#include "hypervisor/web/broker/tokens.h"
+
+static const char *whose(const struct caller *caller)
+{
+    return caller->role == ROLE_ADMINISTRATOR ? NULL : caller->user;
+}
+
+void handle_tokens(struct request *request)
+{
+    struct json_object *tokens;
+    TEXT(why, PATH_MAX);
+    int status = token_list(whose(&request->caller), &tokens, &why);
+    if (status != 0)
+        request_refuse(request, status, "%s", why.bytes);
+    else
+        request_reply_json(request, 200, tokens, NULL);
+}
+
+static bool may_create(struct request *request, enum role role)
+{
+    // A stolen token could otherwise outlive its revocation.
+    if (request->caller.token != NULL)
+        return request_refuse(request, 403, "a token cannot create tokens; log in with a password");
+    if (role == ROLE_NONE)
+        return request_refuse(request, 400, "'role' must be viewer, operator or administrator");
+    if (role > request->caller.role)
+        return request_refuse(request, 403, "a token cannot have a higher role than its user");
+    return true;
+}
+
+void handle_token_create(struct request *request)
+{
+    const char *name = fields_value(request->values, "name");
+    const char *wanted = fields_value(request->values, "role");
+    const char *days = fields_value(request->values, "expires_days");
+    enum role role = wanted != NULL ? role_parse(wanted) : ROLE_VIEWER;
+    struct json_object *token;
+    TEXT(why, PATH_MAX);
+    if (!may_create(request, role))
+        return;
+    int status = token_create(name, request->caller.user, role,
+                              days != NULL ? strtoull(days, NULL, 10) : 0, &token, &why);
+    if (status != 0) {
+        request_refuse(request, status, "%s", why.bytes);
+        return;
+    }
+    request_record(request, EVENT_INFO, "web.token", NULL, "Created the %s token %s (%s)",
+                   role_name(role), member_text(token, "id"), name);
+    request_reply_json(request, 201, token, NULL);
+}
+
+void handle_token_revoke(struct request *request)
+{
+    const char *id = route_parameter(&request->match, "id");
+    CLEANUP_MEMBERS struct json_object *token = NULL;
+    TEXT(why, PATH_MAX);
+    int status = token_revoke(id, whose(&request->caller), &token, &why);
+    if (status != 0) {
+        request_refuse(request, status, "%s", why.bytes);
+        return;
+    }
+    request_record(request, EVENT_INFO, "web.token", NULL, "Revoked the token %s (%s) of %s", id,
+                   member_text(token, "name"), member_text(token, "user"));
+    request_reply_json(request, 204, NULL, NULL);
+}

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/web/broker/places.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "fs/protocol/mount_health.h"
+
+// --- volumes -------------------------------------------------------------------------------------
+
+static bool is_usable(const char *volume, struct text *why)
+{
+    struct mount_health health;
+    mount_health_read(volume, &health);
+    if (health.state != MOUNT_RUNNING && why->length == 0)
+        text_add(why, "this node cannot use %s now: %s", volume,
+                 health.reason[0] != '\0' ? health.reason : mount_state_name(health.state));
+    return health.state == MOUNT_RUNNING;
+}
+
+static int by_name(const void *one, const void *other)
+{
+    return strcmp(*(char *const *)one, *(char *const *)other);
+}
+
+bool places_usable_volumes(struct paths *volumes, struct text *why)
+{
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    mount_type_list_volumes(&all);
+    if (all.count == 0) {
+        text_add(why, "no lunfs volume is mounted on this node");
+        return false;
+    }
+    qsort((void *)all.each, all.count, sizeof(all.each[0]), by_name);
+    for (size_t i = 0; i < all.count; i++) {
+        if (is_usable(all.each[i], why))
+            paths_add(volumes, all.each[i]);
+    }
+    return volumes->count == all.count;
+}
+
+bool places_find_volume(struct request *request, const char *name, char volume[PATH_MAX])
+{
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    unsigned count = 0;
+    mount_type_list_volumes(&all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (strcmp(name[0] == '/' ? all.each[i] : basename(all.each[i]), name) == 0) {
+            text_copy(volume, PATH_MAX, all.each[i]);
+            count++;
+        }
+    }
+    if (count > 1)
+        return request_refuse(request, 400, "several volumes are called '%s'; give the path", name);
+    return count == 1 ||
+           request_refuse(request, 404, "no volume '%s' is mounted on this node", name);
+}
+
+// --- paths ---------------------------------------------------------------------------------------
+
+static bool is_beneath(const char *path, const char *folder)
+{
+    size_t length = strlen(folder);
+    return strncmp(path, folder, length) == 0 && (path[length] == '\0' || path[length] == '/');
+}
+
+static bool has_part(const char *path, const char *part)
+{
+    for (const char *at = strchr(path, '/'); at != NULL; at = strchr(at + 1, '/')) {
+        if (is_beneath(at + 1, part))
+            return true;
+    }
+    return false;
+}
+
+// By its text alone, so that the reply says nothing about files elsewhere.
+static bool check_text(struct request *request, const char *path)
+{
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    const char *volume = "";
+    TEXT(why, PATH_MAX + MOUNT_REASON_BYTES);
+    mount_type_list_volumes(&all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (is_beneath(path, all.each[i]) && strlen(all.each[i]) > strlen(volume))
+            volume = all.each[i];
+    }
+    if (path[0] != '/' || has_part(path, "..") || strlen(path) >= PATH_MAX)
+        return request_refuse(request, 400, "'%.200s' is not an absolute path without '..'", path);
+    if (volume[0] == '\0')
+        return request_refuse(request, 403, "%s is not on a lunfs volume", path);
+    if (has_part(path + strlen(volume), PLACES_PRIVATE))
+        return request_refuse(request, 403, "%s is reserved for lunvm", path);
+    return is_usable(volume, &why) || request_refuse(request, 503, "%s", why.bytes);
+}
+
+bool places_find(struct request *request, const char *path, unsigned type, char found[PATH_MAX])
+{
+    struct stat status;
+    if (!check_text(request, path))
+        return false;
+    int error = path_named_resolve(path, R_OK, found);
+    if (error != 0)
+        return request_refuse_errno(request, path, -error);
+    if (strcmp(found, path) != 0 && !check_text(request, found))
+        return false;
+    if (mount_type_is_foreign(found))
+        return request_refuse(request, 403, "%s is not on a lunfs volume", path);
+    if (lstat(found, &status) != 0)
+        return request_refuse_errno(request, path, errno);
+    return (status.st_mode & S_IFMT) == type ||
+           request_refuse(request, 400, "%s is not a %s", path,
+                          type == S_IFDIR ? "directory" : "regular file");
+}
+
+bool places_find_entry(struct request *request, const char *path, char found[PATH_MAX])
+{
+    char parent[PATH_MAX], real_parent[PATH_MAX];
+    struct text result;
+    if (!check_text(request, path))
+        return false;
+    text_copy(parent, sizeof(parent), path);
+    char *name = strrchr(parent, '/');
+    *name++ = '\0';
+    if (name[0] == '\0' || strcmp(name, ".") == 0 || parent[0] == '\0')
+        return request_refuse(request, 400, "%s does not end in the name of a file", path);
+    if (!places_find(request, parent, S_IFDIR, real_parent))
+        return false;
+    text_init(&result, found, PATH_MAX);
+    text_add(&result, "%s/%s", real_parent, name);
+    return !result.truncated || request_refuse_errno(request, path, ENAMETOOLONG);
+}
+
+// --- VMs -----------------------------------------------------------------------------------------
+
+static bool exists(const char *volume, const char *folder, const char *name, const char *file,
+                   char directory[PATH_MAX])
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, "%s%s/%s", volume, folder, name);
+    size_t length = path.length;
+    text_add(&path, "/%s", file);
+    if (path.truncated || access(path.bytes, F_OK) != 0)
+        return false;
+    text_copy(directory, length + 1, path.bytes);
+    return true;
+}
+
+bool places_find_vm(struct request *request, const char *name, char directory[PATH_MAX])
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    char path[PATH_MAX];
+    unsigned count = 0;
+    TEXT(why, PATH_MAX + MOUNT_REASON_BYTES);
+    if (strchr(name, '/') != NULL)
+        return places_find(request, name, S_IFDIR, directory);
+    bool has_all = places_usable_volumes(&volumes, &why);
+    // In vms/, the remains of an interrupted command have no description but can be deleted.
+    for (size_t i = 0; i < volumes.count && name[0] != '.'; i++)
+        count += exists(volumes.each[i], "/vms", name, ".", path) +
+                 exists(volumes.each[i], "", name, "vm.json", path);
+    if (count > 1)
+        return request_refuse(request, 400, "several VMs are called '%s'; give the directory",
+                              name);
+    if (count == 1)
+        return places_find(request, path, S_IFDIR, directory);
+    return has_all ? request_refuse(request, 404, "there is no VM '%.255s'", name)
+                   : request_refuse(request, 503, "%s", why.bytes);
+}
+
+// --- names ---------------------------------------------------------------------------------------
+
+static bool ends_in(const char *path, const char *ending)
+{
+    const char *dot = strrchr(path, '.');
+    return dot != NULL && strcasecmp(dot + 1, ending) == 0;
+}
+
+bool places_is_image_name(const char *path)
+{
+    static const char *const endings[] = {"iso",  "img",  "raw",   "qcow2", "vmdk", "vhd",
+                                          "vhdx", "avhd", "avhdx", "vdi",   "qed"};
+    for (size_t i = 0; i < sizeof(endings) / sizeof(endings[0]); i++) {
+        if (ends_in(path, endings[i]))
+            return true;
+    }
+    return false;
+}
+
+bool places_is_backup_name(const char *path)
+{
+    return ends_in(path, "backup");
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/web/broker/query_cache.h"
+
+#include <fcntl.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "hypervisor/web/api/limits.h"
+#include "hypervisor/web/broker/state.h"
+
+#define CHANGED STATE_CACHE "/changed"
+
+// Before the output. It is written last, so a worker that is killed leaves no valid entry.
+struct entry_header {
+    int64_t begun_ms, ended_ms;
+};
+
+void query_cache_invalidate(void)
+{
+    int64_t now_ms = state_clock_ms();
+    state_write(AT_FDCWD, CHANGED, &now_ms, sizeof(now_ms));
+}
+
+static int64_t last_change_ms(void)
+{
+    int64_t time_ms;
+    CLEANUP_CLOSE int file = open(CHANGED, O_RDONLY | O_CLOEXEC);
+    return file >= 0 && read(file, &time_ms, sizeof(time_ms)) == sizeof(time_ms) ? time_ms : 0;
+}
+
+char *query_cache_open(struct query_cache *cache, const struct paths *words, unsigned age_s,
+                       size_t *length)
+{
+    char name[DIGEST_LENGTH + 1];
+    struct entry_header header;
+    TEXT(key, 2 * PATH_MAX);
+    TEXT(path, PATH_MAX);
+    *cache = (struct query_cache){.file = -1};
+    if (age_s == 0)
+        return NULL;
+    for (size_t i = 0; i < words->count; i++)
+        text_add(&key, "%s\n", words->each[i]);
+    state_digest(key.bytes, name);
+    text_add(&path, STATE_CACHE "/%s", name);
+    int64_t oldest_ms = state_clock_ms() - (int64_t)age_s * 1000, changed_ms = last_change_ms();
+    cache->file = state_lock(path.bytes);
+    cache->begun_ms = state_clock_ms();
+    if (cache->file < 0 || read(cache->file, &header, sizeof(header)) != sizeof(header) ||
+        header.begun_ms <= changed_ms || header.ended_ms < oldest_ms)
+        return NULL;
+    return state_read(cache->file, WEB_OUTPUT_BYTES, length);
+}
+
+void query_cache_store(struct query_cache *cache, const char *output, size_t length)
+{
+    const struct entry_header header = {cache->begun_ms, state_clock_ms()};
+    if (cache->file < 0 || ftruncate(cache->file, 0) != 0 ||
+        pwrite(cache->file, output, length, sizeof(header)) != (ssize_t)length ||
+        pwrite(cache->file, &header, sizeof(header), 0) != sizeof(header))
+        query_cache_close(cache);
+}
+
+void query_cache_close(struct query_cache *cache)
+{
+    cleanup_close_descriptor(&cache->file);
+    cache->file = -1;
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+// One request in its worker, and the ways to answer it. A handler answers exactly once.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "fs/protocol/event_post.h"
+#include "hypervisor/web/api/route.h"
+
+struct json_object;
+
+enum { USER_NAME_BYTES = 96 };
+
+struct caller {
+    char user[USER_NAME_BYTES];
+    enum role role;
+    const char *token, *session; // as presented; at most one
+    const char *address;
+    char csrf[65];    // of the session
+    char origin[96];  // for events: "web 192.0.2.7"
+    bool is_degraded; // the token's role is lowered because no volume can confirm it
+};
+
+struct request {
+    int channel;
+    const char *programs; // the directory of lunvm and lunfs
+    struct caller caller;
+    struct route_match match;
+    struct json_object *values; // fields.h
+    char vm[PATH_MAX];          // the directory of {vm}, or empty
+    int64_t upload_bytes;
+};
+
+// Sends the head of a reply (channel.h), and releases `head`, which may be NULL. `length` -1: the
+// body lasts until the worker ends.
+bool request_reply_head(struct request *request, int status, const char *type, int64_t length,
+                        struct json_object *head);
+void request_reply_bytes(struct request *request, const char *type, const char *bytes,
+                         size_t length);
+// Releases `value` and `head`. Without a value the reply has no body.
+void request_reply_json(struct request *request, int status, struct json_object *value,
+                        struct json_object *head);
+// Replies {"error": ...}. Returns false, for the caller to return.
+bool request_refuse(struct request *request, int status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+// The same for a failed system call on `path`.
+bool request_refuse_errno(struct request *request, const char *path, int error);
+
+// Records what the caller has done in the event history and the log. `path` selects the volume;
+// NULL: all.
+void request_record(const struct request *request, enum event_level level, const char *kind,
+                    const char *path, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+// The process that runs a task's command, and records its progress and its end.
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <signal.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "hypervisor/web/api/members.h"
+#include "hypervisor/web/broker/child.h"
+#include "hypervisor/web/broker/query_cache.h"
+#include "hypervisor/web/broker/tasks.h"
+
+enum { STEP_MS = 100, RESULT_BYTES_MAX = 256 * 1024, RESULT_DEPTH = 16 };
+
+// The whole output, or else its last line: a migration prints one object for each step.
+static struct json_object *parse_last(const char *text, size_t length)
+{
+    while (length > 0 && text[length - 1] == '\n')
+        length--;
+    struct json_object *whole =
+        length <= RESULT_BYTES_MAX ? members_parse(text, length, RESULT_DEPTH, NULL) : NULL;
+    const char *line = memrchr(text, '\n', length);
+    if (whole != NULL || line == NULL)
+        return whole;
+    return members_parse(line, (size_t)(text + length - line), RESULT_DEPTH, NULL);
+}
+
+// A line is written at once, and a read takes all that the pipe holds.
+static bool read_progress(int pipe, struct json_object *task)
+{
+    char lines[64 * 1024];
+    ssize_t count = read(pipe, lines, sizeof(lines));
+    struct json_object *progress = count > 0 ? parse_last(lines, (size_t)count) : NULL;
+    if (progress != NULL)
+        json_object_object_add(task, "progress", progress);
+    return progress != NULL;
+}
+
+// Returns whether it was asked to cancel.
+static bool watch(struct child *child, int progress, const char *id, struct json_object *task)
+{
+    char cancel[TASK_PATH_BYTES];
+    bool is_cancelled = false;
+    task_path(id, ".cancel", cancel);
+    while (!child_wait(child, STEP_MS)) {
+        if (read_progress(progress, task))
+            task_store(id, task);
+        // Only once: a second SIGINT would end the command before it has cleaned up.
+        if (!is_cancelled && access(cancel, F_OK) == 0) {
+            is_cancelled = true;
+            kill(-child->pid, SIGINT);
+            cli_json_add_flag(task, "cancellable", false);
+            task_store(id, task);
+        }
+    }
+    read_progress(progress, task);
+    return is_cancelled;
+}
+
+// Returns the final state, with a sentence in `why` unless it has succeeded.
+static const char *run(const struct request *request, const char *id, struct json_object *task,
+                       const struct paths *words, struct text *why)
+{
+    CLEANUP_CHILD struct child child = CHILD_NONE;
+    int progress[2];
+    size_t length;
+    if (pipe2(progress, O_CLOEXEC | O_NONBLOCK) != 0 ||
+        !child_start(&child, request, words, -1, progress[1])) {
+        text_add(why, "cannot run %s/%s: %s", request->programs, words->each[0], strerror(errno));
+        return "failed";
+    }
+    close(progress[1]);
+    bool is_cancelled = watch(&child, progress[0], id, task);
+    close(progress[0]);
+    CLEANUP_FREE char *output = child_output(&child, &length);
+    if (output != NULL)
+        json_object_object_add(task, "result", parse_last(output, length));
+    if (child.status == 0)
+        return "succeeded";
+    if (is_cancelled && child.status > 128)
+        text_add(why, "the task was cancelled");
+    else
+        child_add_failure(&child, why);
+    return is_cancelled ? "cancelled" : "failed";
+}
+
+static void run_to_end(const struct request *request, const char *id, struct json_object *task,
+                       const struct paths *words)
+{
+    char input[TASK_PATH_BYTES];
+    TEXT(why, PATH_MAX);
+    const char *state = run(request, id, task, words, &why);
+    task_path(id, ".input", input);
+    unlink(input);
+    query_cache_invalidate();
+    cli_json_add_text(task, "state", state);
+    cli_json_add_text(task, "error", why.length > 0 ? why.bytes : NULL);
+    cli_json_add_flag(task, "cancellable", false);
+    cli_json_add_number(task, "ended_ms", (uint64_t)state_time_ms());
+    task_store(id, task);
+    escape_fprintf(stderr, "%s (%s): %s: %s%s%s\n", request->caller.user, request->caller.origin,
+                   member_text(task, "title"), state, why.length > 0 ? ": " : "", why.bytes);
+}
+
+bool task_launch(const struct request *request, const char *id, struct json_object *task,
+                 const struct paths *words, int lock)
+{
+    pid_t runner = fork();
+    if (runner == 0) {
+        close(request->channel);
+        setsid();
+        run_to_end(request, id, task, words);
+        _exit(0);
+    }
+    int error = errno;
+    close(lock);
+    errno = error;
+    return runner > 0;
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// API tokens. Each is a file VOLUME/.lunvm/tokens/ID with the digest of its secret, so every node
+// accepts it, and sees its revocation at once. A node also keeps a copy of the tokens that it has
+// accepted, and falls back on it while it cannot read a volume: monitoring matters most then.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "hypervisor/web/broker/request.h"
+
+struct json_object;
+struct text;
+
+enum { TOKEN_NAME_BYTES = 64, TOKEN_DAYS_MAX = 36500 };
+
+// Each returns 0, or an HTTP status with a sentence in `why`.
+
+// `*token` is the caller's: its description, and "secret". `days` 0: it never expires.
+int token_create(const char *name, const char *user, enum role role, uint64_t days,
+                 struct json_object **token, struct text *why);
+// An array of {id, name, user, role, created_ms, expires_ms}. `user` NULL: of all users.
+int token_list(const char *user, struct json_object **tokens, struct text *why);
+// `*token` is the caller's. `user` NULL: of any user.
+int token_revoke(const char *id, const char *user, struct json_object **token, struct text *why);
+
+// Sets the caller's user, role and is_degraded from caller->token. False if it is not valid.
+bool token_find(struct caller *caller);

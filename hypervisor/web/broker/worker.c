@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/web/broker/worker.h"
+
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/web/api/channel.h"
+#include "hypervisor/web/api/fields.h"
+#include "hypervisor/web/api/limits.h"
+#include "hypervisor/web/api/members.h"
+#include "hypervisor/web/broker/caller.h"
+#include "hypervisor/web/broker/handlers.h"
+#include "hypervisor/web/broker/state.h"
+
+static void (*const handlers[HANDLER_COUNT])(struct request *) = {
+    [HANDLER_QUERY] = handle_query,
+    [HANDLER_TASK] = handle_task,
+    [HANDLER_LOGIN] = handle_login,
+    [HANDLER_SESSION] = handle_session,
+    [HANDLER_LOGOUT] = handle_logout,
+    [HANDLER_TOKENS] = handle_tokens,
+    [HANDLER_TOKEN_CREATE] = handle_token_create,
+    [HANDLER_TOKEN_REVOKE] = handle_token_revoke,
+    [HANDLER_STATUS] = handle_status,
+    [HANDLER_STREAM] = handle_stream,
+    [HANDLER_TASKS] = handle_tasks,
+    [HANDLER_TASK_SHOW] = handle_task_show,
+    [HANDLER_TASK_CANCEL] = handle_task_cancel,
+    [HANDLER_FILES] = handle_files,
+    [HANDLER_UPLOAD] = handle_upload,
+    [HANDLER_DOWNLOAD] = handle_download,
+    [HANDLER_DIRECTORY_CREATE] = handle_directory_create,
+    [HANDLER_FILE_DELETE] = handle_file_delete,
+    [HANDLER_SCREENSHOT] = handle_screenshot,
+    [HANDLER_SCREEN] = handle_screen,
+    [HANDLER_SERIAL] = handle_serial,
+    [HANDLER_METRICS] = handle_metrics,
+    [HANDLER_OPENAPI] = handle_openapi,
+};
+
+static bool find_route(struct request *request, struct json_object *head)
+{
+    const char *method = member_text(head, "method"), *path = member_text(head, "path");
+    request->caller.address = member_text(head, "address");
+    if (method == NULL || path == NULL || request->caller.address == NULL)
+        return request_refuse(request, 400, "invalid request");
+    int status = route_find(method, path, &request->match);
+    return status == 0 || request_refuse(request, status, "no such route");
+}
+
+static bool identify(struct request *request, struct json_object *head)
+{
+    struct caller *caller = &request->caller;
+    const struct route *route = request->match.route;
+    struct text origin;
+    text_init(&origin, caller->origin, sizeof(caller->origin));
+    text_add(&origin, "web %s", caller->address);
+    if (route->role == ROLE_NONE)
+        return true;
+    caller->token = member_text(head, "token");
+    caller->session = caller->token == NULL ? member_text(head, "session") : NULL;
+    bool is_known = caller_identify(caller);
+    if (caller->is_degraded && caller->role < route->role)
+        return request_refuse(request, 503,
+                              "this node cannot check the token, because it cannot read a volume");
+    if (!is_known)
+        return request_refuse(request, 401,
+                              caller->token != NULL ? "the token is invalid, expired or revoked"
+                                                    : "the session has ended; log in again");
+    if (caller->token != NULL)
+        text_add(&origin, " token %.*s", ID_LENGTH, strchr(caller->token, '_') + 1);
+    if (caller->session != NULL && strcmp(route->method, "GET") != 0 &&
+        !state_secrets_equal(member_text(head, "csrf"), caller->csrf))
+        return request_refuse(request, 403, "the header X-CSRF-Token is missing or wrong");
+    return true;
+}
+
+// The front's second message, or NULL if it has refused the request itself.
+static struct json_object *exchange_role(struct request *request)
+{
+    CLEANUP_MEMBERS struct json_object *identity = json_object_new_object();
+    cli_json_add_text(identity, "role", role_name(request->caller.role));
+    return channel_send(request->channel, identity) ? channel_receive(request->channel) : NULL;
+}
+
+static bool accept_request(struct request *request, struct json_object *head,
+                           struct json_object *rest)
+{
+    const struct route *route = request->match.route;
+    struct json_object *body = json_object_object_get(rest, "body");
+    size_t length = (size_t)json_object_get_string_len(body);
+    TEXT(why, 400);
+    if (request->caller.role < route->role)
+        return request_refuse(request, 403, "this needs the role %s", role_name(route->role));
+    request->upload_bytes = member_number(rest, "upload_bytes");
+    if (length > WEB_BODY_BYTES || request->upload_bytes < 0)
+        return request_refuse(request, 413, "the body is too large");
+    request->values = fields_read(route, json_object_object_get(head, "query"),
+                                  json_object_get_string(body), length, &why);
+    return request->values != NULL || request_refuse(request, 400, "%s", why.bytes);
+}
+
+void worker_serve(int channel, const char *programs)
+{
+    CLEANUP_FREE struct request *request = memory_new(sizeof(*request));
+    request->channel = channel;
+    request->programs = programs;
+    channel_set_timeout(channel, WEB_REPLY_S);
+    CLEANUP_MEMBERS struct json_object *head = channel_receive(channel);
+    CLEANUP_MEMBERS struct json_object *rest =
+        head != NULL && find_route(request, head) && identify(request, head)
+            ? exchange_role(request)
+            : NULL;
+    if (rest != NULL && accept_request(request, head, rest))
+        handlers[request->match.route->handler](request);
+    json_object_put(request->values);
+    shutdown(channel, SHUT_RDWR); // a child that hangs on a volume may have a copy
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm-web token: API tokens from the command line. It needs no running service.
+#include <json-c/json.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/cli/json.h"
+#include "base/cli/table.h"
+#include "base/cli/value.h"
+#include "base/text.h"
+#include "hypervisor/web/api/members.h"
+#include "hypervisor/web/broker/account.h"
+#include "hypervisor/web/broker/tokens.h"
+#include "hypervisor/web/commands.h"
+
+#define NEEDS_ROOT "permission denied: run it as root"
+
+enum { DAY_MS = 24 * 3600 * 1000 };
+
+static void record(const char *action, struct json_object *token)
+{
+    TEXT(sentence, EVENT_MESSAGE_BYTES);
+    text_add(&sentence, "%s the %s token %s (%s) of %s", action, member_text(token, "role"),
+             member_text(token, "id"), member_text(token, "name"), member_text(token, "user"));
+    event_post(NULL, &(struct event_post){.kind = "web.token", .message = sentence.bytes});
+}
+
+static int run_create(const struct cli_call *call)
+{
+    static const struct value_rule rule = {.name = "--expires",
+                                           .example = "90d",
+                                           .bare_unit = DAY_MS,
+                                           .min = DAY_MS,
+                                           .max = (uint64_t)TOKEN_DAYS_MAX * DAY_MS,
+                                           .step = DAY_MS};
+    const char *user = cli_has(call, "user") ? cli_value(call, "user") : "root";
+    enum role role = cli_has(call, "role") ? role_parse(cli_value(call, "role")) : ROLE_VIEWER;
+    CLEANUP_MEMBERS struct json_object *token = NULL;
+    uint64_t ms = 0;
+    TEXT(why, PATH_MAX);
+    if (role == ROLE_NONE)
+        return cli_refuse(call, "invalid role '%s': choose viewer, operator or administrator",
+                          cli_value(call, "role"));
+    if (cli_has(call, "expires") &&
+        !value_parse_duration(cli_value(call, "expires"), &rule, &ms, &why))
+        return cli_refuse(call, "%s", why.bytes);
+    if (geteuid() != 0)
+        return web_fail(NEEDS_ROOT);
+    if (account_role(user) < role) {
+        text_add(&why, "this host has no account '%s' with the role %s", user, role_name(role));
+        return web_fail(why.bytes);
+    }
+    if (token_create(call->operands[0], user, role, ms / DAY_MS, &token, &why) != 0)
+        return web_fail(why.bytes);
+    record("Created", token);
+    if (cli_has(call, "json"))
+        cli_json_print(token);
+    else
+        puts(member_text(token, "secret"));
+    return 0;
+}
+
+static void add_date(struct cli_table *table, int64_t time_ms)
+{
+    char date[32] = "never";
+    struct tm parts;
+    time_t seconds = time_ms / 1000;
+    if (time_ms != 0 && localtime_r(&seconds, &parts) != NULL)
+        strftime(date, sizeof(date), "%F %R", &parts);
+    cli_table_add(table, "%s", date);
+}
+
+static int run_list(const struct cli_call *call)
+{
+    static const char *const members[] = {"id", "name", "user", "role"};
+    CLEANUP_MEMBERS struct json_object *tokens = NULL;
+    struct cli_table table;
+    TEXT(why, PATH_MAX);
+    if (geteuid() != 0)
+        return web_fail(NEEDS_ROOT);
+    if (token_list(NULL, &tokens, &why) != 0)
+        return web_fail(why.bytes);
+    if (cli_has(call, "json")) {
+        cli_json_print(tokens);
+        return 0;
+    }
+    cli_table_init(&table, "ID\tNAME\tUSER\tROLE\tCREATED\tEXPIRES");
+    for (size_t i = 0; i < json_object_array_length(tokens); i++) {
+        struct json_object *token = json_object_array_get_idx(tokens, i);
+        for (size_t j = 0; j < sizeof(members) / sizeof(members[0]); j++)
+            cli_table_add(&table, "%s", member_text(token, members[j]));
+        add_date(&table, member_number(token, "created_ms"));
+        add_date(&table, member_number(token, "expires_ms"));
+    }
+    cli_table_finish(&table, stdout);
+    return 0;
+}
+
+static int run_revoke(const struct cli_call *call)
+{
+    CLEANUP_MEMBERS struct json_object *token = NULL;
+    TEXT(why, PATH_MAX);
+    if (geteuid() != 0)
+        return web_fail(NEEDS_ROOT);
+    if (token_revoke(call->operands[0], NULL, &token, &why) != 0)
+        return web_fail(why.bytes);
+    record("Revoked", token);
+    if (cli_has(call, "json"))
+        cli_json_print(token);
+    return 0;
+}
+
+static const struct cli_option create_options[] = {
+    {.name = "role",
+     .value = "viewer|operator|administrator",
+     .help = "What the token may do (default: viewer)"},
+    {.name = "user", .value = "USER", .help = "The account that it acts for (default: root)"},
+    {.name = "expires", .value = "DAYS", .help = "Let it expire after so long (default: never)"},
+    {0},
+};
+
+static const struct cli_command create_command = {
+    .name = "create",
+    .operands = "LABEL",
+    .summary = "Create an API token and print it",
+    .notes = "The token is valid on every node. It cannot be shown again.",
+    .examples = "lunvm-web token create prometheus\n",
+    .options = {create_options, cli_json_options},
+    .run = run_create,
+};
+
+static const struct cli_command list_command = {
+    .name = "list",
+    .summary = "List the API tokens of all users",
+    .examples = "lunvm-web token list\n",
+    .options = {cli_json_options},
+    .run = run_list,
+};
+
+static const struct cli_command revoke_command = {
+    .name = "revoke",
+    .operands = "ID",
+    .summary = "Revoke an API token on all nodes",
+    .examples = "lunvm-web token revoke 5f0c2a9e41d7b368\n",
+    .options = {cli_json_options},
+    .run = run_revoke,
+};
+
+const struct cli_command token_command = {
+    .name = "token",
+    .summary = "Create, list and revoke API tokens",
+    .subcommands = CLI_COMMANDS(&create_command, &list_command, &revoke_command),
+};

@@ -7,6 +7,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
+#include "hypervisor/cluster/parallel_map.h"
 #include "hypervisor/files/vm_notes.h"
 #include "hypervisor/ha/troubled_list.h"
 #include "hypervisor/ha/vm_status.h"
@@ -52,35 +53,46 @@ static void add_rates(struct json_object *row, struct json_object *before, struc
     cli_json_add_number(row, "write_bytes_per_s", rate(before, now, "write_bytes", seconds));
 }
 
+// `running` is an array of rows. The elements are answers to query-usage, or null.
+static struct json_object *ask_usage(const void *running, size_t first, size_t end)
+{
+    static struct vm vm;
+    TEXT(ignored, 1);
+    struct json_object *answers = json_object_new_array();
+    for (size_t i = first; i < end; i++) {
+        struct json_object *row = json_object_array_get_idx(running, i);
+        const char *directory = json_object_get_string(json_object_object_get(row, "directory"));
+        bool is_loaded = vm_load(&vm, directory, &ignored);
+        json_object_array_add(answers, is_loaded ? tool_ask(&vm, "query-usage") : NULL);
+        if (is_loaded)
+            vm_unload(&vm);
+    }
+    return answers;
+}
+
 // All of them have the same second.
 static void measure(struct json_object *rows)
 {
-    static struct vm vm;
-    TEXT(ignored, PATH_MAX + 300);
-    bool any_runs = false;
-    for (int round = 0; round < 2; round++) {
-        for (size_t i = 0; i < json_object_array_length(rows); i++) {
-            struct json_object *row = json_object_array_get_idx(rows, i),
-                               *before = json_object_object_get(row, "before");
-            const char *directory =
-                json_object_get_string(json_object_object_get(row, "directory"));
-            if (json_object_object_get(row, "node") == NULL || !vm_load(&vm, directory, &ignored))
-                continue;
-            struct json_object *usage = tool_ask(&vm, "query-usage");
-            vm_unload(&vm);
-            any_runs = true;
-            if (round == 0) {
-                json_object_object_add(row, "before", usage);
-                continue;
-            }
-            if (before != NULL && usage != NULL)
-                add_rates(row, before, usage);
-            json_object_object_del(row, "before");
-            json_object_put(usage);
-        }
-        if (round == 0 && any_runs)
-            sleep(1);
+    struct json_object *running = json_object_new_array();
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        if (json_object_object_get(row, "node") != NULL)
+            json_object_array_add(running, json_object_get(row));
     }
+    size_t count = json_object_array_length(running);
+    struct json_object *earlier = parallel_map(ask_usage, running, count);
+    if (count > 0)
+        sleep(1);
+    struct json_object *later = parallel_map(ask_usage, running, count);
+    for (size_t i = 0; i < count; i++) {
+        struct json_object *before = json_object_array_get_idx(earlier, i),
+                           *now = json_object_array_get_idx(later, i);
+        if (before != NULL && now != NULL)
+            add_rates(json_object_array_get_idx(running, i), before, now);
+    }
+    json_object_put(later);
+    json_object_put(earlier);
+    json_object_put(running);
 }
 
 // --- rows ----------------------------------------------------------------------------------------
@@ -146,8 +158,17 @@ static struct json_object *describe_unknown(const char *directory, const char *r
     return row;
 }
 
+static struct json_object *describe_part(const void *context, size_t first, size_t end)
+{
+    const struct paths *directories = context;
+    struct json_object *rows = json_object_new_array();
+    for (size_t i = first; i < end; i++)
+        json_object_array_add(rows, describe(directories->each[i]));
+    return rows;
+}
+
 // The rows, or an object with the member "error".
-static struct json_object *describe_in_turn(const void *folder)
+static struct json_object *describe_folder(const void *folder)
 {
     CLEANUP_PATHS struct paths machines = {.count = 0};
     TEXT(why, PATH_MAX + 200);
@@ -156,16 +177,13 @@ static struct json_object *describe_in_turn(const void *folder)
         cli_json_add_text(failure, "error", why.bytes);
         return failure;
     }
-    struct json_object *rows = json_object_new_array();
-    for (size_t i = 0; i < machines.count; i++)
-        json_object_array_add(rows, describe(machines.each[i]));
-    return rows;
+    return parallel_map(describe_part, &machines, machines.count);
 }
 
 // NULL with a sentence in `why`. If some VMs are unknown, `why` has the cause too.
 static struct json_object *describe_all(const char *folder, struct text *why)
 {
-    struct json_object *rows = troubled_list_try(describe_in_turn, folder, why), *error;
+    struct json_object *rows = troubled_list_try(describe_folder, folder, why), *error;
     if (rows == NULL)
         return troubled_list(folder, why->bytes, describe, describe_unknown);
     if (!json_object_object_get_ex(rows, "error", &error))

@@ -76,8 +76,10 @@ static bool list_folder(const char *folder, struct paths *machines, struct text 
         return fail(why, folder);
     for (int i = 0; i < count; i++) {
         if (is_whole && entries[i]->d_name[0] != '.') {
+            size_t before = machines->count;
             is_whole = add_if_machine(machines, folder, entries[i]->d_name, why);
-            add_if_denied(machines, folder, entries[i]->d_name);
+            if (machines->count == before)
+                add_if_denied(machines, folder, entries[i]->d_name);
         }
         free(entries[i]);
     }

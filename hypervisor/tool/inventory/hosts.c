@@ -11,6 +11,7 @@
 #include "hypervisor/cluster/host_report.h"
 #include "hypervisor/cluster/host_request.h"
 #include "hypervisor/cluster/members.h"
+#include "hypervisor/cluster/parallel_map.h"
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/ha/troubled_list.h"
 #include "hypervisor/host/local_vms.h"
@@ -26,22 +27,51 @@ struct usage {
     uint64_t vms, memory_bytes, vcpus;
 };
 
-static void count_vm(const struct nodes *nodes, const char *directory, struct usage *usages)
+// NULL unless it runs.
+static struct json_object *describe_vm(const char *directory)
 {
     static struct vm vm;
     struct vm_runner runner = {.is_running = false};
     TEXT(ignored, 1);
     if (vm_find(&vm, directory, &ignored))
         vm_find_runner(&vm, &runner);
-    unsigned node = runner.is_running ? nodes_find_host(nodes, runner.node) : NODES_MAX;
-    if (node == NODES_MAX)
-        return;
-    usages[node].vms++;
+    if (!runner.is_running)
+        return NULL;
+    struct json_object *row = json_object_new_object();
+    cli_json_add_text(row, "node", runner.node);
     if (!vm_load(&vm, directory, &ignored))
-        return;
-    usages[node].memory_bytes += vm.machine.memory_bytes;
-    usages[node].vcpus += vm.machine.vcpu_count;
+        return row;
+    cli_json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
+    cli_json_add_number(row, "vcpus", vm.machine.vcpu_count);
     vm_unload(&vm);
+    return row;
+}
+
+static struct json_object *describe_vms(const void *context, size_t first, size_t end)
+{
+    const struct paths *directories = context;
+    struct json_object *rows = json_object_new_array();
+    for (size_t i = first; i < end; i++)
+        json_object_array_add(rows, describe_vm(directories->each[i]));
+    return rows;
+}
+
+static void count_vms(const struct nodes *nodes, const struct paths *directories,
+                      struct usage *usages)
+{
+    struct json_object *rows = parallel_map(describe_vms, directories, directories->count);
+    for (size_t i = 0; i < directories->count; i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        const char *host = json_object_get_string(json_object_object_get(row, "node"));
+        unsigned node = host != NULL ? nodes_find_host(nodes, host) : NODES_MAX;
+        if (node == NODES_MAX)
+            continue;
+        usages[node].vms++;
+        usages[node].memory_bytes +=
+            json_object_get_uint64(json_object_object_get(row, "memory_bytes"));
+        usages[node].vcpus += json_object_get_uint64(json_object_object_get(row, "vcpus"));
+    }
+    json_object_put(rows);
 }
 
 // An object with a member for each host, or a sentence.
@@ -54,8 +84,7 @@ static struct json_object *read_volumes(const void *unused)
     (void)unused;
     if (!nodes_read(&nodes, &why) || !vm_names_list(NULL, &directories, &why))
         return json_object_new_string(why.bytes);
-    for (size_t i = 0; i < directories.count; i++)
-        count_vm(&nodes, directories.each[i], usages);
+    count_vms(&nodes, &directories, usages);
     struct json_object *hosts = json_object_new_object();
     for (unsigned i = 0; i < nodes.count; i++) {
         struct json_object *host = json_object_new_object();

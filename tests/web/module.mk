@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of lunvm-web and the web console.
 
+UNIT_TESTS += tests/unit/test_web_requests
+tests/unit/test_web_requests_SOURCES   := tests/unit/hypervisor/web/test_web_requests.c hypervisor/web/broker/login_limit.c
+tests/unit/test_web_requests_LIBRARIES := hypervisor/web/api base
+tests/unit/test_web_requests_LDLIBS    := -lcmocka
+
 # What tests/web/cluster.sh needs besides the programs.
 .PHONY: web-cluster
 web-cluster: $(BUILD)/tests/lun_proxy $(BUILD)/tests/ledger.rom $(BUILD)/tests/mock-kvm/lunvm

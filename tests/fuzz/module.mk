@@ -52,6 +52,10 @@ FUZZ_input        := $(FUZZ_BASE) $(wildcard hypervisor/devices/input/*.c) hyper
 FUZZ_TARGETS      += events
 FUZZ_events       := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/event_block.c
 
+FUZZ_TARGETS      += web
+FUZZ_web          := $(FUZZ_BASE) base/escape.c $(addprefix hypervisor/web/api/,fields.c members.c) \
+                     $(wildcard hypervisor/web/api/route*.c)
+
 define fuzz_program
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
 tests/libfuzzer-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_libfuzzer.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))

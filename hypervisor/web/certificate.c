@@ -67,9 +67,8 @@ static void set_fingerprint(struct certificate *certificate, const X509 *first)
 bool certificate_load(struct certificate *certificate, const char *chain_path, const char *key_path,
                       struct text *why)
 {
-    *certificate = (struct certificate){.chain = read_file(chain_path, why)};
-    if (certificate->chain != NULL)
-        certificate->key = read_file(key_path, why);
+    certificate->chain = read_file(chain_path, why);
+    certificate->key = certificate->chain != NULL ? read_file(key_path, why) : NULL;
     if (certificate->key == NULL)
         return false;
     X509 *first = parse_chain(certificate->chain);

@@ -29,3 +29,8 @@ lunvm-web_SOURCES   := hypervisor/web/lunvm_web.c
 lunvm-web_LIBRARIES := hypervisor/web hypervisor/cluster hypervisor/host fs/protocol base
 lunvm-web_LDLIBS    := -lmicrohttpd -lgnutls -lwslay -lpam
 $(BUILD)/hypervisor/web/api/openapi.o: hypervisor/web/api/schemas.json
+
+# Rewrites the committed document, which tests/cli/test-command-line compares with the program's.
+.PHONY: openapi
+openapi: $(BUILD)/lunvm-web
+	@$< openapi > docs/reference/openapi.json

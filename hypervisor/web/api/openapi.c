@@ -53,6 +53,8 @@ static struct json_object *schema_of(const struct field *field)
                                  WEB_LIST_ITEMS, type)
                        : literal("{'type': %s}", type);
     cli_json_add_text(schema, "description", field->help);
+    if (field->option != NULL)
+        cli_json_add_text(schema, "x-option", field->option);
     return schema;
 }
 

@@ -6,29 +6,22 @@ import { Terminal } from "@xterm/xterm";
 import type { Connect } from "./consoles";
 
 // xterm.js knows nothing of the content security policy. Its style elements need the page's nonce, and the style
-// attributes of true-color text must be set through the CSS object model.
-function createElement(name: string): HTMLElement {
-    const element = document.createElement(name);
+// attributes of true-color text must be set through the CSS object model. Its option documentOverride would be the
+// place for this, but the viewport and the rows ignore it.
+document.createElement = (name: string) => {
+    const element = Document.prototype.createElement.call(document, name);
     if (name === "style") element.nonce = document.querySelector("script")?.nonce;
-    element.setAttribute = (attribute, value) => {
-        if (attribute === "style") element.style.cssText = value;
-        else Element.prototype.setAttribute.call(element, attribute, value);
-    };
+    if (name === "span") {
+        element.setAttribute = (attribute, value) => {
+            if (attribute === "style") element.style.cssText = value;
+            else Element.prototype.setAttribute.call(element, attribute, value);
+        };
+    }
     return element;
-}
-
-function documentForTerminal(): Document {
-    return new Proxy(document, {
-        get(target, member) {
-            const value: unknown = member === "createElement" ? createElement : Reflect.get(target, member);
-            return typeof value === "function" ? (value.bind(target) as unknown) : value;
-        },
-    });
-}
+};
 
 export const connect: Connect = (parent, address, onChange) => {
     const terminal = new Terminal({
-        documentOverride: documentForTerminal(),
         fontFamily: getComputedStyle(parent).getPropertyValue("--monospace"),
         fontSize: 14,
         scrollback: 5000,

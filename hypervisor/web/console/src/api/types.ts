@@ -25,10 +25,12 @@ export interface Progress {
 }
 
 export interface Task {
-    id: string | number;
+    id: string;
     title: string;
     vm: string | null;
     user: string;
+    /** The least role that may cancel it. */
+    role: Role;
     state: "running" | "succeeded" | "failed" | "cancelled";
     started_ms: number;
     ended_ms: number | null;
@@ -78,7 +80,6 @@ export interface Host {
     maintenance?: boolean | null;
     problem: string | null;
     cpus?: number | null;
-    cpu_percent?: number | null;
     memory_bytes?: number | null;
     vms?: number | null;
     vm_memory_bytes?: number | null;

@@ -176,7 +176,7 @@ export function OverviewPage() {
     const { volumes } = useStore();
     const hosts = useHosts();
     const health = useQuery<Health>("/health", { everyMs: 15000 });
-    const vms = useQuery<VmRow[]>("/vms?rates=false").data;
+    const vms = useQuery<VmRow[]>("/vms").data;
     const ha = useQuery<HaStatus>("/ha", { everyMs: 60000 });
     return (
         <>

@@ -36,7 +36,7 @@ export function TasksPage() {
             title: "",
             cell: (task) =>
                 task.state === "running" &&
-                task.cancellable && <Button label="Cancel" role="operator" run={() => store.cancelTask(task)} />,
+                task.cancellable && <Button label="Cancel" role={task.role} run={() => store.cancelTask(task)} />,
         },
     ];
     return (

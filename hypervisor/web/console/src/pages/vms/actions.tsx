@@ -131,7 +131,7 @@ function MoveStorageDialog({ vm }: Props) {
             <TextField
                 name="target"
                 label="Target directory"
-                hint="On any lunfs volume. The VM can keep running."
+                hint="An existing directory on any lunfs volume. The VM can keep running."
                 isRequired
             />
             <SelectField name="format" label="Format" options={[["", "Keep the format"], "raw", "vhd", "vhdx"]} />

@@ -73,8 +73,8 @@ export function VmListPage({ host: firstHost = "" }: { host?: string }) {
     const [status, setStatus] = useState("");
     const [host, setHost] = useState(firstHost);
     // Measuring rates takes a second, which only the column CPU waits for.
-    const vms = useQuery<VmRow[]>("/vms?rates=false", { everyMs: 5000 });
-    const measured = useQuery<VmRow[]>(vms.data?.some(({ node }) => node) ? "/vms?rates=true" : null).data;
+    const vms = useQuery<VmRow[]>("/vms", { everyMs: 5000 });
+    const measured = useQuery<VmRow[]>(vms.data?.some(({ node }) => node) ? "/vm-usage" : null).data;
     const all = useMemo(() => {
         const percents = new Map(measured?.map((vm) => [vm.directory, vm.cpu_percent]));
         return (vms.data ?? []).map((vm) => ({ ...vm, cpu_percent: vm.node ? percents.get(vm.directory) : undefined }));

@@ -27,7 +27,7 @@ function SnapshotButtons({ vm, name, earlier }: { vm: Vm; name: string; earlier:
                     name="output"
                     label="Backup file"
                     value={`${volume}/${nameOf(vm)}-${name}.backup`}
-                    hint="A new file on a volume. Download it under Storage, to keep a copy off the LUN."
+                    hint="A new file on a volume, ending in .backup. Download it under Storage to keep a copy off the LUN."
                     isRequired
                 />
             </div>

@@ -13,6 +13,7 @@
 #   web_vm_start NODE NAME
 #   web_lun_stall NODE           the node's requests to the LUN hang, until web_lun_resume NODE
 #   web_host_return NODE         boots the node after node_kill, without lunvm-web
+#   web_functions_save           writes $RUN_DIR/functions, which gives another shell these functions
 #   on NODE COMMAND...           runs a command on a node
 #
 # Settings, made before this file is sourced:
@@ -141,6 +142,14 @@ web_host_return() {
     node_start "$1"
     _web_node_start "$1"
     [ -z "${WEB_PACEMAKER:-}" ] || pacemaker_await "$1"
+}
+
+web_functions_save() {
+    {
+        declare -p REPOSITORY BUILD RUN_DIR PATH TESTS LUN MOUNT MOUNT_OPTIONS VMS HOSTS "${!WEB_@}" "${!NODE_@}" \
+            "${!COROSYNC_@}" SWITCH_PID CLUSTER_NODES
+        declare -f
+    } > "$RUN_DIR/functions"
 }
 
 web_lun_stall() { lun_path_set "$1" hang; }

@@ -6,7 +6,7 @@ import { path } from "../api/client";
 import { useQuery } from "../api/query";
 import type { ClusterEvent } from "../api/types";
 import { Button, Filter, Search } from "../ui/controls";
-import { matches, time } from "../ui/format";
+import { capitalized, matches, time } from "../ui/format";
 import { Icon } from "../ui/icon";
 import { Empty, Loaded, PageHead } from "../ui/layout";
 
@@ -22,7 +22,8 @@ function Entries({ events }: { events: ClusterEvent[] }) {
                     <Icon name={level === "info" ? "note" : level} />
                     <div>
                         <span class="unseen">{level}: </span>
-                        {message}
+                        {/* What a user did begins with a verb; other messages may begin with a name. */}
+                        {user ? capitalized(message) : message}
                         <small>{[time(time_ms), node, user, origin].filter(Boolean).join(" · ")}</small>
                     </div>
                 </li>

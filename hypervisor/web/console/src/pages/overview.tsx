@@ -80,8 +80,16 @@ function Tiles({ health, hosts, vms }: { health?: Health; hosts?: Host[]; vms?: 
     );
 }
 
-function findingsOf(health: Health | undefined, vms: VmRow[], ha: HaStatus | undefined): Finding[] {
-    const findings: Finding[] = [];
+// To `lunfs doctor` a host that has been fenced and recovered is no problem any more.
+function findingsOfHost({ name, online, problem }: Host): Finding[] {
+    const about = { subject: `Host ${name}`, href: link("hosts") };
+    if (online) return problem ? [{ ...about, tone: "warning", text: problem }] : [];
+    const remedy = "Check its power and network, then start corosync there and mount the volumes.";
+    return [{ ...about, tone: "error", text: "offline", remedy }];
+}
+
+function findingsOf(health: Health | undefined, hosts: Host[], vms: VmRow[], ha: HaStatus | undefined): Finding[] {
+    const findings = hosts.flatMap(findingsOfHost);
     for (const { status, volume, finding, remedy } of health?.checks ?? [])
         if (status !== "ok" && status !== "skipped")
             findings.push({ tone: status, subject: volume, text: finding, remedy });
@@ -182,7 +190,10 @@ export function OverviewPage() {
         <>
             <PageHead title="Overview" />
             <Tiles health={health.data} hosts={hosts.data} vms={vms} />
-            <Problems health={health} findings={findingsOf(health.data, vms ?? [], ha.error ? undefined : ha.data)} />
+            <Problems
+                health={health}
+                findings={findingsOf(health.data, hosts.data ?? [], vms ?? [], ha.error ? undefined : ha.data)}
+            />
             <Card title="Hosts">
                 <Loaded query={hosts}>{(rows) => <HostTable hosts={rows} />}</Loaded>
             </Card>

@@ -8,6 +8,7 @@ import { NONE, time } from "../../ui/format";
 const COLORS = ["#3b82f6", "#e08a1e", "#14a88a", "#b368e6", "#e5556e", "#8a9a2b", "#2aa7c9", "#8792a3"];
 const AXIS = { stroke: "#7d8899", grid: { stroke: "#7d889930", width: 1 }, ticks: { show: false } };
 const HEIGHT_PX = 190;
+const POWERS_OF_TWO = Array.from({ length: 44 }, (_, power) => 2 ** power);
 
 export interface Line {
     label: string;
@@ -27,6 +28,7 @@ export class Chart {
     constructor(
         private readonly parent: HTMLElement,
         private readonly format: (value: number) => string,
+        private readonly isBytes = false,
     ) {
         this.observer.observe(parent);
     }
@@ -53,8 +55,14 @@ export class Chart {
             ],
             scales: { y: { range: (_, _least, most) => [0, most > 0 ? most * 1.1 : 1] } },
             axes: [
-                { ...AXIS, font, size: 30, space: 80, values: clockTimes },
-                { ...AXIS, font, size: 84, values: (_, values) => values.map(this.format) },
+                { ...AXIS, font, size: 34, gap: 10, space: 80, values: clockTimes },
+                {
+                    ...AXIS,
+                    font,
+                    size: 84,
+                    ...(this.isBytes && { incrs: POWERS_OF_TWO }),
+                    values: (_, values) => values.map(this.format),
+                },
             ],
             cursor: { y: false, drag: { x: false }, dataIdx: nearestValue },
         };

@@ -95,7 +95,7 @@ function columnsOf(store: Store, { mount, directory }: Place, users: Map<string 
         {
             title: "Modified",
             class: "time wide",
-            width: "180px",
+            width: "200px",
             sortBy: (entry) => entry.modified_ms,
             cell: (entry) => time(entry.modified_ms),
         },

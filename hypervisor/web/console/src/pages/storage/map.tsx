@@ -56,7 +56,7 @@ function Picture(map: VolumeMap) {
 }
 
 export function SpaceMap({ mount }: { mount: string }) {
-    const map = useQuery<VolumeMap>(path`/volumes/${mount}/map`, { everyMs: 30000, needs: mount });
+    const map = useQuery<VolumeMap>(path`/volumes/${mount}/map`, { everyMs: 15000, needs: mount });
     return (
         <Card title="Space" actions={map.data && <small>{size(map.data.size_bytes)} in all</small>}>
             <Loaded query={map}>{(data) => <Picture {...data} />}</Loaded>

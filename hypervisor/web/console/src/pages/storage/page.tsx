@@ -46,7 +46,7 @@ function SummaryTab({ mount }: { mount: string }) {
                             <Facts
                                 rows={[
                                     ["Hosts", <NodeBadges {...data} />],
-                                    ["Fenced by", data.fenced_by],
+                                    ["Fencing", data.fenced_by && `By ${data.fenced_by}`],
                                     ["Waiting", data.why.join("; ")],
                                 ]}
                             />

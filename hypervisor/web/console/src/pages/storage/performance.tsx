@@ -15,6 +15,7 @@ interface Measure {
     /** Null where there was no request to measure. */
     valueOf: (read: Rate, write: Rate) => number | null;
     format: (value: number) => string;
+    isBytes?: boolean;
 }
 
 function measuresOf(statistic: "latency_us" | "latency_p99_us"): Measure[] {
@@ -31,6 +32,7 @@ function measuresOf(statistic: "latency_us" | "latency_p99_us"): Measure[] {
             title: "Throughput",
             valueOf: (read, write) => read.bytes_per_s + write.bytes_per_s,
             format: (value) => `${size(value)}/s`,
+            isBytes: true,
         },
     ];
 }
@@ -48,11 +50,13 @@ function linesOf({ nodes }: History, lun: number, minutes: number, measure: Meas
     });
 }
 
-function Plot({ lines, format }: { lines: Line[]; format: Measure["format"] }) {
+function Plot({ lines, format, isBytes }: Measure & { lines: Line[] }) {
     const parent = useRef<HTMLDivElement>(null);
     const [chart, setChart] = useState<Chart>();
     useEffect(() => {
-        const created = import("./chart").then(({ Chart }) => parent.current && new Chart(parent.current, format));
+        const created = import("./chart").then(
+            ({ Chart }) => parent.current && new Chart(parent.current, format, isBytes),
+        );
         void created.then((result) => setChart(result ?? undefined));
         return () => void created.then((result) => result?.destroy());
     }, []);
@@ -110,10 +114,10 @@ export function PerformanceTab({ mount }: { mount: string }) {
             <Loaded query={query}>
                 {() => (
                     <div class="columns">
-                        {charts.map(({ title, lines, format }) => (
-                            <Card key={title} title={title}>
-                                {lines.some(({ values }) => values.some((value) => value !== null)) ? (
-                                    <Plot lines={lines} format={format} />
+                        {charts.map((chart) => (
+                            <Card key={chart.title} title={chart.title}>
+                                {chart.lines.some(({ values }) => values.some((value) => value !== null)) ? (
+                                    <Plot {...chart} />
                                 ) : (
                                     <Empty>Nothing has been measured in this period.</Empty>
                                 )}

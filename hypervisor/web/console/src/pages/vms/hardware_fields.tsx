@@ -32,7 +32,7 @@ export function NicFields({ isOptional }: { isOptional?: boolean }) {
             <div onChange={(event) => setNetwork((event.target as HTMLSelectElement).value)}>
                 <SelectField name="network" label="Network" options={networks} />
             </div>
-            {network === "bridge" && <TextField name="bridge" label="Bridge" placeholder="br0" isRequired />}
+            {network === "bridge" && <TextField name="bridge" label="Bridge" value="br0" isRequired />}
             {network === "bridge" && <TextField name="vlan" label="VLAN" placeholder="Untagged" isNumber />}
             {network !== "" && (
                 <SelectField

@@ -2,6 +2,7 @@
 # One non-recursive Makefile: each folder's module.mk names its programs; the rules are here.
 #
 #   sudo make demo        three nodes, one LUN, a real VM, a node dies, the VM goes on
+#   sudo make demo-web    three nodes, a few VMs and the web console, until Ctrl-C
 #   sudo make check       all tests within 20 minutes on two cores
 #   sudo make lint        clang-format, shellcheck, clang-tidy, and a build with clang
 #   make                  the programs, in build/

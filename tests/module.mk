@@ -81,7 +81,7 @@ $(foreach test,$(POSIX_TESTS),$(eval $(call posix_test,$(test))))
 
 # These install what is missing first and build in a second make, so that they work on a machine
 # that has nothing but make.
-.PHONY: packages test-packages demo check check-cluster check-long lint bench torture torture-vm hosts sabotage-programs
+.PHONY: packages test-packages demo demo-web check check-cluster check-long lint bench torture torture-vm hosts sabotage-programs
 packages:
 	@tests/lib/install-packages $(or $(FOR),build run)
 
@@ -92,6 +92,11 @@ demo:
 	@tests/lib/install-packages build demo
 	@$(MAKE) --no-print-directory -j2 all $(BUILD)/tests/open_for_write
 	@BUILD=$(BUILD) LUN=$(LUN) tests/demo/demo
+
+demo-web:
+	@tests/lib/install-packages build console demo-web
+	@$(MAKE) --no-print-directory -j2 all web-cluster console
+	@BUILD=$(BUILD) exec tests/demo/demo-web
 
 suite_check         := check
 suite_check-cluster := cluster
@@ -119,6 +124,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/slices
 	@BUILD=$(BUILD) tests/bench/scale
 	@BUILD=$(BUILD) tests/bench/machines
+	@BUILD=$(BUILD) tests/bench/inventory
 	@BUILD=$(BUILD) tests/bench/moves
 	@BUILD=$(BUILD) tests/bench/restart
 	@BUILD=$(BUILD) tests/bench/failover

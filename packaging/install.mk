@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # make install and make uninstall: the directories. packaging/install-files lists the files.
 #
-#   install            lunfs, and lunvm where it is built; also install-lunfs and install-lunvm
+#   install            lunfs, and lunvm and lunvm-web where they are built; also install-lunfs and install-lunvm
+#   install-web        lunvm-web; unlike install, it builds the web console if that is missing
 #   install-libvirt    the libvirt hook
 #   install-proxmox    the Proxmox VE storage plugin
 #
@@ -16,6 +17,7 @@ UNITDIR      ?= $(if $(is_system),,$(PREFIX))/lib/systemd/system
 GENERATORDIR ?= $(UNITDIR)-generators
 UDEVDIR      ?= $(if $(is_system),,$(PREFIX))/lib/udev/rules.d
 SYSUSERSDIR  ?= $(PREFIX)/lib/sysusers.d
+SYSCONFDIR   ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),,$(PREFIX))/etc
 BASH_COMPLETION_DIR ?= $(PREFIX)/share/bash-completion/completions
 ZSH_COMPLETION_DIR  ?= $(PREFIX)/share/zsh/$(if $(is_system),vendor-completions,site-functions)
 # Pacemaker searches only /usr/lib/ocf/resource.d and /usr/sbin.
@@ -29,14 +31,17 @@ INSTALL           ?= install
 # The programs print their own shell completion, so those of a cross build run under qemu-user.
 EMULATOR ?= $(addprefix qemu-,$(filter-out $(shell uname -m),$(TARGET_CPU)))
 
-install_variables := DESTDIR PREFIX SBINDIR MANDIR DOCDIR UNITDIR GENERATORDIR UDEVDIR SYSUSERSDIR \
+install_variables := DESTDIR PREFIX SBINDIR MANDIR DOCDIR UNITDIR GENERATORDIR UDEVDIR SYSUSERSDIR SYSCONFDIR \
     OCFDIR FENCEDIR BASH_COMPLETION_DIR ZSH_COMPLETION_DIR LIBVIRT_HOOKDIR PROXMOX_PLUGINDIR INSTALL BUILD EMULATOR
 install_files      = $(foreach name,$(install_variables),$(name)='$($(name))') packaging/install-files
-install_parts     := lunfs lunvm libvirt proxmox
-default_parts     := lunfs $(filter lunvm,$(PROGRAMS))
+install_parts     := lunfs lunvm web libvirt proxmox
+default_parts     := lunfs $(patsubst lunvm-%,%,$(filter lunvm lunvm-web,$(PROGRAMS)))
 
 .PHONY: install uninstall $(foreach part,$(install_parts),install-$(part) uninstall-$(part))
-install install-lunfs install-lunvm: all
+install install-lunfs install-lunvm install-web: all
+install-web: console
+# A console that was built earlier must not be installed out of date.
+install: $(if $(wildcard $(BUILD)/console),console)
 
 install uninstall:
 	@$(install_files) $@ $(default_parts)

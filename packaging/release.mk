@@ -3,6 +3,7 @@
 #
 #   make dist   build/lunfs-VERSION.tar.gz
 #   make deb    build/deb/*.deb, for the Debian release of this host
+#               DEB_BUILD_PROFILES=pkg.lunfs.noweb leaves out lunvm-web, which needs Node.js and the npm registry
 
 VERSION := $(shell sed -n 's/.*LUNFS_VERSION "\(.*\)"/\1/p' base/cli/version.h)
 
@@ -14,5 +15,6 @@ dist:
 	@echo $(BUILD)/lunfs-$(VERSION).tar.gz
 
 deb:
-	@tests/lib/install-packages build packaging
+	@tests/lib/install-packages build packaging \
+	    $(if $(filter pkg.lunfs.noweb,$(DEB_BUILD_PROFILES)),,$(if $(filter lunvm-web,$(PROGRAMS)),console))
 	@packaging/build-debs $(VERSION) $(BUILD)/deb

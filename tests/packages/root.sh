@@ -9,7 +9,7 @@
 . "$REPOSITORY/tests/lib/systemd.sh"
 
 ROOT=$RUN_DIR/root-$$ # a part runs several scripts in one container
-PACKAGES="lunfs lunvm lunfs-libvirt lunfs-proxmox"
+PACKAGES="lunfs lunvm lunvm-web lunfs-libvirt lunfs-proxmox"
 APT="apt-get -q -y --no-install-recommends"
 INSTALL="$APT install /debs/*.deb"
 
@@ -29,6 +29,10 @@ root_create() {
     ln -s fd/1 "$ROOT/dev/stdout"
     ln -s fd/2 "$ROOT/dev/stderr"
     cp -L /etc/resolv.conf /etc/hosts "$ROOT/etc/"
+    # npm reaches the registry that it does on this host, and trusts the same certificates.
+    mkdir -p "$ROOT/usr/local/share"
+    [ ! -d /usr/local/share/ca-certificates ] || cp -rL /usr/local/share/ca-certificates "$ROOT/usr/local/share/"
+    ! command -v npm > /dev/null || echo "registry=$(npm config get registry)" > "$ROOT/root/.npmrc"
     # A copy, because apt locks the folder and tests run side by side.
     cp -a "$CACHE/archives/." "$ROOT/var/cache/apt/archives/"
 }

@@ -27,12 +27,19 @@ function licenceFiles(folder) {
     });
 }
 
+// Files whose terms are only in their opening comment, which the minifier drops.
+const noticeFiles = { "@novnc/novnc": ["core/crypto/des.js"] };
+
 function licenceText(library) {
     const folder = path.join(modules, library);
     const { version, license, repository } = JSON.parse(fs.readFileSync(path.join(folder, "package.json"), "utf8"));
     const files = licenceFiles(folder).sort();
     if (files.length === 0) throw new Error(`${library} has no licence file`);
     const texts = files.map((file) => `--- ${path.relative(folder, file)}\n\n${fs.readFileSync(file, "utf8")}`);
+    for (const file of noticeFiles[library] ?? []) {
+        const code = fs.readFileSync(path.join(folder, file), "utf8");
+        texts.push(`--- ${file}\n\n${code.slice(0, code.indexOf("*/") + 2)}\n`);
+    }
     const heading = `${library} ${version} (${license})\nSource: ${repository.url ?? repository}`;
     return [`${"=".repeat(78)}\n${heading}\n`, ...texts].join("\n");
 }

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+// Every page and the main dialogs, wide and narrow, light and dark, with screenshots; and the keyboard alone.
+import assert from "node:assert/strict";
+
+import type { Locator } from "playwright-core";
+
+import { browserCase, closeBrowser, PICTURES, type User } from "./browser";
+import { expectSerial, expectVm, lunvm, makeVm, MOUNT, script, shell } from "./cluster";
+
+const LONG_NAME = "reporting-warehouse-staging-replica-of-the-accounting-department-02";
+for (const [name, host, memory, vcpus, notes] of [
+    ["web-01", "n1", "4G", "2", "Shop front end\nOwner: platform team. Patch window: Tuesday, 02:00."],
+    ["web-02", "n2", "4G", "2", "Shop front end"],
+    ["db-main", "n3", "8G", "4", "PostgreSQL primary"],
+    ["mail", "n1", "2G", "2", "Postfix and Dovecot"],
+    ["build", "n2", "2G", "4", "CI runner"],
+    ["debian-12", "", "2G", "1", "Template; do not start"],
+    [LONG_NAME, "", "1G", "1", ""],
+] as const) {
+    await makeVm(name, undefined, "--cdrom", "empty");
+    await lunvm("set", name, "--memory", memory, "--vcpus", vcpus);
+    if (notes) await lunvm("notes", name, notes);
+    if (host) await shell("web_vm_start", host, name);
+}
+await lunvm("attach", LONG_NAME, "--net", "bridge=br0,vlan=20", "--disk", "100G");
+await lunvm("snapshot", "create", "web-01", "before-update");
+await script(`mkdir "$0/iso"; cd "$0/iso"; head -c 200M /dev/zero | tr "\\0" x > debian-12.iso
+    lunfs clone debian-12.iso copy.iso; head -c 300M /dev/zero | tr "\\0" x > tools.iso`);
+await script("lunvm migrate build n3");
+
+// A name, a route, a text that shows that the page is complete, and a button to press.
+const VIEWS: [string, string[], string | RegExp, string?][] = [
+    ["overview", ["overview"], /recommendation/],
+    ["vms", ["vms"], "web-01"],
+    ["create", ["vms"], "web-01", "Create"],
+    ["import", ["vms"], "web-01", "Import"],
+    ["vm", ["vms", "web-01"], "Patch window"],
+    ["menu", ["vms", "web-01"], "Patch window", "More"],
+    ["migrate", ["vms", "web-01"], "Patch window", "Migrate"],
+    ["screen", ["vms", "web-01", "screen"], /^Connected$/],
+    ["serial", ["vms", "web-01", "serial"], "guest ready"],
+    ["hardware", ["vms", LONG_NAME, "hardware"], "VLAN 20"],
+    ["settings", ["vms", LONG_NAME, "hardware"], "VLAN 20", "Edit settings"],
+    ["snapshots", ["vms", "web-01", "snapshots"], "before-update"],
+    ["ha", ["vms", "web-01", "ha"], "Pacemaker"],
+    ["hosts", ["hosts"], "Pacemaker"],
+    ["storage", ["storage"], "Shared by"],
+    ["files", ["storage", MOUNT, "files", `${MOUNT}/vms/web-01`], "disk0.raw"],
+    ["holders", ["storage", MOUNT, "holders"], "disk0.raw"],
+    ["performance", ["storage", MOUNT, "performance"], /^n3$/],
+    ["events", ["events"], "before-update"],
+    ["tasks", ["tasks"], "Succeeded"],
+    ["tokens", ["tokens"], "No tokens"],
+];
+
+// WCAG 2's contrast ratio of all visible text against the backgrounds behind it.
+function faintTexts(): string[] {
+    const context = new OffscreenCanvas(1, 1).getContext("2d", { willReadFrequently: true })!;
+    function luminance(colors: string[]): number {
+        for (const color of colors) {
+            context.fillStyle = color;
+            context.fillRect(0, 0, 1, 1);
+        }
+        const [r, g, b] = [...context.getImageData(0, 0, 1, 1).data].map((byte) => ((byte / 255 + 0.055) / 1.055) ** 2.4);
+        return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05;
+    }
+    return [...document.querySelectorAll("body *")].flatMap((element) => {
+        const hasText = [...element.childNodes].some((node) => node instanceof Text && node.data.trim());
+        if (!hasText || !element.checkVisibility() || element.closest("[aria-disabled=true], .viewer")) return [];
+        const layers: string[] = [];
+        for (let at: Element | null = element; at; at = at.parentElement) layers.unshift(getComputedStyle(at).backgroundColor);
+        const ratio = luminance(layers) / luminance([getComputedStyle(element).color]);
+        return Math.max(ratio, 1 / ratio) < 4.5 ? [element.textContent ?? ""] : [];
+    });
+}
+
+async function isDark({ page }: User): Promise<boolean> {
+    return page.evaluate(() => parseInt(getComputedStyle(document.body).backgroundColor.slice(4)) < 128);
+}
+
+async function tabTo({ page }: User, target: Locator, key = "Tab"): Promise<void> {
+    await target.waitFor();
+    for (let count = 0; count < 80; count++) {
+        if (await target.evaluate((element) => element.matches(":focus-visible"))) return;
+        await page.keyboard.press(key);
+    }
+    assert.fail(`${key} does not reach ${target}`);
+}
+
+await browserCase("the keyboard alone logs in, creates, uses and deletes a VM", async (user) => {
+    const { keyboard } = user.page;
+    const press = (target: Locator) => tabTo(user, target).then(() => keyboard.press("Enter"));
+    const link = (name: string) => user.page.getByRole("link", { name, exact: true });
+    await user.page.getByLabel("User name").waitFor();
+    await keyboard.type("admin");
+    await keyboard.press("Tab");
+    await keyboard.type(`${await shell("web_password", "admin")}\n`);
+    await press(link("VMs"));
+    await press(user.button("Create"));
+    await user.dialog.waitFor();
+    await keyboard.press("Escape");
+    await user.button("Create").and(user.page.locator(":focus")).waitFor();
+    await keyboard.press("Enter");
+    await user.dialog.waitFor();
+    await keyboard.type("typed");
+    await tabTo(user, user.dialog.getByLabel("Network"));
+    await keyboard.press("End");
+    await press(user.dialog.getByLabel("Memory"));
+    await press(user.button("Start"));
+    await expectVm("typed", { status: "running" });
+
+    await press(link("Serial console"));
+    await user.see(/^Connected$/);
+    await press(user.button("Grab keyboard"));
+    await keyboard.type("hello");
+    await user.see("hello", user.page.locator(".xterm-rows"));
+    await keyboard.press("Shift+Escape");
+    await user.button("Grab keyboard").and(user.page.locator(":focus")).waitFor();
+    await expectSerial("typed", "hello");
+    await tabTo(user, user.button("Shut down"), "Shift+Tab");
+    await keyboard.press("Enter");
+    await press(user.button("Shut down", user.dialog));
+    await user.seeState("Stopped");
+    await user.dialog.waitFor({ state: "detached" });
+
+    await press(user.button("More"));
+    await user.page.getByRole("menu").waitFor();
+    await keyboard.press("ArrowUp");
+    await keyboard.press("Enter");
+    await user.button("Cancel", user.dialog).and(user.page.locator(":focus")).waitFor();
+    await press(user.button("Delete", user.dialog));
+    await user.see("7 VMs");
+    await assert.rejects(lunvm("show", "typed"));
+}, { user: null });
+
+for (const colorScheme of ["light", "dark"] as const) {
+    for (const width of [1280, 400]) {
+        await browserCase(`every page fits ${width} pixels and is legible in ${colorScheme}`, async (user) => {
+            async function look(name: string) {
+                await user.page.locator(".loading").first().waitFor({ state: "detached" });
+                await user.page.screenshot({ path: `${PICTURES}/${colorScheme}-${width}-${name}.png` });
+                await user.expectNoSidewaysScrolling();
+                assert.deepEqual(await user.page.evaluate(faintTexts), [], `faint text on ${name}`);
+            }
+            await user.page.getByLabel("User name").waitFor();
+            await look("login");
+            assert.equal(await isDark(user), colorScheme === "dark");
+            await user.logIn("admin");
+            for (const [name, route, text, button] of VIEWS) {
+                await user.open(...route);
+                await user.see(text, user.main);
+                if (button) await user.click(button);
+                await look(name);
+                if (button) await user.page.keyboard.press("Escape");
+            }
+        }, { user: null, colorScheme, viewport: { width, height: 800 } });
+    }
+}
+
+await browserCase("a chosen theme outlasts a reload; the licenses open; a bad address is named", async (user) => {
+    const choose = (item: string) => user.choose(item, "admin (administrator)");
+    await choose("Dark theme");
+    await user.page.reload();
+    await user.see("Quorum");
+    assert.equal(await isDark(user), true);
+    await choose("System theme");
+    assert.equal(await isDark(user), false);
+    await user.page.emulateMedia({ colorScheme: "dark" });
+    await choose("Light theme");
+    assert.equal(await isDark(user), false);
+    const popup = user.page.waitForEvent("popup");
+    await choose("Licenses");
+    await user.see(/@novnc\/novnc.*MPL-2.0/, await popup);
+    await user.page.goto(`${user.url}/#/%zz`);
+    await user.see("Page not found");
+});
+
+await closeBrowser();

@@ -118,6 +118,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/mount
 	@BUILD=$(BUILD) tests/bench/metadata
 	@BUILD=$(BUILD) tests/bench/exports
+	@BUILD=$(BUILD) tests/bench/counting
 	@BUILD=$(BUILD) tests/bench/shares
 	@BUILD=$(BUILD) tests/bench/block
 	@BUILD=$(BUILD) tests/bench/growth

@@ -58,7 +58,7 @@ const struct route routes_storage[] = {
      .title = "Turn off the quotas of {volume}"},
     {ROUTE("PATCH", "/volumes/{volume}/quotas", "setQuota", ADMINISTRATOR, TASK),
      .summary = "Set the limits of one user, group or project",
-     .command = "lunfs quota set --json {volume}", .title = "Set a quota of {volume}",
+     .command = "lunfs quota set {volume}", .title = "Set a quota of {volume}",
      .fields = {ROUTE_FIELDS({FIELD("user", TEXT, "A user's name or number")},
                              {FIELD("group", TEXT, "A group's name or number")},
                              {FIELD("project", TEXT, "A project's name or number")},

@@ -10,8 +10,9 @@ _demo_web_is_ready_or_gone() { _demo_web_is_ready || ! kill -0 "$DEMO_PID" 2> /d
 # demo_web_start SECONDS COMMAND...: sets DEMO_PID and URL.
 demo_web_start() {
     : > "$DEMO_LOG"
-    set -m # a process group of its own that does not ignore SIGINT, as from a terminal
-    "${@:2}" > "$DEMO_LOG" 2>&1 < /dev/null &
+    # As from a terminal: a process group of its own, and SIGINT is not ignored as in the test runner's jobs.
+    set -m
+    env --default-signal=INT "${@:2}" > "$DEMO_LOG" 2>&1 < /dev/null &
     DEMO_PID=$!
     set +m
     wait_until "$1" "the demo to start" _demo_web_is_ready_or_gone || true

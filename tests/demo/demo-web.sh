@@ -7,12 +7,11 @@ DEMO_LOG=$RUN_DIR/demo-web.log
 _demo_web_is_ready() { grep -q 'Press Ctrl-C' "$DEMO_LOG"; }
 _demo_web_is_ready_or_gone() { _demo_web_is_ready || ! kill -0 "$DEMO_PID" 2> /dev/null; }
 
-# demo_web_start SECONDS COMMAND...: sets DEMO_PID and URL.
+# demo_web_start SECONDS COMMAND...: sets DEMO_PID and URL. COMMAND must restore SIGINT, which the test runner ignores.
 demo_web_start() {
     : > "$DEMO_LOG"
-    # As from a terminal: a process group of its own, and SIGINT is not ignored as in the test runner's jobs.
-    set -m
-    env --default-signal=INT "${@:2}" > "$DEMO_LOG" 2>&1 < /dev/null &
+    set -m # a process group of its own, as from a terminal
+    "${@:2}" > "$DEMO_LOG" 2>&1 < /dev/null &
     DEMO_PID=$!
     set +m
     wait_until "$1" "the demo to start" _demo_web_is_ready_or_gone || true

@@ -184,16 +184,15 @@ export function OverviewPage() {
     const { volumes } = useStore();
     const hosts = useHosts();
     const health = useQuery<Health>("/health", { everyMs: 15000 });
-    const vms = useQuery<VmRow[]>("/vms").data;
+    const vms = useQuery<VmRow[]>("/vms");
     const ha = useQuery<HaStatus>("/ha", { everyMs: 60000 });
+    const findings = findingsOf(health.data, hosts.data ?? [], vms.data ?? [], ha.error ? undefined : ha.data);
+    if (vms.error) findings.unshift({ tone: "warning", subject: "VMs", text: vms.error, href: link("vms") });
     return (
         <>
             <PageHead title="Overview" />
-            <Tiles health={health.data} hosts={hosts.data} vms={vms} />
-            <Problems
-                health={health}
-                findings={findingsOf(health.data, hosts.data ?? [], vms ?? [], ha.error ? undefined : ha.data)}
-            />
+            <Tiles health={health.data} hosts={hosts.data} vms={vms.data} />
+            <Problems health={health} findings={findings} />
             <Card title="Hosts">
                 <Loaded query={hosts}>{(rows) => <HostTable hosts={rows} />}</Loaded>
             </Card>

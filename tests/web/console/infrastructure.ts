@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every button of the pages for hosts, storage, events and tokens, and the console on a node in trouble.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { basename } from "node:path";
 
 import { waitFor } from "../lib/tap";
 import { browserCase, closeBrowser, PICTURES } from "./browser";
-import { expectVm, lunvm, makeVm, MOUNT, script, shell } from "./cluster";
+import { expectVm, lunvm, makeVm, MOUNT, RUN_DIR, script, shell } from "./cluster";
 
 await makeVm("tenant", "n2");
 
@@ -46,8 +46,10 @@ await browserCase("a balancing proposal is shown and applied", async (user) => {
 });
 
 await browserCase("folders, upload with progress and cancel, download and delete", async (user) => {
-    const upload = (name: string, mebibytes: number) =>
-        user.page.locator("input[type=file]").setInputFiles({ name, mimeType: "", buffer: Buffer.alloc(mebibytes << 20, "x") });
+    async function upload(name: string, mebibytes: number) {
+        await writeFile(`${RUN_DIR}/${name}`, Buffer.alloc(mebibytes << 20, "x"));
+        await user.page.locator("input[type=file]").setInputFiles(`${RUN_DIR}/${name}`);
+    }
     await user.open("storage", MOUNT, "files");
     await user.click("New folder");
     await user.submit("Create", { Name: "my isos" });

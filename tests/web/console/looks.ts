@@ -24,8 +24,8 @@ for (const [name, host, memory, vcpus, notes] of [
 }
 await lunvm("attach", LONG_NAME, "--net", "bridge=br0,vlan=20", "--disk", "100G");
 await lunvm("snapshot", "create", "web-01", "before-update");
-await script(`mkdir "$0/iso"; cd "$0/iso"; head -c 200M /dev/zero | tr "\\0" x > debian-12.iso
-    lunfs clone debian-12.iso copy.iso; head -c 300M /dev/zero | tr "\\0" x > tools.iso`);
+await script(`mkdir "$0/iso"; cd "$0/iso"; dd if=/dev/urandom of=debian-12.iso bs=4M count=40 oflag=direct
+    lunfs clone debian-12.iso copy.iso; dd if=/dev/urandom of=tools.iso bs=4M count=50 oflag=direct`);
 await script("lunvm migrate build n3");
 
 // A name, a route, a text that shows that the page is complete, and a button to press.

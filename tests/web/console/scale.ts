@@ -4,12 +4,16 @@ import assert from "node:assert/strict";
 
 import { log, waitFor } from "../lib/tap";
 import { browserCase, closeBrowser } from "./browser";
-import { expectVm, lunvm, makeVm, script, vmNames } from "./cluster";
+import { expectVm, lunvm, makeVm, script, shell, vmNames } from "./cluster";
 
 await makeVm("vm1");
 await script('for i in $(seq 2 2000); do cp -r --sparse=always "$0/vms/vm1" "$0/vms/vm$i"; done');
 await lunvm("set", "vm777", "--memory", "128M");
 assert.equal((await vmNames()).length, 2000);
+// n1's first listing takes every lock over from n2, which on a busy test host outlasts the server's time limit.
+const listingBegin = Date.now();
+await shell("on", "n1", "lunvm", "list", "--no-rates");
+log(`the first listing on n1: ${Date.now() - listingBegin} ms`);
 
 await browserCase("2,000 VMs are listed, scrolled, sorted and searched", async (user) => {
     const links = user.main.getByRole("table").getByRole("link");

@@ -42,10 +42,10 @@ struct metrics *metrics_new(const struct metric *table, size_t count, bool is_js
 static void print_value(FILE *out, const char *value)
 {
     size_t capacity = ESCAPE_BYTES * strlen(value) + 1;
-    CLEANUP_FREE char *copy = strdup(value);
+    CLEANUP_FREE char *copy = memory_new(capacity);
     CLEANUP_FREE char *bytes = memory_new(capacity);
     struct text escaped;
-    CHECK(copy != NULL);
+    text_copy(copy, capacity, value);
     text_init(&escaped, bytes, capacity);
     for (char *rest = copy; rest != NULL;) {
         escape_add(&escaped, strsep(&rest, "\\"));

@@ -10,7 +10,13 @@ has_kvm() { [ -c /dev/kvm ] && { : <> /dev/kvm; } 2> /dev/null; }
 
 # kvm_case NAME FUNCTION...: a test case that is skipped where there is no KVM.
 kvm_case() {
-    if has_kvm; then test_case "$@"; else echo "skip $1 # this host has no /dev/kvm"; fi
+    if has_kvm; then
+        test_case "$@"
+    else
+        echo "skip $1 # this host has no /dev/kvm"
+        # shellcheck disable=SC2034 # for callers that stop after a failed case
+        TEST_STATUS=0
+    fi
 }
 
 # payload_ask NODE ORDER: prints the guest's answer; fails if it has found something wrong.

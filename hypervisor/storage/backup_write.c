@@ -9,13 +9,13 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/changes.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
-#include "hypervisor/storage/changes.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/snapshot.h"
 

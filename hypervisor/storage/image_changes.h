@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/block/change_map.h"
-#include "hypervisor/storage/changes.h"
+#include "base/host/changes.h"
 #include "vhd/vhd.h"
 
 enum { IMAGE_CHANGES_STEP_BYTES = 1 << 20 };

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -11,23 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/cleanup.h"
-#include "base/escape.h"
-#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/devices/vm_log.h"
-
-// Ours, and the request for the exact bytes of names. The caller frees the array.
-static char **environment_for_answer(void)
-{
-    size_t count = 0;
-    while (environ[count] != NULL)
-        count++;
-    char **variables = memory_new((count + 2) * sizeof(*variables));
-    variables[0] = (char *)ESCAPE_RAW_JSON_VARIABLE "=1";
-    memcpy(variables + 1, environ, count * sizeof(*variables));
-    return variables;
-}
 
 // -1: it cannot be run, and we have said so. `end` becomes `its_file`, one of its standard ones;
 // -1: it has ours.
@@ -46,9 +30,8 @@ static pid_t begin(const char *const *arguments, int end, int its_file)
         posix_spawn_file_actions_adddup2(&files, end, its_file);
     if (its_file == STDERR_FILENO)
         posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    CLEANUP_FREE char **variables = its_file == STDOUT_FILENO ? environment_for_answer() : NULL;
-    int result = posix_spawnp(&child, arguments[0], &files, &attributes, (char *const *)arguments,
-                              variables != NULL ? variables : environ);
+    int result =
+        posix_spawnp(&child, arguments[0], &files, &attributes, (char *const *)arguments, environ);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
     if (result != 0)
@@ -92,20 +75,4 @@ bool program_run_quietly(const char *const *arguments, struct text *why)
     }
     close(ends[0]);
     return program_wait(child) == 0;
-}
-
-struct json_object *program_ask(const char *const *arguments)
-{
-    int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return NULL;
-    pid_t child = begin(arguments, ends[1], STDOUT_FILENO);
-    close(ends[1]);
-    struct json_object *answer = child >= 0 ? json_object_from_fd(ends[0]) : NULL;
-    close(ends[0]);
-    if (program_wait(child) != 0) {
-        json_object_put(answer);
-        answer = NULL;
-    }
-    return answer;
 }

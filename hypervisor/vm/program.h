@@ -6,7 +6,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-struct json_object;
+#include "base/host/program_answer.h"
+
 struct text;
 
 // Runs the program that is named first, with these arguments, the last of which is NULL, and waits
@@ -15,8 +16,6 @@ bool program_run(const char *const *arguments);
 // The same, but it prints nothing, and what is wrong stands in `why`, of which there is room for
 // the beginning.
 bool program_run_quietly(const char *const *arguments, struct text *why);
-// The same, for what it prints as JSON: the caller's, or NULL.
-struct json_object *program_ask(const char *const *arguments);
 // program_run in two steps, for several at once: its exit status, or -1 if it has none.
 // It reads from `input`, which stays ours; -1: from what we do.
 pid_t program_begin(const char *const *arguments, int input);

@@ -729,7 +729,7 @@ tests/unit/test_moving_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_foreign_disk
 tests/unit/test_foreign_disk_SOURCES   := tests/unit/hypervisor/test_foreign_disk.c \
-    $(addprefix hypervisor/,devices/vm_log.c storage/changes.c storage/image_changes.c storage/mirror.c vm/program.c)
+    $(addprefix hypervisor/,devices/vm_log.c storage/image_changes.c storage/mirror.c vm/program.c)
 tests/unit/test_foreign_disk_LIBRARIES := fs vhd base
 tests/unit/test_foreign_disk_LDLIBS    := -lcmocka
 

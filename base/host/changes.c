@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/storage/changes.h"
+#include "base/host/changes.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/host/program_answer.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/vm/program.h"
 
 enum { INODE_BYTES = 4096 };
 

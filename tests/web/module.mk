@@ -14,3 +14,8 @@ TEST_PROGRAMS += tests/mock-kvm/lunvm
 tests/mock-kvm/lunvm_SOURCES   := $(lunvm_SOURCES) $(wildcard tests/web/mock_kvm/*.c)
 tests/mock-kvm/lunvm_LIBRARIES := $(lunvm_LIBRARIES)
 tests/mock-kvm/lunvm_LDLIBS    := $(lunvm_LDLIBS) $(addprefix -Xlinker --wrap=,open64 ioctl)
+
+TEST_PROGRAMS += tests/web_no_front
+tests/web_no_front_SOURCES   := tests/web/no_front.c
+tests/web_no_front_LIBRARIES := $(lunvm-web_LIBRARIES)
+tests/web_no_front_LDLIBS    := $(lunvm-web_LDLIBS)

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tasks: progress, cancellation, a restart of the service, and what the stream and the events say of them.
+import assert from "node:assert/strict";
+import { testCase, waitFor } from "../lib/tap.ts";
+import { Client, pool } from "./lib/client.ts";
+import { shell, volume } from "./lib/cluster.ts";
+import { type Json, operations } from "./lib/document.ts";
+import { EventStream } from "./lib/streams.ts";
+
+async function startSlowMigration(client: Client, bandwidth: string): Promise<string> {
+    const reply = await client.expect(202, "POST", "/vms/mover/migrate", { host: "n2", bandwidth });
+    const path = `/tasks/${reply.json.id}`;
+    assert.equal(reply.headers.location, `/api/v1${path}`);
+    await waitFor("progress", async () => (await client.get(path)).progress?.done > 0, 30);
+    return path;
+}
+
+export async function testTasks(): Promise<void> {
+    const [operator, admin] = [await Client.login("n1", "operator"), await Client.login("n1", "admin")];
+    const where = () => operator.get("/vms/mover").then((vm) => `${vm.status} ${vm.node}`);
+
+    await testCase("a slow migration shows progress in the stream, and is cancelled", async () => {
+        const [here, elsewhere] = [await EventStream.open(operator), await EventStream.open(await Client.login("n2", "viewer"))];
+        await operator.createVm("mover");
+        await operator.run("POST", "/vms/mover/start");
+        const path = await startSlowMigration(operator, "1M");
+        const { id, progress } = await operator.get(path);
+        assert.ok(progress.unit === "bytes" && progress.done < progress.total, JSON.stringify(progress));
+        await here.next("task", (task) => task.id === id && task.progress?.done > progress.done);
+        await admin.expect(202, "POST", `${path}/cancel`);
+        const task = await operator.get(`${path}?wait=30`);
+        assert.deepEqual([task.state, task.cancellable, task.vm, task.user], ["cancelled", false, "mover", "operator"]);
+        assert.equal(await where(), "running n1");
+        await operator.refuses(409, /has ended/, "POST", `${path}/cancel`);
+        assert.equal((await operator.get("/tasks"))[0].id, id);
+        await here.next("task", (task) => task.id === id && task.state === "cancelled");
+        await elsewhere.next("event", (event) => event.kind === "web.cancel" && event.user === "admin" && event.vm === "mover");
+        here.close();
+        elsewhere.close();
+    });
+
+    await testCase("a migration is cancelled through another node", async () => {
+        const path = await startSlowMigration(operator, "1M");
+        await (await Client.login("n2", "operator")).run("POST", "/vms/mover/cancel");
+        assert.match((await operator.get(`${path}?wait=30`)).error, /cancel/);
+        assert.equal(await where(), "running n1");
+    });
+
+    await testCase("an operator cannot cancel an administrator's task", async () => {
+        const path = `/tasks/${(await admin.expect(202, "POST", "/rebalance", { measure: "30s" })).json.id}`;
+        await operator.refuses(403, /only an administrator/, "POST", `${path}/cancel`);
+        await admin.expect(202, "POST", `${path}/cancel`);
+        assert.equal((await admin.get(`${path}?wait=20`)).state, "cancelled");
+        await admin.expect(404, "GET", "/tasks/..%2Flogins");
+        await admin.refuses(400, /at most 60/, "POST", `${volume}/trim?wait=61`);
+    });
+
+    await testCase("a task and the session survive a kill and a restart of the service", async () => {
+        const path = await startSlowMigration(operator, "4M");
+        await shell("web_stop n1 KILL; api_start n1");
+        pool.destroy(); // the relay has not closed them yet
+        const restartedMs = Date.now();
+        const task = await operator.get(`${path}?wait=60`);
+        assert.equal(task.state, "succeeded", task.error);
+        assert.ok(task.started_ms < restartedMs && task.result.data.status === "completed");
+        assert.equal(await where(), "running n2");
+    });
+}
+
+/** Every task that n1 remembers has an event of its user from its time, except those that change nothing. */
+export async function testEventsOfTasks(): Promise<void> {
+    await testCase("every change is an event with its user", async () => {
+        const viewer = await Client.login("n1", "viewer");
+        const tasks = (await viewer.get("/tasks")).filter((task: Json) => task.state === "succeeded" && task.operation !== "proposeBalance");
+        const events = await (await Client.login("n3", "viewer")).get("/events?last=5000");
+        const hasEvent = (task: Json) =>
+            events.some(
+                (event: Json) =>
+                    event.user === task.user &&
+                    event.origin === "web 127.0.0.1" &&
+                    !event.kind.startsWith("web.") &&
+                    event.time_ms >= task.started_ms &&
+                    event.time_ms <= task.ended_ms,
+            );
+        assert.ok(tasks.length > 0 && tasks.every((task: Json) => operations.some((o) => o.id === task.operation)));
+        assert.deepEqual(tasks.filter((task: Json) => !hasEvent(task)).map((task: Json) => task.title), []);
+    });
+}

@@ -55,7 +55,7 @@ async function checkOptions(operation: Operation): Promise<number> {
     ];
     for (const [name, schema] of fields.filter(([name]) => !command.includes(`{${name}}`))) {
         const option = `--${schema["x-option"] ?? name.replaceAll("_", "-")}`;
-        const line = new RegExp(`^ +(?:-\\w, )?${option}( \\S+|\\[=\\S+)?(?:  |$)`, "m").exec(help);
+        const line = new RegExp(`^ +(?:-\\w, )?${option}(?:, --\\S+)?( \\S+|\\[=\\S+)?(?:  |$)`, "m").exec(help);
         assert.ok(line, `${words.join(" ")} has no option ${option}`);
         if (!line[1]?.startsWith("[")) assert.equal(line[1] === undefined, schema.type === "boolean", `the value of ${line[0]}`);
     }

@@ -12,6 +12,7 @@
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/cluster/host_report.h"
 #include "hypervisor/cluster/stale_claims.h"
+#include "hypervisor/cluster/vm_survey.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/moving/link.h"
 
@@ -50,6 +51,16 @@ struct json_object *host_request_report(const char *host, uint64_t measure_ms, s
     cli_json_add_number(request, "measure_ms", measure_ms);
     struct json_object *report = ask(host, request, &is_reached, why);
     return report == NULL && is_reached ? json_object_new_object() : report;
+}
+
+struct json_object *host_request_survey(const char *host, const char *command)
+{
+    struct json_object *request = json_object_new_object();
+    bool is_reached;
+    TEXT(ignored, 1);
+    cli_json_add_text(request, "what", "survey");
+    cli_json_add_text(request, "command", command);
+    return ask(host, request, &is_reached, &ignored);
 }
 
 bool host_request_start(const char *host, const struct host_start *wish, struct text *why)
@@ -115,6 +126,8 @@ static struct json_object *work(const void *text)
     uint64_t measure_ms = json_object_get_uint64(json_object_object_get(request, "measure_ms"));
     if (what != NULL && strcmp(what, "report") == 0 && measure_ms <= HOST_MEASURE_MS_MAX)
         return host_report_make(measure_ms);
+    if (what != NULL && strcmp(what, "survey") == 0)
+        return vm_survey_answer(json_object_get_string(json_object_object_get(request, "command")));
     if (what != NULL && strcmp(what, "release") == 0) {
         stale_claims_release(json_object_get_string(json_object_object_get(request, "directory")));
         return json_object_new_object();

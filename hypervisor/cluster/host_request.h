@@ -5,6 +5,7 @@
 //              {"what": "start", "directory": D, "force": B}
 //              {"what": "restore", "directory": D, "eager": B, "bandwidth": RATE or null}
 //              {"what": "release", "directory": D}
+//              {"what": "survey", "command": C}
 //                                                              ◄─  "working" ... every few seconds
 //                                                              ◄─  "result", or "error"
 #pragma once
@@ -21,6 +22,9 @@ enum { HOST_MEASURE_MS_MAX = 600000 };
 // host_report.h; the caller's. Empty from a listener that is too old to answer. NULL with a
 // sentence in `why` if there is none.
 struct json_object *host_request_report(const char *host, uint64_t measure_ms, struct text *why);
+
+// vm_survey_answer of that host; the caller's. NULL if it does not answer.
+struct json_object *host_request_survey(const char *host, const char *command);
 
 struct host_start {
     const char *directory;

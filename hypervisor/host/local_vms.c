@@ -145,14 +145,20 @@ bool local_vm_call(const char *folder, const char *command, struct json_object *
                           &(struct control_listener){limit_call, &call}, why);
 }
 
-void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status)
+struct json_object *local_vm_ask(const char *folder, const char *command, uint64_t deadline_ms)
 {
     struct call call = {.deadline_ms = deadline_ms};
-    struct json_object *answer = NULL, *name;
+    struct json_object *answer = NULL;
     TEXT(ignored, 1);
-    if (begin_call(&call, folder, &ignored) &&
-        control_call(call.socket, "query-status", NULL, &answer, &ignored) &&
-        json_object_object_get_ex(answer, "status", &name))
+    bool has_answered = begin_call(&call, folder, &ignored) &&
+                        control_call(call.socket, command, NULL, &answer, &ignored);
+    return has_answered ? answer : NULL;
+}
+
+void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status)
+{
+    struct json_object *answer = local_vm_ask(folder, "query-status", deadline_ms), *name;
+    if (json_object_object_get_ex(answer, "status", &name))
         text_add(status, "%s", json_object_get_string(name));
     json_object_put(answer);
 }

@@ -29,6 +29,8 @@ bool local_vm_wait_gone(const char *folder, uint64_t deadline_ms);
 // control_call at its socket. It fails at the deadline, but the command may continue.
 bool local_vm_call(const char *folder, const char *command, struct json_object *arguments,
                    uint64_t deadline_ms, struct text *why);
+// The answer to a command without arguments, which is the caller's; NULL if none by the deadline.
+struct json_object *local_vm_ask(const char *folder, const char *command, uint64_t deadline_ms);
 // Appends the status that query-status gives, or nothing if there is no answer by the deadline.
 void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status);
 // Returns when the VM is gone, or false after a few seconds.

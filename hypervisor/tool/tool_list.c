@@ -8,12 +8,16 @@
 #include "base/cli/table.h"
 #include "base/text.h"
 #include "hypervisor/cluster/parallel_map.h"
+#include "hypervisor/cluster/vm_survey.h"
 #include "hypervisor/files/vm_notes.h"
 #include "hypervisor/ha/troubled_list.h"
 #include "hypervisor/ha/vm_status.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_names.h"
+
+// Fewer VMs are asked one by one, which is as fast as a survey and needs no listener.
+enum { SURVEY_FROM_VMS = 8 };
 
 static int64_t number_of(struct json_object *row, const char *name)
 {
@@ -53,20 +57,42 @@ static void add_rates(struct json_object *row, struct json_object *before, struc
     cli_json_add_number(row, "write_bytes_per_s", rate(before, now, "write_bytes", seconds));
 }
 
-// `running` is an array of rows. The elements are answers to query-usage, or null.
-static struct json_object *ask_usage(const void *running, size_t first, size_t end)
+struct usage_question {
+    struct json_object *rows, *survey;
+};
+
+static struct json_object *ask_usage(struct json_object *row, struct json_object *survey)
 {
     static struct vm vm;
     TEXT(ignored, 1);
+    if (!vm_load(&vm, json_object_get_string(json_object_object_get(row, "directory")), &ignored))
+        return NULL;
+    const char *host = json_object_get_string(json_object_object_get(row, "node"));
+    struct json_object *answer = vm_survey_find(survey, &vm, host);
+    if (answer == NULL)
+        answer = tool_ask(&vm, "query-usage");
+    vm_unload(&vm);
+    return answer;
+}
+
+static struct json_object *ask_usage_part(const void *context, size_t first, size_t end)
+{
+    const struct usage_question *question = context;
     struct json_object *answers = json_object_new_array();
-    for (size_t i = first; i < end; i++) {
-        struct json_object *row = json_object_array_get_idx(running, i);
-        const char *directory = json_object_get_string(json_object_object_get(row, "directory"));
-        bool is_loaded = vm_load(&vm, directory, &ignored);
-        json_object_array_add(answers, is_loaded ? tool_ask(&vm, "query-usage") : NULL);
-        if (is_loaded)
-            vm_unload(&vm);
-    }
+    for (size_t i = first; i < end; i++)
+        json_object_array_add(
+            answers, ask_usage(json_object_array_get_idx(question->rows, i), question->survey));
+    return answers;
+}
+
+// For each row of `running` the answer to query-usage, or null.
+static struct json_object *sample(struct json_object *running)
+{
+    size_t count = json_object_array_length(running);
+    struct usage_question question = {
+        running, count >= SURVEY_FROM_VMS ? vm_survey_take("query-usage") : NULL};
+    struct json_object *answers = parallel_map(ask_usage_part, &question, count);
+    json_object_put(question.survey);
     return answers;
 }
 
@@ -80,10 +106,10 @@ static void measure(struct json_object *rows)
             json_object_array_add(running, json_object_get(row));
     }
     size_t count = json_object_array_length(running);
-    struct json_object *earlier = parallel_map(ask_usage, running, count);
+    struct json_object *earlier = sample(running);
     if (count > 0)
         sleep(1);
-    struct json_object *later = parallel_map(ask_usage, running, count);
+    struct json_object *later = sample(running);
     for (size_t i = 0; i < count; i++) {
         struct json_object *before = json_object_array_get_idx(earlier, i),
                            *now = json_object_array_get_idx(later, i);
@@ -97,13 +123,13 @@ static void measure(struct json_object *rows)
 
 // --- rows ----------------------------------------------------------------------------------------
 
-static void add_state(struct json_object *row, const struct vm *vm)
+static void add_state(struct json_object *row, const struct vm *vm, struct json_object *survey)
 {
     static struct vm_status_source source;
     struct vm_runner runner;
     TEXT(state, 32);
     TEXT(reason, 400);
-    tool_find_state(vm, &runner, &state);
+    tool_find_state_in(survey, vm, &runner, &state);
     cli_json_add_text(row, "node", runner.is_running ? runner.node : NULL);
     cli_json_add_text(row, "state", state.bytes);
     cli_json_add_text(row, "status", vm_status_find(&source, vm, state.bytes, &reason));
@@ -121,7 +147,7 @@ static void add_networks(struct json_object *row, const struct vm *vm)
     json_object_object_add(row, "networks", networks);
 }
 
-static struct json_object *describe(const void *directory)
+static struct json_object *describe_vm(const char *directory, struct json_object *survey)
 {
     static struct vm vm;
     static struct vm_notes notes;
@@ -134,7 +160,7 @@ static struct json_object *describe(const void *directory)
         cli_json_add_text(row, "status", "unknown");
         return row;
     }
-    add_state(row, &vm);
+    add_state(row, &vm, survey);
     cli_json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
     cli_json_add_number(row, "vcpus", vm.machine.vcpu_count);
     cli_json_add_number(row, "disks", vm.disk_count);
@@ -144,6 +170,11 @@ static struct json_object *describe(const void *directory)
     cli_json_add_text(row, "summary", vm_notes_summarize(&notes));
     vm_unload(&vm);
     return row;
+}
+
+static struct json_object *describe(const void *directory)
+{
+    return describe_vm(directory, NULL);
 }
 
 static struct json_object *describe_unknown(const char *directory, const char *reason)
@@ -158,12 +189,17 @@ static struct json_object *describe_unknown(const char *directory, const char *r
     return row;
 }
 
+struct listing {
+    const struct paths *directories;
+    struct json_object *survey;
+};
+
 static struct json_object *describe_part(const void *context, size_t first, size_t end)
 {
-    const struct paths *directories = context;
+    const struct listing *listing = context;
     struct json_object *rows = json_object_new_array();
     for (size_t i = first; i < end; i++)
-        json_object_array_add(rows, describe(directories->each[i]));
+        json_object_array_add(rows, describe_vm(listing->directories->each[i], listing->survey));
     return rows;
 }
 
@@ -177,7 +213,11 @@ static struct json_object *describe_folder(const void *folder)
         cli_json_add_text(failure, "error", why.bytes);
         return failure;
     }
-    return parallel_map(describe_part, &machines, machines.count);
+    struct listing listing = {
+        &machines, machines.count >= SURVEY_FROM_VMS ? vm_survey_take("query-status") : NULL};
+    struct json_object *rows = parallel_map(describe_part, &listing, machines.count);
+    json_object_put(listing.survey);
+    return rows;
 }
 
 // NULL with a sentence in `why`. If some VMs are unknown, `why` has the cause too.

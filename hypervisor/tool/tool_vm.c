@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
+#include "hypervisor/cluster/vm_survey.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/moving/saved_state.h"
 #include "hypervisor/tool/tool.h"
@@ -47,9 +48,18 @@ struct json_object *tool_ask(const struct vm *vm, const char *command)
 
 void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text *state)
 {
+    tool_find_state_in(NULL, vm, runner, state);
+}
+
+void tool_find_state_in(struct json_object *survey, const struct vm *vm, struct vm_runner *runner,
+                        struct text *state)
+{
     vm_find_runner(vm, runner);
-    struct json_object *answer = runner->is_running ? tool_ask(vm, "query-status") : NULL,
-                       *status = json_object_object_get(answer, "status");
+    struct json_object *answer =
+        runner->is_running ? vm_survey_find(survey, vm, runner->node) : NULL;
+    if (runner->is_running && answer == NULL)
+        answer = tool_ask(vm, "query-status");
+    struct json_object *status = json_object_object_get(answer, "status");
     text_add(state, "%s",
              status != NULL       ? json_object_get_string(status)
              : runner->is_running ? "unknown"

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks all running VMs of the cluster one question, with one request to each host. Asking a VM on
+// another host directly costs a join of its corosync group, which adds up with many VMs.
+//
+// A survey may lack any VM: its host has no listener or an old one, it was slow, or it has started
+// or migrated since. The caller then asks that VM directly.
+#pragma once
+
+struct json_object;
+struct vm;
+
+// `command` is "query-status" or "query-usage". Takes a few seconds at most. The caller's.
+struct json_object *vm_survey_take(const char *command);
+// A new reference to the answer of a VM that runs on `host`, or NULL. `survey` may be NULL.
+struct json_object *vm_survey_find(struct json_object *survey, const struct vm *vm,
+                                   const char *host);
+
+// This host's part, without a look at any volume: {HOST NAME: {FOLDER IN /run/lunvm: ANSWER}}.
+// The caller's; NULL for any other command.
+struct json_object *vm_survey_answer(const char *command);

@@ -49,6 +49,10 @@ FUZZ_vga          := $(FUZZ_BASE) $(wildcard hypervisor/devices/display/*.c) hyp
                      $(addprefix hypervisor/devices/,device_state.c pci/pci.c)
 FUZZ_input        := $(FUZZ_BASE) $(wildcard hypervisor/devices/input/*.c) hypervisor/devices/device_state.c
 
+FUZZ_TARGETS      += vmfs
+FUZZ_vmfs         := $(FUZZ_BASE) tests/vmfs/builder.c \
+                     $(filter-out %/device.c %/copy.c,$(wildcard hypervisor/vmfs/*.c))
+
 FUZZ_TARGETS      += events
 FUZZ_events       := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/event_block.c
 

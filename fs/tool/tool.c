@@ -32,6 +32,7 @@ extern const struct cli_command tool_nodes_command;
 extern const struct cli_command tool_probe_command;
 extern const struct cli_command tool_protect_command;
 extern const struct cli_command tool_quota_command;
+extern const struct cli_command tool_replicate_command;
 extern const struct cli_command tool_report_command;
 extern const struct cli_command tool_restart_command;
 extern const struct cli_command tool_scrub_command;
@@ -64,6 +65,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_allocate_command,
     &tool_clone_command,
     &tool_snapshot_command,
+    &tool_replicate_command,
     &tool_export_command,
     &tool_io_control_command,
     &tool_loop_command,

@@ -522,3 +522,26 @@ tests:
     alert_rule_test:
       - {eval_time: 19m, alertname: LunvmMigrationFailed, exp_alerts: []}
       - {eval_time: 20m, alertname: LunvmMigrationFailed, exp_alerts: []}
+
+  - name: LunfsReplicationLate fires
+    interval: 1m
+    input_series:
+      - {series: 'lunfs_replication_age_seconds{instance="h1",directory="/vm/a",role="primary"}', values: "0+60x60"}
+      - {series: 'lunfs_replication_interval_seconds{instance="h1",directory="/vm/a",role="primary"}', values: "300x60"}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: LunfsReplicationLate, exp_alerts: []}
+      - eval_time: 20m
+        alertname: LunfsReplicationLate
+        exp_alerts:
+          - exp_labels: {directory: /vm/a, role: primary, severity: warning}
+            exp_annotations:
+              summary: "The copy of /vm/a is older than two intervals"
+              description: "lunfs replicate status at the source shows the last error."
+  - name: LunfsReplicationLate is quiet
+    interval: 1m
+    input_series:
+      - {series: 'lunfs_replication_age_seconds{instance="h1",directory="/vm/a",role="primary"}', values: "590x60"}
+      - {series: 'lunfs_replication_age_seconds{instance="stale",directory="/vm/a",role="primary"}', values: "0+60x60"}
+      - {series: 'lunfs_replication_interval_seconds{instance="h1",directory="/vm/a",role="primary"}', values: "300x60"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LunfsReplicationLate, exp_alerts: []}

@@ -33,7 +33,8 @@ _ssh_configure() {
     cp "$folder/user.pub" "$folder/authorized_keys"
     echo "* $(cat "$folder/host.pub")" > "$folder/known_hosts"
     printf '%s\n' "HostKey $folder/host" "AuthorizedKeysFile $folder/authorized_keys" \
-        "StrictModes no" "UsePAM no" "PidFile none" "SetEnv PATH=$PATH" > "$folder/sshd_config"
+        "StrictModes no" "UsePAM no" "PidFile none" \
+        "SetEnv HOME=$folder PATH=$PATH" > "$folder/sshd_config" # not the host's login scripts
     for node in "${!NODE_ADDRESS[@]}"; do
         printf 'Host %s\n    HostName %s\n' "$node" "${NODE_ADDRESS[$node]}"
     done > "$folder/ssh_config"

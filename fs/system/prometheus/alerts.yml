@@ -171,6 +171,20 @@ groups:
           summary: "The journal of {{ $labels.instance }} on {{ $labels.volume }} stays full"
           description: "Metadata changes faster than the LUN stores it. Check the latency of the LUN."
 
+  - name: lunfs-replication
+    rules:
+      # A copy is between one and two intervals old just before the next one arrives. Both sites
+      # report the age, so this also fires at the target when the source is down.
+      - alert: LunfsReplicationLate
+        expr: >-
+          min by (job, directory, role) (lunfs_replication_age_seconds)
+          > 2 * max by (job, directory, role) (lunfs_replication_interval_seconds) + 120
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copy of {{ $labels.directory }} is older than two intervals"
+          description: "lunfs replicate status at the source shows the last error."
+
   - name: lunvm
     rules:
       - alert: LunvmVmDown

@@ -15,6 +15,11 @@ const struct command_event_row lunfs_command_rows[] = {
     {"snapshot create", "snapshot.create", "create", "created", "snapshot[ %2] of %1", 0, NULL},
     {"snapshot revert", "snapshot.revert", "revert", "reverted", "%1 to snapshot %2", 0, NULL},
     {"snapshot delete", "snapshot.delete", "delete", "deleted", "snapshot %2 of %1", 0, NULL},
+    {"replicate add", "replicate.add", "set up", "set up", "replication of %1 to %2", 0, NULL},
+    {"replicate remove", "replicate.remove", "end", "ended", "replication of %1", 0, NULL},
+    {"replicate run", "replicate.run", "replicate", "replicated", "%1", 0, NULL},
+    {"replicate handover", "replicate.handover", "hand over", "handed over", "%1", 0, NULL},
+    {"replicate promote", "replicate.force", "promote", "promoted", "%1", 0, NULL},
     {"export create", "export.create", "create", "created", "an export[ of %1]", 0, NULL},
     {"export resize", "export.resize", "resize", "resized", "the export[ of %1]", 0, NULL},
     {"export set", "export.set", "change", "changed", "the export of %1", 0, NULL},
@@ -68,6 +73,10 @@ const struct command_event_row lunfs_command_rows[] = {
     {.name = "quota show"},
     {.name = "report"},
     {.name = "snapshot list"},
+    {.name = "replicate list"},
+    {.name = "replicate status"},
+    {.name = "replicate run-due"}, // posts its own events
+    {.name = "replicate receive"}, // posts its own events
     {.name = "stat"},
     {.name = "stats"},
     {.name = "top"},

@@ -166,6 +166,7 @@ static bool add_volume(struct metrics *metrics, struct volume_facts *volume, boo
         return false;
     volume_metrics_add(metrics, volume);
     path_metrics_add(metrics, volume);
+    replication_metrics_add(metrics, volume);
     return true;
 }
 

@@ -34,6 +34,7 @@ WARNINGS += $(if $(findstring clang,$(CC)),-Wno-gnu-variable-sized-type-not-at-e
 OPTIMISE ?= $(if $(SAN),-O1,-O2) -g
 CFLAGS   += -std=gnu11 $(OPTIMISE) $(WARNINGS) -fno-strict-aliasing -fno-common -D_GNU_SOURCE \
             -D_FILE_OFFSET_BITS=64 -DFUSE_USE_VERSION=314 -I. -MMD -MP -ffunction-sections -fdata-sections
+CFLAGS   += -isystem /usr/include/libxml2
 LDFLAGS  += -pthread -Wl,--gc-sections,--as-needed
 # A program depends only on those that it calls.
 LDLIBS   += -lfuse3 -lseccomp -levent_core -ljson-c -laio -luring -lcpg -lquorum -lvotequorum -lcmap -lssl \

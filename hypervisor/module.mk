@@ -24,6 +24,11 @@ lunvm-vnc_SOURCES   := hypervisor/vnc/lunvm_vnc.c
 lunvm-vnc_LIBRARIES := hypervisor/vnc hypervisor/screen hypervisor/devices/display base
 lunvm-vnc_LDLIBS    := -lvncserver -lpng
 
+PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-import)
+lunvm-import_SOURCES   := hypervisor/tool/import/lunvm_import.c
+lunvm-import_LIBRARIES := hypervisor fs/protocol vhd base
+lunvm-import_LDLIBS    := -lxml2 -larchive
+
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-web)
 lunvm-web_SOURCES   := hypervisor/web/lunvm_web.c
 lunvm-web_LIBRARIES := hypervisor/web hypervisor/cluster hypervisor/host fs/protocol base

@@ -22,7 +22,7 @@ struct job {
     const struct disk_import *import;
     const char *path;
     char resolved[PATH_MAX]; // its last name gives the format and the new file's name
-    struct vhd_posix_opener opener;
+    struct vhd_posix_opener *opener;
     enum vhd_content content;
     bool is_declared; // by the name or the administrator; else only a signature says so
     bool is_device, is_in_use;
@@ -34,12 +34,12 @@ struct job {
 
 static int open_source(struct job *job, struct vhd_file **file)
 {
-    struct vhd_opener *opener = &job->opener.opener;
+    struct vhd_opener *opener = &job->opener->opener;
     struct stat status;
     int result = opener->open(opener, NULL, job->path, false, file);
     if (result == -EBUSY && job->import->is_template) {
         job->is_in_use = true;
-        job->opener.flags |= VHD_POSIX_NO_LOCK;
+        job->opener->flags |= VHD_POSIX_NO_LOCK;
         result = opener->open(opener, NULL, job->path, false, file);
     }
     if (result == 0)
@@ -135,7 +135,10 @@ static int check_image(struct job *job, struct vhd_image *image)
     vhd_image_information(image, &information);
     if (information.kind == VHD_DIFFERENCING && !job->is_declared)
         return vhd_probe_refuse_references(job->why);
-    int result = vhd_chain_open_parents(&job->opener.opener, image, VHD_CHAIN_RAW_PARENT, job->why);
+    unsigned flags = VHD_CHAIN_RAW_PARENT;
+    if (job->import->ignores_times && information.format == VHD_FORMAT_VHD)
+        flags |= VHD_CHAIN_SAME_UUID;
+    int result = vhd_chain_open_parents(&job->opener->opener, image, flags, job->why);
     if (result == 0 && !job->is_in_use)
         result = vhd_source_verify(image, job->why);
     if (result == 0 && job->content == VHD_CONTENT_RAW && job->import->format == NULL &&
@@ -144,6 +147,9 @@ static int check_image(struct job *job, struct vhd_image *image)
     if (result == 0)
         result = vhd_source_partitions(image, &partitions);
     job->disk->needs_uefi = partitions.needs_uefi;
+    job->disk->bytes = information.size_bytes;
+    for (const struct vhd_image *at = image; at != NULL; at = vhd_image_parent(at))
+        job->disk->image_count++;
     return result;
 }
 
@@ -151,7 +157,9 @@ static bool needs_large_sectors(const struct job *job, struct vhd_image *image)
 {
     struct vhd_information information;
     vhd_image_information(image, &information);
-    if (job->is_in_use || vhd_source_sector_bytes(image) == information.sector_bytes)
+    job->disk->sector_bytes = job->is_in_use ? 0 : vhd_source_sector_bytes(image);
+    if (job->is_in_use || job->import->wants_raw ||
+        job->disk->sector_bytes == information.sector_bytes)
         return false;
     text_add(job->import->notes,
              "%s is partitioned for 4096-byte sectors, so it becomes a VHDX, which records that.\n",
@@ -172,6 +180,8 @@ static int store(struct job *job, struct vhd_image *image)
     }
     if (needs_large_sectors(job, image))
         return disk_store_rewrite(directory, job->resolved, image, VHD_FORMAT_VHDX, name, job->why);
+    if (job->import->wants_raw && information.format != VHD_FORMAT_RAW)
+        return disk_store_rewrite(directory, job->resolved, image, VHD_FORMAT_RAW, name, job->why);
     if (information.kind != VHD_DIFFERENCING && !job->is_device && !vhd_source_is_xen(image))
         return disk_store_copy(directory, job->resolved, image, job->is_in_use, name);
     return job->is_in_use ? -EBUSY
@@ -188,7 +198,7 @@ static int import_image(struct job *job, struct vhd_file *file)
     int result = vhd_image_open(file, format, &image, job->why);
     if (result == 0)
         result = check_image(job, image);
-    if (result == 0)
+    if (result == 0 && !job->import->is_dry_run)
         result = store(job, image);
     if (result == 0 && format != VHD_FORMAT_RAW)
         note_children(job, image);
@@ -207,7 +217,7 @@ static int finish_converted(struct job *job)
     TEXT(path, 2 * PATH_MAX);
     text_add(&path, "%s/%s", directory, job->disk->name);
     int result =
-        vhd_chain_open(&job->opener.opener, path.bytes, VHD_FORMAT_RAW, 0, &image, job->why);
+        vhd_chain_open(&job->opener->opener, path.bytes, VHD_FORMAT_RAW, 0, &image, job->why);
     if (result == 0)
         result = vhd_source_partitions(image, &partitions);
     job->disk->needs_uefi = partitions.needs_uefi;
@@ -220,20 +230,49 @@ static int finish_converted(struct job *job)
     return result;
 }
 
+// A VMDK with one flat extent is a raw disk already, so on the same volume it is cloned.
+static int convert(struct qemu_source *source, int output)
+{
+    const struct qemu_layer *top = source->layers;
+    const struct vhd_file *flat = top->extents->file;
+    bool is_raw = source->layer_count == 1 && top->extent_count == 1 && top->has_flat_extent &&
+                  top->extents->end_bytes == flat->size_bytes;
+    int result = is_raw ? disk_store_clone(vhd_posix_descriptor(flat), output) : -EXDEV;
+    return result == -EXDEV ? qemu_convert(source, output) : result;
+}
+
+static void measure(struct job *job, const struct qemu_source *source)
+{
+    const struct qemu_layer *top = source->layers;
+    TEXT(path, 32);
+    text_add(&path, "/proc/self/fd/%d", vhd_posix_descriptor(top->file));
+    job->disk->image_count = source->layer_count;
+    if (top->descriptor >= 0)
+        job->disk->bytes = top->extents[top->extent_count - 1].end_bytes;
+    else
+        vhd_posix_capacity(path.bytes, top->content, &job->disk->bytes);
+}
+
 static int import_foreign(struct job *job, struct vhd_file *file)
 {
-    struct qemu_source source = {.opener = &job->opener, .why = job->why};
+    struct qemu_source source = {.opener = job->opener, .why = job->why};
     struct vhd_file *target = NULL;
     int result = qemu_source_open(&source, file, job->content, job->is_declared);
     if (result == 0 && job->is_in_use)
         result = -EBUSY;
+    if (result == 0)
+        measure(job, &source);
+    if (result == 0 && job->import->is_dry_run) {
+        qemu_source_close(&source);
+        return 0;
+    }
     if (result == 0)
         result = disk_store_create(job->import->directory, job->resolved, VHD_FORMAT_RAW,
                                    job->disk->name, &target);
     // qemu-img takes locks of its own.
     CLEANUP_CLOSE int output = result == 0 ? disk_store_reopen(target) : result;
     vhd_file_close(target);
-    result = output < 0 ? output : qemu_convert(&source, output);
+    result = output < 0 ? output : convert(&source, output);
     qemu_source_close(&source);
     return result < 0 ? result : finish_converted(job);
 }
@@ -253,6 +292,18 @@ static int resolve(struct job *job)
     return is_readable_file ? 0 : -EACCES;
 }
 
+// Takes the file over.
+static int import_file(struct job *job, struct vhd_file *file)
+{
+    *job->disk = (struct disk_imported){.image_count = 0};
+    int result = choose_content(job, file);
+    if (result < 0) {
+        vhd_file_close(file);
+        return result;
+    }
+    return job->content >= VHD_CONTENT_QCOW2 ? import_foreign(job, file) : import_image(job, file);
+}
+
 static int run(struct job *job)
 {
     struct vhd_file *file;
@@ -262,32 +313,44 @@ static int run(struct job *job)
     result = open_source(job, &file);
     if (result < 0)
         return result == -EINVAL ? -ENXIO : result;
-    result = choose_content(job, file);
-    if (result < 0) {
-        vhd_file_close(file);
-        return result;
-    }
-    return job->content >= VHD_CONTENT_QCOW2 ? import_foreign(job, file) : import_image(job, file);
+    return import_file(job, file);
+}
+
+static bool conclude(const struct job *job, int result)
+{
+    if (result < 0)
+        text_add(job->import->why, "%s: %s", job->path,
+                 job->why->length > 0 ? job->why->bytes
+                 : result == -EBUSY   ? "the disk is in use; stop the VM that runs on it"
+                 : result == -EPERM   ? error_text(result)
+                                      : vhd_opener_error_text(result));
+    return result == 0;
+}
+
+bool disk_import_file(const struct disk_import *import, struct vhd_posix_opener *opener,
+                      struct vhd_file *file, const char *stem, struct disk_imported *disk)
+{
+    char path[sizeof(file->name)];
+    TEXT(why, 2048);
+    struct job job = {.import = import, .path = path, .opener = opener, .disk = disk, .why = &why};
+    text_copy(path, sizeof(path), file->name);
+    const char *ending = strrchr(basename(path), '.');
+    snprintf(job.resolved, sizeof(job.resolved), "/%s%.16s", stem, ending != NULL ? ending : "");
+    return conclude(&job, import_file(&job, file));
 }
 
 bool disk_import(const struct disk_import *import, const char *path, struct disk_imported *disk)
 {
     TEXT(why, 2048);
-    struct job job = {.import = import, .path = path, .disk = disk, .why = &why};
+    struct vhd_posix_opener opener;
+    struct job job = {.import = import, .path = path, .opener = &opener, .disk = disk, .why = &why};
     CLEANUP_CLOSE int allowed =
         import->allowed == NULL ? -1 : open(import->allowed, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (import->allowed != NULL && allowed < 0) {
         text_add(import->why, "%s: %s", import->allowed, strerror(errno));
         return false;
     }
-    vhd_posix_opener_init(&job.opener, VHD_POSIX_CONFINED);
-    job.opener.allowed = allowed;
-    int result = run(&job);
-    if (result < 0)
-        text_add(import->why, "%s: %s", path,
-                 why.length > 0     ? why.bytes
-                 : result == -EBUSY ? "the disk is in use; stop the VM that runs on it"
-                 : result == -EPERM ? error_text(result)
-                                    : vhd_opener_error_text(result));
-    return result == 0;
+    vhd_posix_opener_init(&opener, VHD_POSIX_CONFINED);
+    opener.allowed = allowed;
+    return conclude(&job, run(&job));
 }

@@ -6,8 +6,11 @@
 
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct text;
+struct vhd_file;
+struct vhd_posix_opener;
 
 #define DISK_FIRMWARE_UEFI "/usr/share/ovmf/OVMF.fd" // of Debian's package ovmf
 
@@ -18,6 +21,9 @@ struct disk_import {
     // The source is a template: a block device is copied, and a file in use is cloned. Otherwise
     // the VM uses a device in place, and a file in use is refused.
     bool is_template;
+    bool is_dry_run;    // opens and checks the files, and stores nothing
+    bool wants_raw;     // VHD and VHDX become raw too
+    bool ignores_times; // a VHD's parent is recognized by its UUID alone
     struct text *notes; // gets a line for each thing that the administrator should know
     struct text *why;
 };
@@ -25,7 +31,14 @@ struct disk_import {
 struct disk_imported {
     char name[PATH_MAX]; // for vm.json
     bool needs_uefi;
+    uint32_t sector_bytes;
+    uint64_t bytes;       // the capacity
+    unsigned image_count; // in the source's chain
 };
 
 // False with one sentence in `why`; a partial file may be left in the directory.
 bool disk_import(const struct disk_import *import, const char *path, struct disk_imported *disk);
+// The same for a regular file that the caller has opened with `opener`, which also opens the files
+// that it names. Takes `file` over. The new file is called `stem`, with the ending of its format.
+bool disk_import_file(const struct disk_import *import, struct vhd_posix_opener *opener,
+                      struct vhd_file *file, const char *stem, struct disk_imported *disk);

@@ -102,8 +102,7 @@ static int fill(struct vhd_file *file, const char *name, const struct vhd_create
     return result < 0 ? result : closed;
 }
 
-// -EXDEV: the two are not on one volume.
-static int clone_file(int from, int to)
+int disk_store_clone(int from, int to)
 {
     struct stat source, target;
     uint64_t token;
@@ -143,7 +142,8 @@ int disk_store_copy(const char *directory, const char *source, const struct vhd_
     int result = disk_store_create(directory, source, information.format, name, &file);
     if (result < 0)
         return result;
-    result = clone_file(vhd_posix_descriptor(vhd_image_file(image)), vhd_posix_descriptor(file));
+    result =
+        disk_store_clone(vhd_posix_descriptor(vhd_image_file(image)), vhd_posix_descriptor(file));
     if (result == -EXDEV && !is_in_use)
         return copy_bytes(vhd_image_file(image), file, name);
     vhd_file_close(file);

@@ -16,6 +16,8 @@ int disk_store_create(const char *directory, const char *source, enum vhd_format
                       char name[PATH_MAX], struct vhd_file **file);
 // Another descriptor of that file, without its locks; or an error.
 int disk_store_reopen(const struct vhd_file *file);
+// Makes the empty file `to` a durable clone. -EXDEV: the two are not on one volume.
+int disk_store_clone(int from, int to);
 // The image's file byte for byte, durably: a clone if it is on the same volume. Only a clone is
 // consistent if the image `is_in_use`; without one that gives -EBUSY.
 int disk_store_copy(const char *directory, const char *source, const struct vhd_image *image,

@@ -27,6 +27,7 @@ struct qemu_layer {
     int descriptor;                   // VMDK: a descriptor of our own making, or -1
     struct qemu_extent *extents;
     unsigned extent_count;
+    bool has_flat_extent;
     char backing[PATH_MAX];  // as the image names it; empty: there is none
     char backing_format[16]; // as qemu-img calls it; empty: not recorded
 };

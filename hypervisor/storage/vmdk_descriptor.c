@@ -147,6 +147,7 @@ static int add_extent(struct qemu_source *source, struct qemu_layer *layer, char
     qemu_layer_add_extent(layer, file,
                           (count > 0 ? layer->extents[count - 1].end_bytes : 0) +
                               sectors * SECTOR_BYTES);
+    layer->has_flat_extent = layer->has_flat_extent || is_flat(&extent);
     TEXT(offset, 32);
     if (is_flat(&extent))
         text_add(&offset, " %" PRIu64, extent.first_sector);

@@ -111,6 +111,8 @@ int main(int argc, char **argv)
 {
     struct cli_call call;
     int status = cli_parse(&program, argc, argv, &call);
+    if (status == CLI_CONTINUE && call.command == &tool_import_command)
+        status = tool_import_hand_over(&call);
     if (status == CLI_CONTINUE) {
         command_event_begin(lunvm_command_rows, &call);
         status = call.command->run(&call);

@@ -31,6 +31,8 @@ int tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 // status, which is returned.
 void tool_outcome_keep(void);
 int tool_outcome_end(int status);
+// Adds a member to that result, and takes `value` over. False without --json.
+bool tool_outcome_add(const char *name, struct json_object *value);
 
 // tool_cpu.c: cpu_baseline_settle, with a note about nodes that a new baseline could not count.
 bool tool_settle_baseline(struct vm *vm, struct text *why);
@@ -67,6 +69,13 @@ int tool_make_machine(const char *target,
                       bool (*fill)(void *context, const char *partial, struct text *why),
                       void *context);
 
+// tool_create.c. `lunvm import` of disks alone.
+int tool_import_disks(const struct cli_call *call);
+// Creates the VM that `options` describe: the exit status. `supply` puts its disks into `partial`,
+// names them in `vm`, and may change the settings there.
+typedef bool tool_supply(void *context, const char *partial, struct vm *vm, struct text *why);
+int tool_create_supplied(const struct tool_options *options, tool_supply *supply, void *context);
+
 // Leaves a keeper with `vm`, which has been taken and has settled here (keeper_run), and waits
 // until the guest runs: the exit status. `arrival`, or NULL, is ended here.
 struct arrival;
@@ -86,6 +95,9 @@ uint64_t tool_measure(const struct vm *vm);
 
 extern const struct cli_command tool_host_shutdown_command, tool_host_start_command,
     tool_link_command, tool_rename_command;
+// hypervisor/tool/import. Becomes lunvm-import unless the call names disks alone; then it returns
+// CLI_CONTINUE. Any other result is the exit status.
+int tool_import_hand_over(const struct cli_call *call);
 // hypervisor/tool/inventory
 extern const struct cli_command tool_hosts_command, tool_notes_command;
 // hypervisor/tool/ha

@@ -21,6 +21,8 @@ struct making {
     bool imports;    // all disks; else only that of --image
     bool needs_uefi; // the first disk
     struct text *notes;
+    tool_supply *supply; // may be NULL
+    void *supply_context;
     struct tool_options options;
     struct tool_cloud_init cloud_init;
     struct vm vm;
@@ -122,6 +124,8 @@ static bool fill(void *context, const char *partial, struct text *why)
     if (!take_in(partial, &boot->kernel, "kernel", why) ||
         !take_in(partial, &boot->initrd, "initrd", why) || !add_medium(making, partial, why))
         return false;
+    if (making->supply != NULL && !making->supply(making->supply_context, partial, vm, why))
+        return false;
     const char *image = making->options.image;
     if (image != NULL &&
         (!add_disk(making, true, partial, image, why) || !grow_image(making, partial, why)))
@@ -222,9 +226,18 @@ static int run_create(const struct cli_call *call)
     return make(call, false);
 }
 
-static int run_import(const struct cli_call *call)
+int tool_import_disks(const struct cli_call *call)
 {
     return make(call, true);
+}
+
+int tool_create_supplied(const struct tool_options *options, tool_supply *supply, void *context)
+{
+    static struct making making;
+    making.options = *options;
+    making.supply = supply;
+    making.supply_context = context;
+    return tool_make_machine(options->target, fill, &making);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -254,27 +267,4 @@ const struct cli_command tool_create_command = {
                 tool_import_options, tool_nic_options, tool_policy_options, tool_cloud_init_options,
                 tool_outcome_options},
     .run = run_create,
-};
-
-static const struct cli_option import_options[] = {
-    {.name = "disk",
-     .value = "FILE",
-     .id = TOOL_OPTION_DISK,
-     .repeats = true,
-     .help = "Import this disk; the operand is then the name of the VM"},
-    {0},
-};
-
-const struct cli_command tool_import_command = {
-    .name = "import",
-    .operands = "DISK...",
-    .summary = "Create a VM from the disks of another hypervisor",
-    .notes = "Each of up to 16 disks becomes one file in the VM's directory, a reflink clone if it "
-             "is on the same volume. Chains are merged; qcow2, VMDK, VDI and QED become raw. "
-             "Without --disk, the VM is named after the first disk.",
-    .examples = "lunvm import /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n"
-                "lunvm import db --disk system.vmdk --disk data.vmdk\n",
-    .options = {tool_hardware_options, tool_setting_options, import_options, tool_import_options,
-                tool_nic_options, tool_policy_options, tool_outcome_options},
-    .run = run_import,
 };

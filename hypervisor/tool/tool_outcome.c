@@ -20,6 +20,15 @@ void tool_outcome_keep(void)
         outcome = json_tokener_parse("{\"status\": 0, \"notes\": [], \"errors\": []}");
 }
 
+bool tool_outcome_add(const char *name, struct json_object *value)
+{
+    if (outcome != NULL)
+        json_object_object_add(outcome, name, value);
+    else
+        json_object_put(value);
+    return outcome != NULL;
+}
+
 int tool_outcome_end(int status)
 {
     if (outcome != NULL) {

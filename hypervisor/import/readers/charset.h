@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// The character sets in which descriptions of VMs arrive.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct text;
+
+// Loads the converters of the common character sets, for a process that will lose access to files.
+void charset_preload(void);
+
+// "UTF-16LE" and the like, if a byte order mark or the zeros in the first characters show it.
+const char *charset_detect_wide(const char *bytes, size_t length);
+bool charset_is_utf8(const char *bytes, size_t length);
+// A string in UTF-8 without a byte order mark, which the caller frees. Wide characters and valid
+// UTF-8 are recognized whatever is `declared`, because editors convert a file and leave its
+// declaration. Other bytes are read as `declared`, or as windows-1252 if that is empty or UTF-8.
+// NULL with a sentence in `why`.
+char *charset_decode(const char *bytes, size_t length, const char *declared, struct text *why);
+
+// Terminates the string. Invalid bytes become '?', and control characters that are not `kept`
+// become spaces.
+void charset_clean(char *string, size_t capacity, const char *kept);

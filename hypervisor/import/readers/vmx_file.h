@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// The syntax of a .vmx file: lines of `key = "value"`, in the character set that `.encoding` names.
+// Keys ignore letter case, and |XX in a value is a byte in hexadecimal.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct text;
+
+struct vmx_entry {
+    const char *key; // in lower case
+    char *value;     // in UTF-8
+    unsigned line;
+};
+
+struct vmx_file {
+    char *text;
+    struct vmx_entry *entries; // sorted by key; each key once, with its last value
+    size_t count;
+};
+
+// False with one sentence in `why`. Call vmx_file_deinit in any case.
+bool vmx_file_parse(struct vmx_file *file, const char *bytes, size_t length, struct text *why);
+void vmx_file_deinit(struct vmx_file *file);
+// The value of the key PREFIX.NAME, or NAME if `prefix` is NULL; "" if there is none.
+const char *vmx_file_get(const struct vmx_file *file, const char *prefix, const char *name);

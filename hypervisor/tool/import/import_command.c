@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/tool/import/import_command.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/tool/tool.h"
+
+#define HELPER "lunvm-import"
+
+static const struct cli_option disk_options[] = {
+    {.name = "disk",
+     .value = "FILE",
+     .id = TOOL_OPTION_DISK,
+     .repeats = true,
+     .help = "Import this disk; the operand is then the name of the VM"},
+    {0},
+};
+
+// Each of these needs the helper.
+static const struct cli_option whole_vm_options[] = {
+    {.name = "name", .value = "NEW", .help = "Name or directory of the VM (default: the source's name)"},
+    {.name = "network",
+     .value = "[NETWORK=]BRIDGE",
+     .repeats = true,
+     .help = "Connect the NICs of this network, or all others, to a bridge, 'user' or 'none'; "
+             "settings follow as for --net"},
+    {.name = "disk-file",
+     .value = "DISK=FILE",
+     .repeats = true,
+     .help = "Take this disk of the source from FILE, or leave it out with 'none'"},
+    {.name = "dry-run", .help = "Show the plan and change nothing"},
+    {.name = "libvirt", .help = "Write raw disks and domain.xml for libvirt instead of a VM"},
+    {.name = "virt-v2v", .help = "Let virt-v2v install virtio drivers in the copied disks"},
+    {0},
+};
+
+const struct cli_command tool_import_command = {
+    .name = "import",
+    .operands = "DISK...",
+    .summary = "Create a VM from a VM or the disks of another hypervisor",
+    .notes = "Instead of disks, name a .vmx, .ovf or .ova file, a libvirt domain's .xml, or a "
+             "Hyper-V folder; the VM then keeps the settings that no option changes.\n"
+             "Each of up to 16 disks becomes one file in the VM's directory, a reflink clone if it "
+             "is on the same volume. Chains are merged; qcow2, VMDK, VDI and QED become raw. "
+             "Without --disk, the VM is named after the first disk.",
+    .examples = "lunvm import /mnt/datastore/web/web.vmx --network 'VM Network=br0'\n"
+                "lunvm import /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n"
+                "lunvm import db --disk system.vmdk --disk data.vmdk\n",
+    .options = {whole_vm_options, tool_hardware_options, tool_setting_options, disk_options,
+                tool_import_options, tool_nic_options, tool_policy_options, tool_outcome_options},
+    .run = tool_import_disks,
+};
+
+bool import_is_whole_vm(const char *path)
+{
+    static const char endings[][6] = {".vmx", ".vmtx", ".ovf", ".ova", ".xml"};
+    const char *ending = strrchr(path, '.');
+    struct stat found;
+    for (size_t i = 0; ending != NULL && i < sizeof(endings) / sizeof(endings[0]); i++) {
+        if (strcasecmp(ending, endings[i]) == 0)
+            return true;
+    }
+    return stat(path, &found) == 0 && S_ISDIR(found.st_mode);
+}
+
+static bool needs_helper(const struct cli_call *call)
+{
+    for (const struct cli_option *option = whole_vm_options; option->name != NULL; option++) {
+        if (cli_has(call, option->name))
+            return true;
+    }
+    for (int i = 0; i < call->operand_count && !cli_has(call, "disk") && !cli_has(call, "from");
+         i++) {
+        if (import_is_whole_vm(call->operands[i]))
+            return true;
+    }
+    return false;
+}
+
+// Where it is installed, or beside lunvm in a build, or in PATH. Returns only with errno.
+static void become_helper(char **arguments)
+{
+    static const char *const folders[] = {"../libexec/lunvm", "."};
+    char self[PATH_MAX] = "";
+    const char *own = readlink("/proc/self/exe", self, sizeof(self) - 1) > 0 ? dirname(self) : NULL;
+    for (size_t i = 0; own != NULL && i < sizeof(folders) / sizeof(folders[0]); i++) {
+        TEXT(path, PATH_MAX);
+        text_add(&path, "%s/%s/" HELPER, own, folders[i]);
+        execv(path.bytes, arguments);
+    }
+    execvp(HELPER, arguments);
+}
+
+// The options are spelled out, so the helper need not know which abbreviations were released.
+int tool_import_hand_over(const struct cli_call *call)
+{
+    if (!needs_helper(call))
+        return CLI_CONTINUE;
+    size_t count = 0, operands = (size_t)call->operand_count, options = (size_t)call->given_count;
+    CLEANUP_FREE char **arguments = memory_new((options + operands + 4) * sizeof(*arguments));
+    arguments[count++] = (char *)HELPER;
+    arguments[count++] = (char *)"import";
+    for (const struct cli_given *given = call->given; given < call->given + options; given++)
+        CHECK(asprintf(&arguments[count++], given->value != NULL ? "--%s=%s" : "--%s",
+                       given->option->name, given->value) >= 0);
+    arguments[count++] = (char *)"--";
+    memcpy(arguments + count, call->operands, operands * sizeof(*arguments));
+    become_helper(arguments);
+    int error = errno;
+    for (size_t i = 0; i < options; i++)
+        free(arguments[2 + i]);
+    if (cli_has(call, "json"))
+        tool_outcome_keep();
+    return tool_fail("cannot run " HELPER ": %s", strerror(error));
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+// Connects the NICs of an imported VM. A NIC whose network has no counterpart keeps its address
+// and its place, with the link down: a guess could put the guest on the wrong network.
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/tool/import/import_plan.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_names.h"
+#include "hypervisor/vm/vm_nics.h"
+
+enum { SETTINGS_BYTES = 512 };
+
+// --- the values of --network ---------------------------------------------------------------------
+
+// What follows "NAME=", or NULL. The name of a network may hold any character.
+static const char *skip_name(const char *value, const char *name)
+{
+    size_t length = strlen(name);
+    if (length == 0 || strncasecmp(value, name, length) != 0)
+        return NULL;
+    value += length + strspn(value + length, " ");
+    return *value == '=' ? value + 1 + strspn(value + 1, " ") : NULL;
+}
+
+static bool is_for_all(const char *value)
+{
+    return value[strcspn(value, "=,")] != '=' || skip_name(value, "bridge") != NULL;
+}
+
+// The last value that names the NIC, or else its network, or else neither.
+static const char *find_target(const struct cli_call *call, const struct source_nic *nic)
+{
+    const char *by_label = NULL, *by_network = NULL, *for_all = NULL;
+    for (int i = 0; i < call->given_count; i++) {
+        const char *value = call->given[i].value;
+        if (strcmp(call->given[i].option->name, "network") != 0)
+            continue;
+        if (skip_name(value, nic->label) != NULL)
+            by_label = skip_name(value, nic->label);
+        else if (skip_name(value, nic->network) != NULL)
+            by_network = skip_name(value, nic->network);
+        else if (is_for_all(value))
+            for_all = value;
+    }
+    return by_label != NULL ? by_label : by_network != NULL ? by_network : for_all;
+}
+
+static bool check_value(const struct source_vm *vm, const char *value, struct text *why)
+{
+    for (const struct source_nic *nic = vm->nics; nic < vm->nics + vm->nic_count; nic++) {
+        if (is_for_all(value) || skip_name(value, nic->label) != NULL ||
+            skip_name(value, nic->network) != NULL)
+            return true;
+    }
+    text_add(why, "--network '%.200s' matches no NIC of the source, which has", value);
+    for (unsigned i = 0; i < vm->nic_count; i++)
+        text_add(why, "%s %s on '%s'", i > 0 ? "," : "", vm->nics[i].label, vm->nics[i].network);
+    if (vm->nic_count == 0)
+        text_add(why, " none; add one with --net");
+    return false;
+}
+
+// --- one NIC -------------------------------------------------------------------------------------
+
+static bool is_host_bridge(const char *name)
+{
+    TEXT(path, SOURCE_NAME_BYTES + 32);
+    text_add(&path, "/sys/class/net/%s/bridge", name);
+    return *name != '\0' && strpbrk(name, "/,=") == NULL && access(path.bytes, F_OK) == 0;
+}
+
+static void spell_settings(const struct source_nic *nic, const char *target, bool has_virtio,
+                           struct text *settings)
+{
+    size_t first = strcspn(target, ",");
+    bool is_user = first == strlen(CARD_USER) && strncmp(target, CARD_USER, first) == 0;
+    bool is_named = memchr(target, '=', first) != NULL;
+    text_add(settings, "%s%s", is_user || is_named ? "" : "bridge=", target);
+    if (strcasestr(target, "model=") == NULL && !has_virtio &&
+        strcasestr(nic->model, "virtio") == NULL)
+        text_add(settings, ",model=e1000");
+    if (strcasestr(target, "link=") == NULL && nic->is_disconnected)
+        text_add(settings, ",link=down");
+    if (strcasestr(target, "vlan=") == NULL && nic->vlan != 0 &&
+        skip_name(settings->bytes, "bridge") != NULL)
+        text_add(settings, ",vlan=%u", nic->vlan);
+}
+
+static bool add_nic(struct import_plan *plan, const struct source_nic *nic, bool has_virtio,
+                    struct text *why)
+{
+    struct source_vm *vm = &plan->source->vm;
+    const char *target = find_target(plan->options.call, nic);
+    TEXT(settings, SETTINGS_BYTES);
+    if (target == NULL && (nic->is_nat || is_host_bridge(nic->network)))
+        target = nic->is_nat ? CARD_USER : nic->network;
+    if (target == NULL) {
+        target = CARD_USER ",link=down";
+        source_omit(
+            vm, "the network '%.90s': its NICs are disconnected without --network '%.90s=BRIDGE'",
+            nic->network, nic->network[0] != '\0' ? nic->network : nic->label);
+    }
+    if (strcasecmp(target, "none") == 0) {
+        source_omit(vm, "the NIC %s", nic->label);
+        return true;
+    }
+    struct import_nic *planned = &plan->nics[plan->nic_count++];
+    planned->source = nic;
+    spell_settings(nic, target, has_virtio, &settings);
+    paths_add(&plan->strings, settings.bytes);
+    if (!vm_nic_parse(&planned->card, plan->strings.each[plan->strings.count - 1], why))
+        return false;
+    if (memory_is_zero(planned->card.mac, CARD_MAC_BYTES))
+        memcpy(planned->card.mac, nic->mac, CARD_MAC_BYTES);
+    if (!memory_is_zero(planned->card.mac, CARD_MAC_BYTES))
+        return true;
+    source_omit(vm, "the MAC address of %s, which the source does not give: it gets a new one",
+                nic->label);
+    if (tool_choose_mac(planned->card.mac))
+        return true;
+    text_add(why, "cannot choose a MAC address: the host provides no random numbers");
+    return false;
+}
+
+// --- all NICs ------------------------------------------------------------------------------------
+
+static void check_address(struct import_plan *plan, const uint8_t mac[CARD_MAC_BYTES],
+                          unsigned first, const char *owner)
+{
+    for (unsigned i = first; i < plan->nic_count; i++) {
+        TEXT(address, 20);
+        card_add_mac(&address, mac);
+        if (memcmp(plan->nics[i].card.mac, mac, CARD_MAC_BYTES) == 0)
+            import_plan_add_problem(plan,
+                                    "the MAC address %s is in use by %s; give another with "
+                                    "--network NIC=BRIDGE,mac=MAC",
+                                    address.bytes, owner);
+    }
+}
+
+// Creating the VM checks this under a lock, but only after the disks have been copied.
+static void check_addresses(struct import_plan *plan)
+{
+    static struct vm other;
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    TEXT(ignored, 1);
+    for (unsigned i = 0; i < plan->nic_count; i++)
+        check_address(plan, plan->nics[i].card.mac, i + 1, "another NIC of this VM");
+    if (!plan->is_for_libvirt && plan->nic_count > 0)
+        vm_names_list(NULL, &directories, &ignored);
+    for (size_t i = 0; i < directories.count; i++) {
+        if (!vm_load(&other, directories.each[i], &ignored))
+            continue;
+        for (unsigned k = 0; k < other.machine.card_count; k++)
+            check_address(plan, other.machine.cards[k].mac, 0, other.directory);
+        vm_unload(&other);
+    }
+}
+
+bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *why)
+{
+    const struct cli_call *call = plan->options.call;
+    struct machine_options *machine = &plan->options.machine;
+    struct source_vm *vm = &plan->source->vm;
+    bool is_replaced = cli_has(call, "net");
+    if (is_replaced && cli_has(call, "network")) {
+        text_add(why, "--net replaces the NICs of the source, so it cannot be used with --network");
+        return false;
+    }
+    for (int i = 0; i < call->given_count; i++) {
+        if (strcmp(call->given[i].option->name, "network") == 0 &&
+            !check_value(vm, call->given[i].value, why))
+            return false;
+    }
+    for (unsigned i = 0; i < machine->card_count; i++)
+        plan->nics[plan->nic_count++].card = machine->cards[i];
+    for (unsigned i = 0; i < vm->nic_count; i++) {
+        if (is_replaced)
+            source_omit(vm, "the NIC %s: --net replaces it", vm->nics[i].label);
+        else if (!add_nic(plan, &vm->nics[i], has_virtio, why))
+            return false;
+    }
+    if (plan->nic_count > MACHINE_CARDS_MAX && !plan->is_for_libvirt)
+        import_plan_add_problem(plan,
+                                "%u NICs are more than the %d that lunvm supports; use --libvirt, "
+                                "or leave some out with --network NIC=none",
+                                plan->nic_count, MACHINE_CARDS_MAX);
+    machine->card_count = plan->nic_count < MACHINE_CARDS_MAX ? plan->nic_count : MACHINE_CARDS_MAX;
+    for (unsigned i = 0; i < machine->card_count; i++)
+        machine->cards[i] = plan->nics[i].card;
+    check_addresses(plan);
+    return true;
+}

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shows the plan of an import.
+#include <json-c/json.h>
+#include <stdio.h>
+
+#include "base/cli/json.h"
+#include "base/text.h"
+#include "hypervisor/tool/import/import_plan.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_nics.h"
+#include "hypervisor/vm/vm_uuid.h"
+
+enum { LINE_BYTES = 2 * PATH_MAX };
+
+static const char *firmware_name(const struct hardware *hardware)
+{
+    return hardware->uefi == HARDWARE_UEFI_SECURE ? "uefi-secure"
+           : hardware->uefi == HARDWARE_UEFI_ON   ? "uefi"
+                                                  : "bios";
+}
+
+static const char *bus_name(const struct import_plan *plan, unsigned index)
+{
+    return !plan->disks[index].is_ahci ? "virtio" : plan->needs_ide ? "ide" : "ahci";
+}
+
+static const char *disk_source(const struct source *source, unsigned index)
+{
+    const char *path = source->places[index].path;
+    return path != NULL ? path : source->vm.disks[index].file;
+}
+
+static const char *or_null(const char *text)
+{
+    return *text != '\0' ? text : NULL;
+}
+
+// --- JSON ----------------------------------------------------------------------------------------
+
+static struct json_object *add_array(struct json_object *object, const char *name)
+{
+    struct json_object *array = json_object_new_array();
+    json_object_object_add(object, name, array);
+    return array;
+}
+
+static void describe_devices(const struct import_plan *plan, struct json_object *object)
+{
+    const struct source_vm *vm = &plan->source->vm;
+    struct json_object *disks = add_array(object, "disks"), *nics = add_array(object, "nics");
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        struct json_object *disk = json_object_new_object();
+        cli_json_add_text(disk, "label", vm->disks[i].label);
+        cli_json_add_text(disk, "source", or_null(disk_source(plan->source, i)));
+        cli_json_add_text(disk, "bus", bus_name(plan, i));
+        cli_json_add_number(disk, "bytes", plan->disks[i].file.bytes);
+        cli_json_add_number(disk, "images", plan->disks[i].file.image_count);
+        json_object_array_add(disks, disk);
+    }
+    for (const struct import_nic *nic = plan->nics; nic < plan->nics + plan->nic_count; nic++) {
+        struct json_object *entry = vm_nic_describe(&nic->card);
+        cli_json_add_text(entry, "model", nic->card.model == CARD_E1000 ? "e1000" : "virtio");
+        cli_json_add_text(entry, "label", nic->source != NULL ? nic->source->label : NULL);
+        cli_json_add_text(entry, "network", nic->source != NULL ? nic->source->network : NULL);
+        json_object_array_add(nics, entry);
+    }
+}
+
+static struct json_object *describe(const struct import_plan *plan)
+{
+    const struct source_vm *vm = &plan->source->vm;
+    const struct machine_options *machine = &plan->options.machine;
+    const struct hardware *hardware = &machine->hardware;
+    struct topology topology = topology_of(hardware, machine->vcpu_count);
+    struct json_object *object = json_object_new_object();
+    TEXT(uuid, 40);
+    vm_uuid_format(hardware, &uuid);
+    cli_json_add_text(object, "name", plan->name);
+    cli_json_add_text(object, "guest", or_null(vm->guest));
+    cli_json_add_text(object, "description", or_null(vm->notes));
+    cli_json_add_number(object, "memory_bytes", machine->memory_bytes);
+    cli_json_add_number(object, "vcpus", machine->vcpu_count);
+    cli_json_add_number(object, "sockets", topology.sockets);
+    cli_json_add_number(object, "cores", topology.cores);
+    cli_json_add_number(object, "threads", topology.threads);
+    cli_json_add_text(object, "firmware", firmware_name(hardware));
+    cli_json_add_flag(object, "tpm", hardware->has_tpm);
+    cli_json_add_text(object, "clock", hardware->clock == HARDWARE_CLOCK_LOCAL ? "local" : "utc");
+    cli_json_add_text(object, "uuid", or_null(uuid.bytes));
+    describe_devices(plan, object);
+    struct json_object *omissions = add_array(object, "not_carried_over");
+    for (unsigned i = 0; i < vm->omission_count; i++)
+        json_object_array_add(omissions, json_object_new_string(vm->omissions[i]));
+    return object;
+}
+
+// --- lines ---------------------------------------------------------------------------------------
+
+static void show_line(const char *title, const char *value)
+{
+    if (*value != '\0')
+        tool_say("%-9s %s", title, value);
+}
+
+static void show_settings(const struct import_plan *plan)
+{
+    const struct machine_options *machine = &plan->options.machine;
+    const struct hardware *hardware = &machine->hardware;
+    struct topology topology = topology_of(hardware, machine->vcpu_count);
+    TEXT(memory, 32);
+    TEXT(vcpus, 80);
+    TEXT(firmware, 80);
+    TEXT(uuid, 40);
+    text_add_size(&memory, machine->memory_bytes);
+    text_add(&vcpus, "%u (sockets %u, cores %u, threads %u)", machine->vcpu_count, topology.sockets,
+             topology.cores, topology.threads);
+    bool is_open = plan->detects_firmware && hardware->uefi == HARDWARE_UEFI_OFF;
+    text_add(&firmware, "%s%s%s", firmware_name(hardware),
+             is_open ? ", unless the first disk needs UEFI" : "",
+             hardware->has_tpm ? ", with a TPM" : "");
+    vm_uuid_format(hardware, &uuid);
+    show_line("name", plan->name);
+    show_line("guest", plan->source->vm.guest);
+    show_line("memory", memory.bytes);
+    show_line("vCPUs", vcpus.bytes);
+    show_line("firmware", firmware.bytes);
+    show_line("clock", hardware->clock == HARDWARE_CLOCK_LOCAL ? "local" : "utc");
+    show_line("UUID", uuid.length > 0 ? uuid.bytes : "a new one");
+}
+
+static void show_disk(const struct import_plan *plan, unsigned index)
+{
+    const struct disk_imported *file = &plan->disks[index].file;
+    const char *source = disk_source(plan->source, index);
+    TEXT(line, LINE_BYTES);
+    text_add(&line, "%s: %s", plan->source->vm.disks[index].label, bus_name(plan, index));
+    if (file->bytes > 0) {
+        text_add(&line, ", ");
+        text_add_size(&line, file->bytes);
+    }
+    if (*source != '\0')
+        text_add(&line, ", from %s", source);
+    if (file->image_count > 1)
+        text_add(&line, " (%u images merged)", file->image_count);
+    show_line("disk", line.bytes);
+}
+
+static void show_nic(const struct import_nic *nic)
+{
+    TEXT(line, LINE_BYTES);
+    if (nic->source != NULL)
+        text_add(&line, "%s on '%s': ", nic->source->label, nic->source->network);
+    card_add_mac(&line, nic->card.mac);
+    text_add(&line, ", ");
+    card_add_network(&line, &nic->card);
+    vm_nic_add_settings(&line, &nic->card);
+    show_line("NIC", line.bytes);
+}
+
+void import_plan_show(const struct import_plan *plan)
+{
+    const struct source_vm *vm = &plan->source->vm;
+    if (tool_outcome_add("plan", describe(plan)))
+        return;
+    show_settings(plan);
+    for (unsigned i = 0; i < vm->disk_count; i++)
+        show_disk(plan, i);
+    for (unsigned i = 0; i < plan->nic_count; i++)
+        show_nic(&plan->nics[i]);
+    if (vm->omission_count > 0)
+        tool_say("Not carried over:");
+    for (unsigned i = 0; i < vm->omission_count; i++)
+        tool_say("  - %s", vm->omissions[i]);
+    fflush(stdout);
+}

@@ -1,0 +1,338 @@
+// SPDX-License-Identifier: Apache-2.0
+// Everything is written below the hidden directory of machine_directory_make, which gets the VM's
+// name last. So an import that fails or is killed leaves no VM.
+#include "hypervisor/tool/import/import_run.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/files/vm_notes.h"
+#include "hypervisor/import/readers/charset.h"
+#include "hypervisor/nvram/uefi_files.h"
+#include "hypervisor/tool/import/import_command.h"
+#include "hypervisor/tool/import/import_drivers.h"
+#include "hypervisor/tool/import/import_plan.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_names.h"
+
+#define STAGING ".import"
+
+enum { WHY_BYTES = 4 * PATH_MAX, NOTES_BYTES = 16 << 10, NAME_BYTES = 81 };
+
+// --- the command line ----------------------------------------------------------------------------
+
+static int check_libvirt_options(const struct cli_call *call)
+{
+    static const char *const kept[] = {
+        "name",   "network",   "disk-file", "dry-run",  "libvirt", "virt-v2v", "json",    "disk",
+        "from",   "allow-dir", "net",       "memory",   "vcpus",   "sockets",  "cores",   "threads",
+        "hyperv", "clock",     "uuid",      "disk-bus", "uefi",    "tpm",      "display", NULL};
+    for (int i = 0; i < call->given_count && cli_has(call, "libvirt"); i++) {
+        const char *const *name = kept;
+        while (*name != NULL && strcmp(*name, call->given[i].option->name) != 0)
+            name++;
+        if (*name == NULL)
+            return tool_refuse("--%s cannot be used with --libvirt; edit the domain afterwards",
+                               call->given[i].option->name);
+    }
+    return TOOL_EXIT_OK;
+}
+
+static int open_source(struct import_plan *plan, const struct import_store *store)
+{
+    const struct tool_options *options = &plan->options;
+    const struct cli_call *call = options->call;
+    struct source *source = plan->source;
+    TEXT(why, WHY_BYTES);
+    bool is_open = options->allowed == NULL ||
+                   source_folder_set(&source->opener.allowed, options->allowed, &why);
+    bool has_vm = false;
+    for (int i = 0; i < call->operand_count && options->disk_count == 0 && options->from == NULL;
+         i++)
+        has_vm = has_vm || import_is_whole_vm(call->operands[i]);
+    if (store != NULL && options->disk_count > 0)
+        return tool_refuse("--disk cannot be added to a whole VM; use `lunvm attach` afterwards");
+    if (store == NULL && (has_vm || options->disk_count > 0) && call->operand_count > 1)
+        return tool_refuse("unexpected '%s': give one VM, and its new name with --name",
+                           call->operands[1]);
+    if (store != NULL) {
+        is_open = is_open && source_open_store(source, store, &why);
+    } else if (has_vm) {
+        is_open = is_open && source_open(source, call->operands[0], &why);
+    } else {
+        for (unsigned i = 0; i < options->disk_count && is_open; i++)
+            is_open = source_add_plain_disk(source, options->disks[i], options->from, &why);
+        for (int i = 0; i < call->operand_count && options->disk_count == 0 && is_open; i++)
+            is_open = source_add_plain_disk(source, call->operands[i], options->from, &why);
+    }
+    return is_open ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+// The source's name must not choose a directory, and should need no quotes in a shell.
+static void derive_name(const char *original, char name[NAME_BYTES])
+{
+    size_t length = 0;
+    for (const char *at = original; *at != '\0' && length + 1 < NAME_BYTES; at++) {
+        bool is_letter = isalnum((unsigned char)*at) || (unsigned char)*at >= 0x80;
+        if (is_letter || (length > 0 && strchr("._", *at) != NULL))
+            name[length++] = *at;
+        else if (length > 0 && name[length - 1] != '-')
+            name[length++] = '-';
+    }
+    while (length > 0 && (name[length - 1] == '-' || !charset_is_utf8(name, length)))
+        length--;
+    name[length] = '\0';
+    if (length == 0)
+        text_copy(name, NAME_BYTES, "imported");
+}
+
+// A dry run needs no volume, and does not create the folder of its VMs.
+static void choose_target(struct import_plan *plan)
+{
+    struct tool_options *options = &plan->options;
+    bool is_dry_run = tool_is_given(options, "dry-run");
+    char derived[NAME_BYTES], *directory = options->directories[0];
+    const char *name = cli_value(options->call, "name");
+    struct stat found;
+    TEXT(why, WHY_BYTES);
+    derive_name(plan->source->vm.name, derived);
+    if (name == NULL)
+        name = options->disk_count > 0 ? options->call->operands[0] : derived;
+    options->disk_count = 0;
+    options->target = directory;
+    bool is_found = vm_name_resolve(name, is_dry_run ? NULL : plan->source->path, directory, &why);
+    if (!is_found)
+        text_copy(directory, PATH_MAX, name);
+    for (size_t end = strlen(directory); end > 1 && directory[end - 1] == '/';)
+        directory[--end] = '\0';
+    text_copy(plan->name, sizeof(plan->name), basename(directory));
+    if (!is_found && !is_dry_run)
+        import_plan_add_problem(plan, "%s (see --name)", why.bytes);
+    else if (is_found && lstat(directory, &found) == 0)
+        import_plan_add_problem(plan, "%s already exists; choose another name with --name",
+                                directory);
+}
+
+// --- copying -------------------------------------------------------------------------------------
+
+static bool make_directory(const char *path, mode_t mode, struct text *why)
+{
+    int result = path_named_mkdir(path, mode);
+    if (result < 0)
+        text_add(why, "%s: %s", path, path_beneath_error_text(result));
+    return result == 0;
+}
+
+static bool remove_directory(const char *path, struct text *why)
+{
+    char name[NAME_MAX + 1];
+    CLEANUP_CLOSE int parent = path_named_parent(path, name);
+    int result = parent < 0 ? parent : path_beneath_remove_tree(parent, name, NULL);
+    if (result < 0)
+        text_add(why, "%s: %s", path, path_beneath_error_text(result));
+    return result == 0;
+}
+
+// libvirt needs absolute paths.
+static bool resolve(const char *partial, char real[PATH_MAX], struct text *why)
+{
+    int result = path_named_resolve(partial, R_OK, real);
+    if (result < 0)
+        text_add(why, "%s: %s", partial, path_beneath_error_text(result));
+    return result == 0;
+}
+
+static bool add_drivers(const struct import_plan *plan, const char *partial, struct text *why)
+{
+    char real[PATH_MAX];
+    TEXT(domain, 2 * PATH_MAX);
+    for (unsigned i = 0; i < plan->source->vm.disk_count; i++) {
+        if (plan->disks[i].file.name[0] == '/') {
+            text_add(why, "--virt-v2v would change %s, which is not a copy",
+                     plan->disks[i].file.name);
+            return false;
+        }
+    }
+    if (!resolve(partial, real, why))
+        return false;
+    text_add(&domain, "%s/" STAGING "/." IMPORT_DOMAIN, real);
+    return import_write_domain(plan, real, domain.bytes, why) &&
+           import_drivers_add(domain.bytes, why);
+}
+
+// QEMU has such sectors only on virtio disks, and a raw file does not record them for lunvm.
+static bool check_sectors(const struct import_plan *plan, unsigned index, struct text *why)
+{
+    enum { SMALL_SECTOR_BYTES = 512 };
+    const struct import_disk *disk = &plan->disks[index];
+    if (disk->file.sector_bytes <= SMALL_SECTOR_BYTES || !plan->source->wants_raw ||
+        (plan->is_for_libvirt && !disk->is_ahci))
+        return true;
+    text_add(why, "it has 4096-byte sectors; %s",
+             plan->is_for_libvirt ? "give --disk-bus virtio" : "import it without --virt-v2v");
+    return false;
+}
+
+static bool copy_disks(struct import_plan *plan, const char *partial, struct text *why)
+{
+    struct source *source = plan->source;
+    TEXT(staging, 2 * PATH_MAX);
+    text_add(&staging, "%s/" STAGING, partial);
+    if (!make_directory(staging.bytes, 0700, why) || !source_prepare(source, staging.bytes, why))
+        return false;
+    for (unsigned i = 0; i < source->vm.disk_count; i++) {
+        TEXT(problem, WHY_BYTES);
+        if (!source_copy_disk(source, i, staging.bytes, partial, &plan->disks[i].file, &problem) ||
+            !check_sectors(plan, i, &problem)) {
+            text_add(why, "disk %s: %s", source->vm.disks[i].label, problem.bytes);
+            return false;
+        }
+    }
+    struct hardware *hardware = &plan->options.machine.hardware;
+    if (plan->detects_firmware && plan->disks[0].file.needs_uefi &&
+        hardware->uefi == HARDWARE_UEFI_OFF) {
+        hardware->uefi = HARDWARE_UEFI_ON;
+        text_add(source->notes, "The first disk boots with UEFI, so the VM has that firmware.\n");
+    }
+    return (!plan->adds_drivers || add_drivers(plan, partial, why)) &&
+           remove_directory(staging.bytes, why);
+}
+
+static bool supply_disks(void *context, const char *partial, struct vm *vm, struct text *why)
+{
+    struct import_plan *plan = context;
+    if (!copy_disks(plan, partial, why))
+        return false;
+    for (unsigned i = 0; i < plan->source->vm.disk_count; i++)
+        vm->disks[vm->disk_count++] = plan->disks[i].file.name;
+    vm->machine.hardware.uefi = plan->options.machine.hardware.uefi;
+    return true;
+}
+
+static bool fill_for_libvirt(void *context, const char *partial, struct text *why)
+{
+    struct import_plan *plan = context;
+    char real[PATH_MAX];
+    TEXT(directory, 2 * PATH_MAX);
+    TEXT(domain, 2 * PATH_MAX);
+    if (!make_directory(partial, 0755, why) || !resolve(partial, real, why) ||
+        !copy_disks(plan, partial, why))
+        return false;
+    text_add(&directory, "%.*s/%s", (int)(strrchr(real, '/') - real), real, plan->name);
+    text_add(&domain, "%s/" IMPORT_DOMAIN, partial);
+    return import_write_domain(plan, directory.bytes, domain.bytes, why);
+}
+
+static void keep_description(const struct import_plan *plan)
+{
+    static struct vm vm;
+    static struct vm_notes notes;
+    TEXT(why, WHY_BYTES);
+    if (plan->source->vm.notes[0] == '\0' || !vm_load(&vm, plan->options.target, &why))
+        return;
+    if (!vm_notes_parse(&notes, plan->source->vm.notes, &why) || !vm_notes_write(&vm, &notes, &why))
+        tool_say("Warning: the VM's description was not kept: %s", why.bytes);
+    vm_unload(&vm);
+}
+
+static int carry_out(struct import_plan *plan)
+{
+    const char *target = plan->options.target;
+    TEXT(why, WHY_BYTES);
+    if (plan->is_for_libvirt) {
+        if (!machine_directory_make(target, fill_for_libvirt, plan, &why))
+            return tool_fail("%s", why.bytes);
+        tool_say("Imported %s in %s. Define it with `virsh define %s/" IMPORT_DOMAIN "`.",
+                 plan->name, target, target);
+        return TOOL_EXIT_OK;
+    }
+    int status = tool_create_supplied(&plan->options, supply_disks, plan);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    keep_description(plan);
+    tool_say("Imported VM %s in %s.", plan->name, target);
+    if (plan->disks[0].is_ahci)
+        tool_say("It boots from an AHCI disk. virtio is faster: once the guest has the drivers, "
+                 "switch with `lunvm set %s --disk-bus virtio`.",
+                 plan->name);
+    return TOOL_EXIT_OK;
+}
+
+// --- all steps -----------------------------------------------------------------------------------
+
+// Says the lines from `start` on. Copying repeats what the inspection of a disk has noted.
+static void say_notes(const struct text *notes, size_t start)
+{
+    for (const char *line = notes->bytes + start, *end; (end = strchr(line, '\n')) != NULL;
+         line = end + 1) {
+        if (memmem(notes->bytes, (size_t)(line - notes->bytes), line, (size_t)(end - line)) == NULL)
+            tool_say("%.*s", (int)(end - line), line);
+    }
+    fflush(stdout);
+}
+
+// What would otherwise fail only after the disks have been copied.
+static void check_host(struct import_plan *plan)
+{
+    const struct machine_options *machine = &plan->options.machine;
+    TEXT(drivers, WHY_BYTES);
+    TEXT(firmware, WHY_BYTES);
+    if (plan->adds_drivers && !import_drivers_check(&drivers))
+        import_plan_add_problem(plan, "%s", drivers.bytes);
+    if (!plan->is_for_libvirt && machine->hardware.uefi != HARDWARE_UEFI_OFF &&
+        uefi_choose_code(machine->hardware.uefi, machine->boot.firmware, &firmware) == NULL)
+        import_plan_add_problem(plan, "%s", firmware.bytes);
+}
+
+static int run(struct import_plan *plan, const struct import_store *store)
+{
+    const struct text *notes = plan->source->notes;
+    TEXT(why, WHY_BYTES);
+    int status = check_libvirt_options(plan->options.call);
+    if (status == TOOL_EXIT_OK)
+        status = open_source(plan, store);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    choose_target(plan);
+    if (!import_plan_make(plan, &why))
+        return tool_refuse("%s", why.bytes);
+    check_host(plan);
+    import_plan_show(plan);
+    say_notes(notes, 0);
+    for (size_t i = 0; i < plan->problems.count; i++)
+        status = tool_fail("%s", plan->problems.each[i]);
+    if (status != TOOL_EXIT_OK || tool_is_given(&plan->options, "dry-run"))
+        return status;
+    size_t said = notes->length;
+    status = carry_out(plan);
+    if (status == TOOL_EXIT_OK)
+        say_notes(notes, said);
+    return status;
+}
+
+int import_run(const struct cli_call *call, const struct import_store *store)
+{
+    CLEANUP_FREE struct import_plan *plan = memory_new(sizeof(*plan));
+    TEXT(notes, NOTES_BYTES);
+    // tool_parse would take the operands for disks, and name the VM after the first.
+    struct cli_command command = *call->command;
+    struct cli_call plain = *call;
+    command.operands = NULL;
+    plain.command = &command;
+    int status = tool_parse(&plain, &plan->options);
+    if (status != CLI_CONTINUE)
+        return status;
+    plan->source = source_new(&notes);
+    status = run(plan, store);
+    source_free(plan->source);
+    paths_deinit(&plan->strings);
+    paths_deinit(&plan->problems);
+    return status;
+}

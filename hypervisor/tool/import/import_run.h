@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+// Imports one VM: reads the source, makes the plan, and shows it or carries it out.
+#pragma once
+
+#include "base/cli/cli.h"
+#include "hypervisor/import/import_store.h"
+
+// The source is `store`, or, if that is NULL, what the call's operands name. Returns the exit
+// status.
+int import_run(const struct cli_call *call, const struct import_store *store);

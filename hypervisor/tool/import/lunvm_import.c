@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm-import: the part of `lunvm import` that reads whole VMs. lunvm runs it in its own place.
+#include "hypervisor/events/command_rows.h"
+#include "hypervisor/tool/import/import_run.h"
+#include "hypervisor/tool/tool.h"
+
+static const struct cli_program program = {
+    .root = {.name = "lunvm",
+             .summary = "The helper of 'lunvm import'",
+             // tool_parse asks for it, and only an option of the program may be asked for.
+             .options = {CLI_OPTIONS({.name = "force", .is_hidden = true})},
+             .subcommands = CLI_COMMANDS(&tool_import_command)},
+    .usage_exit_code = TOOL_EXIT_USAGE,
+};
+
+int main(int argc, char **argv)
+{
+    struct cli_call call;
+    int status = cli_parse(&program, argc, argv, &call);
+    if (status != CLI_CONTINUE)
+        return status;
+    command_event_begin(lunvm_command_rows, &call);
+    status = import_run(&call, NULL);
+    command_event_end(status == TOOL_EXIT_OK);
+    cli_call_release(&call);
+    status = tool_outcome_end(status);
+    return status == TOOL_EXIT_OK && !cli_flush_output("lunvm") ? TOOL_EXIT_FAILURE : status;
+}

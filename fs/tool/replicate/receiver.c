@@ -36,6 +36,7 @@ struct receiver {
 
 // --- greeting ------------------------------------------------------------------------------------
 
+// `real` is the resolved parent of `path`.
 static bool check_below(const struct receiver *receiver, const char *path, const char *real)
 {
     char below[PATH_MAX];
@@ -91,10 +92,11 @@ static bool open_target(struct receiver *receiver, bool creates, bool may_be_mis
                            "the target's path must be absolute, without . or .. or reserved names");
     if (creates && !create_path(receiver, path))
         return false;
-    return (may_be_missing && replicated_is_missing(path)
-                ? replicated_open_missing
-                : replicated_open)(receiver->target, path) &&
-           check_below(receiver, path, receiver->target->path);
+    struct tool_path_parts parts;
+    bool is_missing = may_be_missing && replicated_is_missing(path);
+    return (is_missing ? replicated_open_missing : replicated_open)(receiver->target, path) &&
+           tool_path_split(receiver->target->path, &parts) == 0 &&
+           check_below(receiver, path, parts.parent);
 }
 
 // Rule: without the administrator's word, only an empty directory or a replica of the same source
@@ -108,8 +110,8 @@ static bool admit(struct receiver *receiver)
     if (files == NULL)
         return false;
     bool has_files = json_object_array_length(files) > 0;
-    bool is_new = replicated_is(target, ROLE_NONE),
-         is_replica = replicated_is(target, ROLE_REPLICA);
+    bool is_replica = replicated_is(target, ROLE_REPLICA);
+    bool is_new = tool_text(target->record, "family")[0] == '\0'; // also after an interrupted seed
     bool is_ours = strcmp(tool_text(target->record, "family"), family) == 0;
     if (family[0] == '\0' || strlen(family) > FAMILY_BYTES_MAX)
         return wire_refuse(&receiver->wire, "the source has no identity");

@@ -154,8 +154,9 @@ static void on_readable(int descriptor, short what, void *context)
     go_on(client);
 }
 
-void control_socket_settle(struct control_socket *control, int awaited, const char *why)
+bool control_socket_settle(struct control_socket *control, int awaited, const char *why)
 {
+    bool was_awaited = false;
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
         struct client *client = &control->clients[i];
         if (client->descriptor < 0 || client->awaited == 0 ||
@@ -166,8 +167,10 @@ void control_socket_settle(struct control_socket *control, int awaited, const ch
         json_object_put(client->id);
         client->id = NULL;
         client->awaited = 0;
+        was_awaited = true;
         go_on(client);
     }
+    return was_awaited;
 }
 
 void control_socket_announce(struct control_socket *control, const char *event,

@@ -29,7 +29,8 @@ struct control_socket;
 int control_socket_open(const struct control_socket_config *config, struct control_socket **out);
 void control_socket_close(struct control_socket *control); // NULL is ignored
 // Answers all who wait for `awaited`; 0: all who wait. `why`: NULL, it has come; else why not.
-void control_socket_settle(struct control_socket *control, int awaited, const char *why);
+// False if there was nobody.
+bool control_socket_settle(struct control_socket *control, int awaited, const char *why);
 // Tells everyone; `data` is given away and may be NULL.
 void control_socket_announce(struct control_socket *control, const char *event,
                              struct json_object *data);

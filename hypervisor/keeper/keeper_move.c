@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "hypervisor/devices/vm_log.h"
+#include "hypervisor/events/vm_event.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/machine/host_clock.h"
@@ -93,9 +94,14 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
     announce(keeper, is_done ? "completed" : move->cancelled != NULL ? "cancelled" : "failed");
     count_migration(move);
     stop_timer(move);
+    const struct departure_wish wish = departure->wish;
     munmap(departure, sizeof(*departure));
     move->departure = NULL;
-    control_socket_settle(keeper->control, KEEPER_MOVE_ANSWER, is_done ? NULL : why.bytes);
+    // The command records the migration, unless it was killed or its host has died.
+    if (!control_socket_settle(keeper->control, KEEPER_MOVE_ANSWER, is_done ? NULL : why.bytes) &&
+        is_done && wish.kind == DEPARTURE_MIGRATES)
+        vm_event(keeper->vm->directory, EVENT_INFO, "vm.migrate",
+                 "has migrated to %s; the command that began this had ended before", wish.name);
 }
 
 // `trouble`: NULL, or what is said if nothing else was.

@@ -55,6 +55,17 @@ export async function testTasks(): Promise<void> {
         await admin.refuses(400, /at most 60/, "POST", `${volume}/trim?wait=61`);
     });
 
+    await testCase("a migration whose command is killed is still an event", async () => {
+        await operator.createVm("orphan");
+        await operator.run("POST", "/vms/orphan/start");
+        const task = (await operator.expect(202, "POST", "/vms/orphan/migrate", { host: "n3", bandwidth: "4M" })).json;
+        await waitFor("progress", async () => (await operator.get(`/tasks/${task.id}`)).progress?.done > 0, 30);
+        await shell(`on n1 sh -c 'kill -KILL "$(pgrep --oldest --full "^[^ ]*lunvm migrate")"'`);
+        await waitFor("the event", async () => /has migrated to n3/.test((await operator.get("/events?vm=orphan&kind=vm.migrate"))[0]?.message), 60);
+        await operator.run("POST", "/vms/orphan/stop", { force: true });
+        await admin.run("DELETE", "/vms/orphan");
+    });
+
     await testCase("a task and the session survive a kill and a restart of the service", async () => {
         const path = await startSlowMigration(operator, "4M");
         await shell("web_stop n1 KILL; api_start n1");

@@ -72,13 +72,25 @@ static const char *operand_at(const char *mark, const struct cli_call *call)
     return index < call->operand_count ? call->operands[index] : NULL;
 }
 
-static void add_object(struct text *sentence, const char *object, const struct cli_call *call)
+// The API names a VM by its directory, and people by the last part of that.
+static const char *short_name(const char *vm)
+{
+    const char *slash = strrchr(vm, '/');
+    bool is_in_vms =
+        slash != NULL && slash[1] != '\0' && slash - vm >= 4 && strncmp(slash - 4, "/vms", 4) == 0;
+    return is_in_vms ? slash + 1 : vm;
+}
+
+static void add_object(struct text *sentence, const char *object, bool is_of_vm,
+                       const struct cli_call *call)
 {
     for (const char *next = object; *next != '\0'; next++) {
         if (*next == '[' && operand_at(strchr(next, '%'), call) == NULL) {
             next = strchr(next, ']');
         } else if (*next == '%') {
             const char *operand = operand_at(next++, call);
+            if (operand != NULL && is_of_vm && *next == '1')
+                operand = short_name(operand);
             text_add(sentence, "%s", operand == NULL || operand[0] == '\0' ? "''" : operand);
         } else if (*next != '[' && *next != ']') {
             text_add(sentence, "%c", *next);
@@ -88,7 +100,7 @@ static void add_object(struct text *sentence, const char *object, const struct c
 
 static void add_options(struct text *sentence, const struct cli_call *call)
 {
-    static const char *const unimportant[] = {"json", "yes", NULL};
+    static const char *const unimportant[] = {"json", "yes", "file", NULL};
     static const char *const secret[] = {"text",  "append", "user-data", "ssh-key",
                                          "token", "ticket", "password",  NULL};
     const char *separator = " with";
@@ -109,7 +121,7 @@ void command_event_describe(const struct command_event_row *row, const struct cl
     text_add(sentence, "%s%s ", has_succeeded ? "" : "failed to ",
              has_succeeded ? row->past : row->verb);
     if (row->object != NULL)
-        add_object(sentence, row->object, call);
+        add_object(sentence, row->object, (row->flags & COMMAND_OF_VM) != 0, call);
     else
         text_add(sentence, "%s", call->name);
     add_options(sentence, call);

@@ -120,6 +120,47 @@ static bool check_not_of_vm(struct request *request, int folder, const char *nam
            request_refuse(request, 409, "%s belongs to a VM; detach it, or delete the VM", path);
 }
 
+// Looks at the VMs that are entries of `volume`/`folder`.
+static bool check_not_named_in(struct request *request, const char *volume, const char *folder,
+                               const char *path)
+{
+    TEXT(place, PATH_MAX);
+    text_add(&place, "%s/%s", volume, folder);
+    DIR *directory = opendir(place.bytes);
+    bool is_free = true;
+    if (directory == NULL)
+        return errno == ENOENT || errno == ENOTDIR ||
+               request_refuse_errno(request, place.bytes, errno);
+    for (const struct dirent *entry; is_free && (entry = readdir(directory)) != NULL;) {
+        if (entry->d_name[0] == '.')
+            continue;
+        CLEANUP_CLOSE int vm =
+            openat(dirfd(directory), entry->d_name, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        CLEANUP_MEMBERS struct json_object *description =
+            vm >= 0 ? state_read_json(vm, "vm.json") : NULL;
+        if (description != NULL && mentions(description, path))
+            is_free =
+                request_refuse(request, 409, "%s belongs to the VM %s; eject or detach it first",
+                               path, entry->d_name);
+    }
+    closedir(directory);
+    return is_free;
+}
+
+// A stopped VM holds no file open, but would not start without its CD, disk or kernel.
+static bool check_not_named(struct request *request, const char *path)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    TEXT(ignored, 1);
+    places_usable_volumes(&volumes, &ignored);
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (!check_not_named_in(request, volumes.each[i], "vms", path) ||
+            !check_not_named_in(request, volumes.each[i], "", path))
+            return false;
+    }
+    return true;
+}
+
 static bool check_not_held(struct request *request, const char *path)
 {
     const char *const command[] = {"lunfs", "holders", "--json", "--", path};
@@ -152,7 +193,8 @@ static bool delete_entry(struct request *request, const char *path)
         return request_refuse_errno(request, path, errno);
     if (!S_ISDIR(status.st_mode) && !check_not_of_vm(request, folder, name, path))
         return false;
-    if (S_ISREG(status.st_mode) && !check_not_held(request, path))
+    if (S_ISREG(status.st_mode) &&
+        (!check_not_held(request, path) || !check_not_named(request, path)))
         return false;
     return unlinkat(folder, name, S_ISDIR(status.st_mode) ? AT_REMOVEDIR : 0) == 0 ||
            request_refuse_errno(request, path, errno);

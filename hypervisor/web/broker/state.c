@@ -99,7 +99,7 @@ char *state_read(int file, size_t length_max, size_t *length)
 struct json_object *state_read_json(int folder, const char *name)
 {
     size_t length;
-    CLEANUP_CLOSE int file = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    CLEANUP_CLOSE int file = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     CLEANUP_FREE char *text = file >= 0 ? state_read(file, WEB_OUTPUT_BYTES, &length) : NULL;
     if (text == NULL)
         return NULL;

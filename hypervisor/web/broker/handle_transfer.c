@@ -103,6 +103,8 @@ static bool upload(struct request *request, const char *path)
         return fsync(folder) == 0 || request_refuse_errno(request, path, errno);
     int error = errno;
     unlinkat(folder, partial.bytes, 0);
+    request_record(request, EVENT_WARNING, "file.upload", path,
+                   "The upload of %s was interrupted or has failed", path);
     return request_refuse_errno(request, path, error);
 }
 

@@ -95,6 +95,15 @@ async function testFiles(admin: Client): Promise<void> {
         await operator.run("POST", "/vms/user/start", { host: "n2" });
         await admin.refuses(409, /in use on n2/, "DELETE", withPath("/files", `${mount}/shared.raw`));
         await operator.run("POST", "/vms/user/stop", { force: true });
+        await admin.refuses(409, /belongs to the VM user/, "DELETE", withPath("/files", `${mount}/shared.raw`));
+        await admin.refuses(409, /belongs to the VM final/, "DELETE", withPath("/files", `${mount}/cd.iso`));
+    });
+
+    await testCase("of two clones with one name, through two nodes, one is made", async () => {
+        const clients = [operator, await Client.login("n2", "operator")];
+        const replies = await Promise.all(clients.map((client) => client.send("POST", "/vms/final/clone?wait=60", { name: "rival" })));
+        assert.deepEqual(replies.map((reply) => reply.status).sort(), [200, 409]);
+        await admin.run("DELETE", "/vms/rival");
     });
 
     await testCase("an interrupted upload leaves nothing, and one that cannot fit is refused at once", async () => {
@@ -105,6 +114,7 @@ async function testFiles(admin: Client): Promise<void> {
         await operator.refuses(409, /being uploaded/, "PUT", path, Buffer.from("second"));
         cut.destroy();
         await waitFor("its removal", async () => (await operator.names(folder)).length === 0, 15);
+        await waitFor("its event", async () => (await operator.get("/events?kind=file.upload")).some((e: Json) => e.level === "warning"), 15);
 
         const huge = operator.open("PUT", path, { "Content-Length": `${2 ** 40}` });
         huge.flushHeaders();

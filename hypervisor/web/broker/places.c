@@ -99,11 +99,33 @@ static bool check_text(struct request *request, const char *path)
     return is_usable(volume, &why) || request_refuse(request, 503, "%s", why.bytes);
 }
 
+// JSON shows a byte that is not UTF-8 as \xHH. Returns `path`, or `raw` with such bytes restored if
+// only that file exists. They are all above ASCII, so what check_text has found still holds.
+static const char *restore_bytes(const char *path, char raw[PATH_MAX])
+{
+    struct stat status;
+    size_t length = 0;
+    if (strstr(path, "\\x") == NULL || lstat(path, &status) == 0)
+        return path;
+    for (const char *next = path; *next != '\0'; next++) {
+        raw[length++] = *next;
+        if (strncmp(next, "\\x", 2) != 0 || strspn(next + 2, "89abcdef") == 0 ||
+            strspn(next + 3, "0123456789abcdef") == 0)
+            continue;
+        raw[length - 1] = (char)strtoul((const char[]){next[2], next[3], '\0'}, NULL, 16);
+        next += 3;
+    }
+    raw[length] = '\0';
+    return lstat(raw, &status) == 0 ? raw : path;
+}
+
 bool places_find(struct request *request, const char *path, unsigned type, char found[PATH_MAX])
 {
     struct stat status;
+    char raw[PATH_MAX];
     if (!check_text(request, path))
         return false;
+    path = restore_bytes(path, raw);
     int error = path_named_resolve(path, R_OK, found);
     if (error != 0)
         return request_refuse_errno(request, path, -error);
@@ -120,10 +142,11 @@ bool places_find(struct request *request, const char *path, unsigned type, char 
 
 bool places_find_entry(struct request *request, const char *path, char found[PATH_MAX])
 {
-    char parent[PATH_MAX], real_parent[PATH_MAX];
+    char parent[PATH_MAX], real_parent[PATH_MAX], raw[PATH_MAX];
     struct text result;
     if (!check_text(request, path))
         return false;
+    path = restore_bytes(path, raw);
     text_copy(parent, sizeof(parent), path);
     char *name = strrchr(parent, '/');
     *name++ = '\0';

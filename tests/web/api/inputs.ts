@@ -105,6 +105,7 @@ async function testTexts(admin: Client): Promise<void> {
         assert.equal((await admin.get("/vms/--help")).command_line, append);
         await admin.run("PUT", "/vms/--help/notes", { notes: "--file=/none" });
         assert.equal((await admin.get("/vms/--help")).notes, "--file=/none");
+        assert.equal((await admin.get("/events?kind=vm.notes&last=1"))[0].message, "changed the notes of --help");
         await admin.fails(/--quick/, "POST", "/vms/mover/migrate", { host: "--quick" });
         await admin.fails(/--help/, "POST", "/hosts/--help/drain");
         assert.deepEqual(await admin.get("/events?vm=--follow"), []);
@@ -138,6 +139,9 @@ async function testTexts(admin: Client): Promise<void> {
         await shell("on n1 touch \"$MOUNT\"/iso/$'latin\\xe9'");
         const names = await admin.names(`${mount}/iso`);
         assert.ok(names.includes(name) && names.some((each) => each.startsWith("latin")), `${names}`);
+        const latin = `${mount}/iso/${names.find((each) => each.startsWith("latin"))}`;
+        await admin.expect(200, "GET", withPath("/files/content", latin));
+        await admin.expect(204, "DELETE", withPath("/files", latin));
         await admin.expect(404, "GET", "/vms/%ff%fe");
         await admin.expect(404, "GET", "/vms/final%00");
     });

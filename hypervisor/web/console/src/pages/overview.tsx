@@ -91,8 +91,11 @@ function findingsOfHost({ name, online, problem }: Host): Finding[] {
 function findingsOf(health: Health | undefined, hosts: Host[], vms: VmRow[], ha: HaStatus | undefined): Finding[] {
     const findings = hosts.flatMap(findingsOfHost);
     for (const { status, volume, finding, remedy } of health?.checks ?? [])
-        if (status !== "ok" && status !== "skipped")
-            findings.push({ tone: status, subject: volume, text: finding, remedy });
+        if (status !== "ok" && status !== "skipped") {
+            const beginsWithHost = hosts.some(({ name }) => finding.startsWith(`${name} `));
+            const text = volume || beginsWithHost ? finding : capitalized(finding);
+            findings.push({ tone: status, subject: volume, text, remedy });
+        }
     for (const text of ha?.problems ?? []) findings.push({ tone: "warning", subject: "High availability", text });
     const troubled = vms.filter((vm) => vm.problem ?? vm.reason);
     for (const { name, directory, status, problem, reason } of troubled.slice(0, TROUBLED_VMS_SHOWN)) {
@@ -113,7 +116,7 @@ function FindingRow({ tone, subject, text, remedy, href }: Finding) {
             <div>
                 <span class="unseen">{tone}: </span>
                 {href ? <a href={href}>{subject}</a> : subject}
-                {subject ? `: ${text}` : capitalized(text)}
+                {subject ? `: ${text}` : text}
                 {remedy && <small>{remedy}</small>}
             </div>
         </li>

@@ -60,10 +60,16 @@ FUZZ_TARGETS      += web
 FUZZ_web          := $(FUZZ_BASE) base/escape.c $(addprefix hypervisor/web/api/,fields.c members.c) \
                      $(wildcard hypervisor/web/api/route*.c)
 
+FUZZ_TARGETS      += import
+FUZZ_import       := $(FUZZ_BASE) $(wildcard hypervisor/import/readers/*.c) \
+                     $(addprefix base/cli/,value_mac.c value_number.c value_scan.c)
+FUZZ_LDLIBS_import := -lxml2
+
 define fuzz_program
+tests/fuzz-$(1)_LDLIBS  := $(FUZZ_LDLIBS_$(1))
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
 tests/libfuzzer-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_libfuzzer.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
-tests/libfuzzer-$(1)_LDLIBS  := -fsanitize=fuzzer
+tests/libfuzzer-$(1)_LDLIBS  := -fsanitize=fuzzer $(FUZZ_LDLIBS_$(1))
 endef
 $(foreach target,$(FUZZ_TARGETS),$(eval $(call fuzz_program,$(target))))
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/vmdk_descriptor.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/mman.h>
 
 #include "base/cleanup.h"
@@ -37,7 +39,7 @@ static const char *find_value(const char *text, const char *key)
 {
     for (const char *line = text; line != NULL; line = strchr(line, '\n')) {
         line += strspn(line, " \t\r\n");
-        if (strncmp(line, key, strlen(key)) != 0)
+        if (strncasecmp(line, key, strlen(key)) != 0)
             continue;
         const char *rest = line + strlen(key);
         rest += strspn(rest, " \t");
@@ -86,6 +88,8 @@ static bool parse_extent(char *line, struct extent_line *extent)
     extent->sectors = strtoull(line, &type, 10);
     type += strspn(type, " \t");
     type[strcspn(type, " \t")] = '\0';
+    for (char *letter = type; *letter != '\0'; letter++)
+        *letter = (char)toupper((unsigned char)*letter);
     extent->type = type;
     extent->path = path + 1;
     extent->first_sector = strtoull(end + 1, NULL, 10);
@@ -170,8 +174,8 @@ static int rewrite(struct qemu_source *source, struct qemu_layer *layer, char *t
     int result = 0;
     for (char *line; result == 0 && (line = strsep(&text, "\r\n")) != NULL;) {
         line += strspn(line, " \t");
-        if (strncmp(line, "RW ", 3) == 0 || strncmp(line, "RDONLY ", 7) == 0 ||
-            strncmp(line, "NOACCESS ", 9) == 0)
+        if (strncasecmp(line, "RW ", 3) == 0 || strncasecmp(line, "RDONLY ", 7) == 0 ||
+            strncasecmp(line, "NOACCESS ", 9) == 0)
             result = add_extent(source, layer, strchr(line, ' '));
     }
     if (result == 0 && layer->extent_count == 0)

@@ -17,6 +17,20 @@ esx_disk() {
         "RW $(($(stat -c %s "$1.raw") / 512)) VMFS \"$1-flat.vmdk\"" > "$1.vmdk"
 }
 
+# esx_snapshot STEM: STEM-000001.vmdk with a delta file of VMFS 5, which holds the disk's ninth sector.
+esx_snapshot() {
+    local sectors=$(($(stat -c %s "$1.raw") / 512)) delta=$1-000001-delta.vmdk sector
+    sector=$(printf 'a5%.0s' {1..512})
+    poke "$delta" 0 "$(hex COWD)$(le32 1)$(le32 3)$(le32 $sectors)$(le32 1)$(le32 4)$(le32 $((sectors / 4096)))$(le32 38)"
+    poke "$delta" $((4 * 512)) "$(le32 5)"
+    poke "$delta" $((5 * 512 + 8 * 4)) "$(le32 37)"
+    poke "$delta" $((37 * 512)) "$sector"
+    poke "$1.raw" $((8 * 512)) "$sector"
+    printf '%s\n' '# Disk DescriptorFile' version=3 CID=23456789 parentCID=12345678 'createType="vmfsSparse"' \
+        "parentFileNameHint=\"/vmfs/volumes/5f-01/web/$1.vmdk\"" "RW $sectors VMFSSPARSE \"$delta\"" \
+        "changeTrackPath=\"$1-000001-ctk.vmdk\"" > "$1-000001.vmdk"
+}
+
 # change FORMAT IMAGE RAW PATTERN: the same write to both.
 change() {
     qemu-io -f "$1" -c "write -P $4 ${4}M 64k" "$2" > /dev/null

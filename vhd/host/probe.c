@@ -103,7 +103,7 @@ static bool ends_in_vhd_footer(struct vhd_file *file)
 // The comment that usually opens a descriptor is optional.
 static bool is_vmdk_descriptor(const char *head)
 {
-    return strstr(head, "version=") != NULL && strstr(head, "createType=\"") != NULL;
+    return strcasestr(head, "version=") != NULL && strcasestr(head, "createType=\"") != NULL;
 }
 
 int vhd_probe(struct vhd_file *file, enum vhd_content named, struct vhd_probe *probe)

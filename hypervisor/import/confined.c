@@ -50,7 +50,7 @@ static bool close_others(int input, int output)
 // An archive takes as long as its size demands. A sanitizer maps terabytes for its shadow.
 static bool limit_resources(const struct confined_job *job)
 {
-#ifndef __SANITIZE_ADDRESS__
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
     setrlimit(RLIMIT_DATA, &(struct rlimit){MEMORY_BYTES_MAX, MEMORY_BYTES_MAX});
 #endif
     if (job->input < 0)

@@ -227,22 +227,32 @@ static int open_chunk(struct source *source, const struct source_disk *disk, uns
     return source_opener_open(&source->opener, source->file, name.bytes, file, why);
 }
 
+// Only the size shows that the last chunks are missing, and a descriptor need not give it.
+static bool is_past_end(struct source *source, const struct source_disk *disk, unsigned number,
+                        uint64_t bytes)
+{
+    struct vhd_file *next = NULL;
+    bool has_next = open_chunk(source, disk, number + 1, &next, NULL) == 0;
+    vhd_file_close(next);
+    return number > 0 && !has_next && bytes >= disk->file_bytes;
+}
+
 static bool join_chunks(struct source *source, const struct source_disk *disk, const char *path,
                         struct text *why)
 {
     CLEANUP_CLOSE int target = create(path, why);
+    uint64_t bytes = 0;
     bool is_whole = target >= 0;
     for (unsigned number = 0; is_whole; number++) {
-        struct vhd_file *chunk = NULL, *next = NULL;
+        struct vhd_file *chunk = NULL;
         TEXT(problem, 2048);
         int result = open_chunk(source, disk, number, &chunk, &problem);
-        if (result == -ENOENT && number > 0 &&
-            open_chunk(source, disk, number + 1, &next, NULL) < 0)
+        if (result == -ENOENT && is_past_end(source, disk, number, bytes))
             return true;
         is_whole = result == 0 && unpack_append(chunk, target, &problem);
+        bytes += is_whole ? chunk->size_bytes : 0;
         text_add(why, "%s", problem.bytes);
         vhd_file_close(chunk);
-        vhd_file_close(next);
     }
     return false;
 }

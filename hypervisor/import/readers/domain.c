@@ -36,6 +36,8 @@ static bool read_sizes(const xmlNode *root, struct source_vm *vm, struct text *w
     const xmlNode *topology = xml_child(xml_child(root, "cpu"), "topology");
     uint64_t unit;
     vm->vcpu_count = vm->cores = 1;
+    if (*xml_text(memory) == '\0')
+        source_omit(vm, "the memory size, which the source does not give");
     return parse_unit(xml_attribute(memory, "unit"), &unit, why) &&
            source_parse_number("memory", xml_text(memory), unit, SOURCE_MEMORY_BYTES_MAX,
                                &vm->memory_bytes, why) &&

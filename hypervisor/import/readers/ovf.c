@@ -144,6 +144,7 @@ static bool read_file(struct reader *reader, const char *id, struct source_disk 
     source_set_file(disk, href);
     disk->is_compressed = *packing != '\0' && strcasecmp(packing, "identity") != 0;
     disk->is_chunked = *xml_attribute(file, "chunkSize") != '\0';
+    disk->file_bytes = strtoull(xml_attribute(file, "size"), NULL, 10);
     if (strstr(href, "://") != NULL && strncasecmp(href, "file:", strlen("file:")) != 0)
         text_copy(disk->obstacle, sizeof(disk->obstacle), "it is a URL, which is not downloaded");
     return true;
@@ -403,6 +404,8 @@ bool xml_read_ovf(const xmlNode *root, struct source_vm *vm, struct text *why)
             !read_item(&reader, item))
             return false;
     }
+    if (vm->memory_bytes == 0)
+        source_omit(vm, "the memory size, which the source does not give");
     read_vmware(&reader);
     read_virtualbox(&reader);
     return true;

@@ -31,6 +31,7 @@ struct source_disk {
     char format[SOURCE_WORD_BYTES];   // as for --from; empty: not stated
     char obstacle[SOURCE_NAME_BYTES]; // why it cannot be copied; empty: it can
     uint64_t bytes;                   // capacity; 0: not stated
+    uint64_t file_bytes;              // of all its chunks; 0: not stated
     uint64_t order;                   // disks are sorted by this
     uint8_t is_virtio, is_compressed, is_chunked;
 };

@@ -98,7 +98,7 @@ static void choose_target(struct import_plan *plan)
 {
     struct tool_options *options = &plan->options;
     bool is_dry_run = tool_is_given(options, "dry-run");
-    char derived[NAME_BYTES], *directory = options->directories[0];
+    char derived[NAME_BYTES], clean[PATH_MAX], *directory = options->directories[0];
     const char *name = cli_value(options->call, "name");
     struct stat found;
     TEXT(why, WHY_BYTES);
@@ -113,6 +113,11 @@ static void choose_target(struct import_plan *plan)
     for (size_t end = strlen(directory); end > 1 && directory[end - 1] == '/';)
         directory[--end] = '\0';
     text_copy(plan->name, sizeof(plan->name), basename(directory));
+    text_copy(clean, sizeof(clean), directory);
+    charset_clean(clean, sizeof(clean), "");
+    if (tool_is_given(options, "libvirt") && strcmp(clean, directory) != 0)
+        import_plan_add_problem(
+            plan, "%s: a path for libvirt must be UTF-8 without control characters", directory);
     if (!is_found && !is_dry_run)
         import_plan_add_problem(plan, "%s (see --name)", why.bytes);
     else if (is_found && lstat(directory, &found) == 0)

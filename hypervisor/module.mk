@@ -19,6 +19,10 @@ lunvm_LIBRARIES := hypervisor fs/protocol vhd base
 # Its tables of options and devices hold many pointers, whose relocations would take 45 KB.
 lunvm_LDLIBS    := -Wl,-z,pack-relative-relocs
 
+PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-plan)
+lunvm-plan_SOURCES   := hypervisor/tool/plan/lunvm_plan.c
+lunvm-plan_LIBRARIES := hypervisor fs/protocol vhd base
+
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-vnc)
 lunvm-vnc_SOURCES   := hypervisor/vnc/lunvm_vnc.c
 lunvm-vnc_LIBRARIES := hypervisor/vnc hypervisor/screen hypervisor/devices/display base

@@ -5,7 +5,7 @@
 #include "hypervisor/events/command_rows.h"
 #include "hypervisor/tool/tool.h"
 
-extern const struct cli_command tool_metrics_command;
+extern const struct cli_command tool_metrics_command, tool_plan_command;
 
 static const struct cli_command *const subcommands[] = {
     CLI_HEADING("Create and delete VMs"),
@@ -65,6 +65,9 @@ static const struct cli_command *const subcommands[] = {
     &tool_unpack_command,
     &tool_freeze_command,
     &tool_thaw_command,
+
+    CLI_HEADING("A second site"),
+    &tool_plan_command,
 
     CLI_HEADING("Services of a node"),
     &tool_listen_command,

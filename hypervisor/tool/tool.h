@@ -20,6 +20,10 @@ struct text;
 // tool_vm.c. After a change of the description: warns if the saved state no longer fits.
 void tool_warn_of_saved_state(const struct vm *vm);
 
+// Replaces this process by the helper program, with the same command line. Returns only after a
+// failure, with the exit status.
+int tool_become_helper(const char *helper, const struct cli_call *call);
+
 // tool_outcome.c. A sentence each, on standard error or output.
 void tool_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 // Returns TOOL_EXIT_USAGE.

@@ -304,6 +304,18 @@ static void print_table(struct json_object *rows, bool shows_rates, bool shows_n
     cli_table_finish(&table, stdout);
 }
 
+// Only the table has them: programs take each row of the JSON for a VM that they can act on.
+static void add_replicas(struct json_object *rows, const char *folder)
+{
+    CLEANUP_PATHS struct paths replicas = {.count = 0};
+    vm_names_list_replicas(folder, &replicas);
+    for (size_t i = 0; i < replicas.count; i++) {
+        struct json_object *row = describe_unknown(replicas.each[i], NULL);
+        cli_json_add_text(row, "status", "replica");
+        json_object_array_add(rows, row);
+    }
+}
+
 static int run_list(const struct cli_call *call)
 {
     struct tool_options options;
@@ -317,6 +329,8 @@ static int run_list(const struct cli_call *call)
     bool has_rates = !cli_has(call, "no-rates") && why.length == 0; // measuring could hang
     if (has_rates)
         measure(rows);
+    if (!options.json && why.length == 0)
+        add_replicas(rows, options.target);
     if (options.json)
         cli_json_print(rows);
     else

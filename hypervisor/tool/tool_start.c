@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/progress.h"
 #include "base/text.h"
 #include "hypervisor/cluster/shared_files.h"
@@ -21,6 +22,7 @@
 #include "hypervisor/status/run_record.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 
@@ -80,10 +82,22 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
     return tool_fail("%s: the VM failed to start", vm->name);
 }
 
+// A fail-over gives a replica its files by a revert. After a kill, some of them may be missing.
+static bool check_no_revert(const struct vm *vm, struct text *why)
+{
+    CLEANUP_CLOSE int revert =
+        vm_open(vm, MACHINE_SNAPSHOTS "/.reverting", O_PATH | O_DIRECTORY, 0);
+    if (revert >= 0)
+        text_add(why, "%s: a fail-over or a revert to a snapshot was interrupted; repeat it",
+                 vm->directory);
+    return revert < 0;
+}
+
 static bool settle(struct vm *vm, struct text *why)
 {
-    return vm_access_check_all(vm, why) && maintenance_admits(vm, why) && vm_settle_here(vm, why) &&
-           memory_pool_admit(vm, why) && card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
+    return check_no_revert(vm, why) && vm_access_check_all(vm, why) &&
+           maintenance_admits(vm, why) && vm_settle_here(vm, why) && memory_pool_admit(vm, why) &&
+           card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
 }
 
 // A supervisor that died with its host, or was killed, could not say so itself.

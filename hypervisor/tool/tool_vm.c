@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
 #include <json-c/json.h>
+#include <libgen.h>
+#include <stdio.h>
 
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/host/paths.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/cluster/vm_survey.h"
@@ -92,4 +99,47 @@ void tool_warn_of_saved_state(const struct vm *vm)
         tool_say("warning: %s. The VM is saved and cannot be restored like this: undo the change, "
                  "or boot it with `lunvm start --force`",
                  why.bytes);
+}
+
+// Where it is installed, or beside lunvm in a build, or in PATH. Returns only with errno.
+static void execute_helper(char **arguments)
+{
+    static const char *const folders[] = {"../libexec/lunvm", "."};
+    char self[PATH_MAX] = "";
+    const char *own = readlink("/proc/self/exe", self, sizeof(self) - 1) > 0 ? dirname(self) : NULL;
+    for (size_t i = 0; own != NULL && i < sizeof(folders) / sizeof(folders[0]); i++) {
+        TEXT(path, PATH_MAX);
+        text_add(&path, "%s/%s/%s", own, folders[i], arguments[0]);
+        execv(path.bytes, arguments);
+    }
+    execvp(arguments[0], arguments);
+}
+
+// The options are spelled out, so the helper need not know which abbreviations were released.
+int tool_become_helper(const char *helper, const struct cli_call *call)
+{
+    CLEANUP_PATHS struct paths words = {.count = 0};
+    char name[CLI_NAME_BYTES_MAX], *rest = name;
+    text_copy(name, sizeof(name), call->name);
+    strsep(&rest, " ");
+    paths_add(&words, helper);
+    while (rest != NULL)
+        paths_add(&words, strsep(&rest, " "));
+    for (const struct cli_given *given = call->given; given < call->given + call->given_count;
+         given++) {
+        CLEANUP_FREE char *option = NULL;
+        CHECK(asprintf(&option, given->value != NULL ? "--%s=%s" : "--%s", given->option->name,
+                       given->value) >= 0);
+        paths_add(&words, option);
+    }
+    paths_add(&words, "--");
+    for (int i = 0; i < call->operand_count; i++)
+        paths_add(&words, call->operands[i]);
+    words.each = memory_resize(words.each, words.count + 1, sizeof(*words.each));
+    words.each[words.count] = NULL;
+    execute_helper(words.each);
+    int error = errno;
+    if (cli_has(call, "json"))
+        tool_outcome_keep();
+    return tool_fail("cannot run %s: %s", helper, strerror(error));
 }

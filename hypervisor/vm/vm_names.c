@@ -10,6 +10,7 @@
 
 #include "base/host/mount_type.h"
 #include "base/text.h"
+#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_remains.h"
 
@@ -63,6 +64,71 @@ static bool find_volumes(struct paths *volumes, struct text *why)
     if (volumes->count == 0)
         text_add(why, "no lunfs volume is mounted on this node");
     return volumes->count > 0;
+}
+
+// --- replicas ------------------------------------------------------------------------------------
+
+// `lunfs replicate` keeps a replica's files only in the snapshots replica-*.
+static bool is_replica(const char *directory)
+{
+    static const char prefix[] = "replica-";
+    bool is_found = false;
+    TEXT(path, 2 * PATH_MAX);
+    text_add(&path, "%s/" VM_DESCRIPTION, directory);
+    if (access(path.bytes, F_OK) == 0 || errno != ENOENT)
+        return false;
+    text_init(&path, path.bytes, path.capacity);
+    text_add(&path, "%s/" MACHINE_SNAPSHOTS, directory);
+    DIR *states = opendir(path.bytes);
+    if (states == NULL)
+        return false;
+    for (const struct dirent *entry; !is_found && (entry = readdir(states)) != NULL;) {
+        text_init(&path, path.bytes, path.capacity);
+        text_add(&path, "%s/" VM_DESCRIPTION, entry->d_name);
+        is_found = strncmp(entry->d_name, prefix, strlen(prefix)) == 0 &&
+                   faccessat(dirfd(states), path.bytes, F_OK, 0) == 0;
+    }
+    closedir(states);
+    return is_found;
+}
+
+static bool check_no_replica(const char *directory, struct text *why)
+{
+    if (!is_replica(directory))
+        return true;
+    text_add(why,
+             "%s is a replica of a VM at another site, and cannot be used here; bring the VM here "
+             "with `lunvm plan failover` or `failback`, or see `lunfs replicate status`",
+             directory);
+    return false;
+}
+
+static void add_replicas(const char *folder, struct paths *replicas)
+{
+    struct dirent **entries = NULL;
+    int count = scandir(folder, &entries, NULL, alphasort);
+    for (int i = 0; i < count; i++) {
+        TEXT(path, 2 * PATH_MAX);
+        text_add(&path, "%s/%s", folder, entries[i]->d_name);
+        if (entries[i]->d_name[0] != '.' && is_replica(path.bytes))
+            paths_add(replicas, path.bytes);
+        free(entries[i]);
+    }
+    free(entries);
+}
+
+void vm_names_list_replicas(const char *folder, struct paths *replicas)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    if (folder != NULL)
+        add_replicas(folder, replicas);
+    else
+        mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count * FOLDERS; i++) {
+        TEXT(path, PATH_MAX);
+        text_add(&path, "%s%s", volumes.each[i / FOLDERS], folders[i % FOLDERS]);
+        add_replicas(path.bytes, replicas);
+    }
 }
 
 // --- all of them ---------------------------------------------------------------------------------
@@ -170,13 +236,18 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
     text_init(&out, directory, PATH_MAX);
     if (is_path(name)) {
         text_add(&out, "%s", name);
-        return true;
+        return check_no_replica(name, why);
     }
     bool is_sure = find_volumes(&volumes, why);
     for (size_t i = 0; i < volumes.count * FOLDERS && is_sure; i++) {
         TEXT(folder, PATH_MAX);
         text_add(&folder, "%s%s", volumes.each[i / FOLDERS], folders[i % FOLDERS]);
         is_sure = add_if_machine(&found, folder.bytes, name, why);
+    }
+    for (size_t i = 0; i < volumes.count * FOLDERS && is_sure && found.count == 0; i++) {
+        TEXT(path, 2 * PATH_MAX);
+        text_add(&path, "%s%s/%s", volumes.each[i / FOLDERS], folders[i % FOLDERS], name);
+        is_sure = check_no_replica(path.bytes, why);
     }
     if (!is_sure)
         return false;

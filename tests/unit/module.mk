@@ -693,6 +693,11 @@ tests/unit/test_cpu_SOURCES   := tests/unit/hypervisor/test_cpu.c tests/unit/hyp
 tests/unit/test_cpu_LIBRARIES := hypervisor base
 tests/unit/test_cpu_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
+UNIT_TESTS += tests/unit/test_plan
+tests/unit/test_plan_SOURCES   := tests/unit/hypervisor/test_plan.c
+tests/unit/test_plan_LIBRARIES := hypervisor base
+tests/unit/test_plan_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_vm_settings
 tests/unit/test_vm_settings_SOURCES   := tests/unit/hypervisor/test_vm_settings.c
 tests/unit/test_vm_settings_LIBRARIES := hypervisor base

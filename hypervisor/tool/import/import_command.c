@@ -1,16 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/tool/import/import_command.h"
 
-#include <errno.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "base/check.h"
-#include "base/cleanup.h"
-#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/tool/tool.h"
 
@@ -86,39 +81,7 @@ static bool needs_helper(const struct cli_call *call)
     return false;
 }
 
-// Where it is installed, or beside lunvm in a build, or in PATH. Returns only with errno.
-static void become_helper(char **arguments)
-{
-    static const char *const folders[] = {"../libexec/lunvm", "."};
-    char self[PATH_MAX] = "";
-    const char *own = readlink("/proc/self/exe", self, sizeof(self) - 1) > 0 ? dirname(self) : NULL;
-    for (size_t i = 0; own != NULL && i < sizeof(folders) / sizeof(folders[0]); i++) {
-        TEXT(path, PATH_MAX);
-        text_add(&path, "%s/%s/" HELPER, own, folders[i]);
-        execv(path.bytes, arguments);
-    }
-    execvp(HELPER, arguments);
-}
-
-// The options are spelled out, so the helper need not know which abbreviations were released.
 int tool_import_hand_over(const struct cli_call *call)
 {
-    if (!needs_helper(call))
-        return CLI_CONTINUE;
-    size_t count = 0, operands = (size_t)call->operand_count, options = (size_t)call->given_count;
-    CLEANUP_FREE char **arguments = memory_new((options + operands + 4) * sizeof(*arguments));
-    arguments[count++] = (char *)HELPER;
-    arguments[count++] = (char *)"import";
-    for (const struct cli_given *given = call->given; given < call->given + options; given++)
-        CHECK(asprintf(&arguments[count++], given->value != NULL ? "--%s=%s" : "--%s",
-                       given->option->name, given->value) >= 0);
-    arguments[count++] = (char *)"--";
-    memcpy(arguments + count, call->operands, operands * sizeof(*arguments));
-    become_helper(arguments);
-    int error = errno;
-    for (size_t i = 0; i < options; i++)
-        free(arguments[2 + i]);
-    if (cli_has(call, "json"))
-        tool_outcome_keep();
-    return tool_fail("cannot run " HELPER ": %s", strerror(error));
+    return needs_helper(call) ? tool_become_helper(HELPER, call) : CLI_CONTINUE;
 }

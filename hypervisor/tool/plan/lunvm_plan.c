@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm-plan: the helper that does the work of `lunvm plan` (plan_command.h).
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "hypervisor/events/command_rows.h"
+#include "hypervisor/plan/definition.h"
+#include "hypervisor/plan/failover.h"
+#include "hypervisor/plan/power.h"
+#include "hypervisor/plan/rehearsal.h"
+#include "hypervisor/plan/remote.h"
+#include "hypervisor/tool/plan/plan_command.h"
+#include "hypervisor/tool/plan/plan_status.h"
+#include "hypervisor/tool/tool.h"
+
+static const struct cli_program program = {
+    .root = {.name = "lunvm",
+             .summary = "Run recovery plans for lunvm",
+             .subcommands = CLI_COMMANDS(&tool_plan_command)},
+    .usage_exit_code = TOOL_EXIT_USAGE,
+};
+
+static void print_progress(const char *sentence)
+{
+    tool_say("%s", sentence);
+    (void)fflush(stdout);
+}
+
+static bool define(struct site *site, const struct cli_call *call, struct text *why)
+{
+    const char *path = call->operands[1];
+    TEXT(problem, PLAN_WHY_BYTES);
+    CLEANUP_CLOSE int file =
+        strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0)
+        text_add(&problem, "%s", strerror(errno));
+    struct plan *plan = file >= 0 ? plan_read(file, &problem) : NULL;
+    if (plan == NULL)
+        text_add(why, "%s: %s", path, problem.bytes);
+    return plan != NULL && definition_store(site, plan, cli_has(call, "local"), why);
+}
+
+static bool test(const struct site *site, const struct cli_call *call, struct text *why)
+{
+    if (!rehearsal_run(site, cli_value(call, "check"), cli_has(call, "keep"), why))
+        return false;
+    if (cli_has(call, "keep"))
+        site_say(site, "the clones run until `lunvm plan cleanup %s`", site->name);
+    else
+        site_say(site, "the test of %s has passed", site->name);
+    return true;
+}
+
+static bool move(const struct site *site, const struct cli_call *call, enum plan_side side,
+                 struct text *why)
+{
+    if (site->side != side) {
+        text_add(why, "this is the %s site; run `%s` at the %s site, for example on %s",
+                 plan_side_names[site->side], call->name, plan_side_names[side],
+                 site->plan->sites[side].hosts[0]);
+        return false;
+    }
+    if (!(cli_has(call, "force") ? failover_forced(site, why) : failover_planned(site, why)))
+        return false;
+    site_say(site, "%s runs at the %s site", site->name, plan_side_names[side]);
+    return true;
+}
+
+static bool work_on_plan(const struct site *site, const struct cli_call *call, struct text *why)
+{
+    switch (call->command->id) {
+    case PLAN_SYNC:
+        return failover_sync(site, cli_has(call, "overwrite"), why);
+    case PLAN_TEST:
+        return test(site, call, why);
+    case PLAN_CLEANUP:
+        return rehearsal_clean(site, why);
+    case PLAN_FAILOVER:
+        return move(site, call, PLAN_RECOVERY, why);
+    case PLAN_FAILBACK:
+        return move(site, call, PLAN_PROTECTED, why);
+    case PLAN_START:
+        return failover_start(site, cli_has(call, "local"), why);
+    default:
+        return power_stop_in_order(site, cli_has(call, "force"), why);
+    }
+}
+
+static int change(const struct cli_call *call)
+{
+    CLEANUP_SITE struct site site;
+    TEXT(why, PLAN_WHY_BYTES);
+    int id = call->command->id;
+    if (cli_has(call, "json"))
+        tool_outcome_keep();
+    site_init(&site, call->operands[0], print_progress);
+    bool is_done = id == PLAN_DEFINE   ? define(&site, call, &why)
+                   : id == PLAN_DELETE ? definition_delete(&site, cli_has(call, "local"), &why)
+                                       : site_take(&site, &why) && work_on_plan(&site, call, &why);
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+static int run(const struct cli_call *call)
+{
+    if (geteuid() != 0)
+        return tool_fail("permission denied: run as root to use recovery plans");
+    switch (call->command->id) {
+    case PLAN_LIST:
+        return plan_print_list(call);
+    case PLAN_SHOW:
+        return plan_print_file(call);
+    case PLAN_STATUS:
+        return plan_print_status(call);
+    case PLAN_SERVE:
+        remote_serve();
+        return TOOL_EXIT_OK;
+    default:
+        return change(call);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    struct cli_call call;
+    int status = cli_parse(&program, argc, argv, &call);
+    if (status == CLI_CONTINUE) {
+        // lunvm has set the variable, but records no event.
+        unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
+        command_event_begin(lunvm_command_rows, &call);
+        // This site's history gets the commands that the other site makes it run.
+        if (call.command->id == PLAN_SERVE)
+            unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
+        status = run(&call);
+        command_event_end(status == TOOL_EXIT_OK);
+        cli_call_release(&call);
+    }
+    status = tool_outcome_end(status);
+    return status == TOOL_EXIT_OK && !cli_flush_output("lunvm") ? TOOL_EXIT_FAILURE : status;
+}

@@ -112,13 +112,15 @@ bool manifest_verify(struct source_opener *opener, struct vhd_file *manifest, st
         struct entry entry;
         char *line = strsep(&rest, "\r\n");
         line += strspn(line, BLANKS);
-        if (*line != '\0' && !parse_line(line, &entry)) {
+        if (*line == '\0')
+            continue;
+        if (!parse_line(line, &entry)) {
             text_add(why,
                      "the manifest has a line without a SHA-1, SHA-256 or SHA-512 digest: %.80s",
                      line);
             return false;
         }
-        if (*line != '\0' && !verify(opener, manifest, &entry, why))
+        if (!verify(opener, manifest, &entry, why))
             return false;
     }
     return true;

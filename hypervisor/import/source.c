@@ -141,6 +141,7 @@ static bool open_description(struct source *source, const char *path, struct tex
     text_copy(source->path, sizeof(source->path), path);
     text_copy(folder, sizeof(folder), path);
     source->kind = kind_of_name(path);
+    source->opener.top_formats = source->kind == SOURCE_VMX ? 1u << VHD_CONTENT_VMDK : 0;
     note_lock(source);
     return open_file(source, path, why) &&
            source_folder_set(&source->opener.top, dirname(folder), why);
@@ -190,6 +191,7 @@ static bool open_folder(struct source *source, const char *path, struct text *wh
     if (description != NULL)
         return open_description(source, description, why);
     source->kind = SOURCE_HYPERV;
+    source->opener.top_formats = 1u << VHD_CONTENT_VHD | 1u << VHD_CONTENT_VHDX;
     text_copy(source->path, sizeof(source->path), path);
     if (!find_one(folder, &files, is_hyperv_configuration, &configuration, why) ||
         (configuration != NULL && !open_file(source, configuration, why)))

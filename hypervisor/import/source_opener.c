@@ -74,7 +74,7 @@ static int try_path(const struct search *search, const char *path)
     if (*source_last_name(path) == '.')
         return -EPERM;
     int result = confined.opener.open(&confined.opener, search->from, path, false, search->file);
-    if (result != -EPERM || vhd_content_of_name(path) == VHD_CONTENT_RAW)
+    if (result != -EPERM || (search->opener->top_formats >> vhd_content_of_name(path) & 1) == 0)
         return result;
     confined.allowed = search->opener->top.descriptor;
     return confined.opener.open(&confined.opener, search->from, path, false, search->file);

@@ -5,7 +5,7 @@
 // A file must be
 //
 //   in the directory of the file that names it, and not hidden; or
-//   beneath `top`, with the ending of an image format; or
+//   beneath `top`, with the ending of one of `top_formats`; or
 //   beneath `allowed`.
 #pragma once
 
@@ -21,7 +21,8 @@ struct source_folder {
 struct source_opener {
     struct vhd_posix_opener posix; // first
     struct source_folder top, allowed;
-    struct text *notes; // gets a line for each file that was found elsewhere; may be NULL
+    unsigned top_formats; // a bit for each enum vhd_content
+    struct text *notes;   // gets a line for each file that was found elsewhere; may be NULL
     // The identity of each file that was opened through another.
     uint64_t (*opened)[2];
     size_t opened_count;

@@ -6,7 +6,7 @@
 //   "data"    offset, 8 bytes, and what is there        "zeroes"   offset and length, 8 bytes each
 //   "end"
 //
-// Both return false with one sentence in the stream's `why`.
+// Functions return false with one sentence in the stream's `why`.
 #pragma once
 
 #include "hypervisor/machine/section.h"
@@ -15,8 +15,46 @@
 // `since`: NULL, for all of it.
 bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
                   struct section_stream *to);
-// Into `directory`, on any file system: a new one, or for changes the one that has the earlier
-// snapshot and has never run. If this is cut off that is no machine until the same backup is
-// unpacked again. SIGINT, SIGTERM and SIGHUP remove a new one; changes from a regular file are
-// applied to the end in spite of the first such signal.
-bool backup_unpack(struct section_stream *from, const char *directory);
+
+// --- reading -------------------------------------------------------------------------------------
+
+struct backup_input {
+    struct section_stream stream;
+    char *snapshot, *since;           // `since` is "" in a full backup
+    uint64_t done_bytes, total_bytes; // of the stream; the total is 0 unless it is a file
+};
+
+struct backup_file {
+    char name[NAME_MAX + 1];
+    uint64_t size;
+};
+
+struct backup_change {
+    uint64_t offset, length; // within the file's size
+    const uint8_t *data;     // NULL: zeroes. Valid until the next section is read.
+};
+
+// Reads the first section. `path` is "-" for standard input, and must outlive `input`. Close in any
+// case.
+bool backup_input_open(struct backup_input *input, const char *path, struct text *why);
+void backup_input_close(struct backup_input *input);
+// Decodes the "file" section that was read last.
+bool backup_input_file(struct backup_input *input, struct backup_file *file);
+// Reads the next section. False with an empty `why`: it is no change, and the stream has it.
+bool backup_input_change(struct backup_input *input, const struct backup_file *file,
+                         struct backup_change *change);
+
+enum backup_mode {
+    BACKUP_ATOMIC, // an increment is applied completely or not at all (backup_stage.h)
+    // An increment overwrites its base. If that is cut off, the directory is no VM until the same
+    // backup is unpacked again. One from a regular file is applied in spite of a first signal.
+    BACKUP_IN_PLACE,
+    // In place, in a directory that the caller has locked and cleans up. Only the last description
+    // of a chain has to be usable.
+    BACKUP_RESTORE_STEP,
+    BACKUP_RESTORE_LAST,
+};
+
+// Into `directory`, on any file system: a new one, or for an increment the one that holds its base
+// and has never run. SIGINT, SIGTERM and SIGHUP remove a new one.
+bool backup_unpack(struct backup_input *input, const char *directory, enum backup_mode mode);

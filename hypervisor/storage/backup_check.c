@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/storage/backup_stage.h"
 #include "hypervisor/vm/snapshot.h"
 #include "vhd/host/file_posix.h"
 #include "vhd/host/name.h"
@@ -112,7 +113,13 @@ bool backup_check_snapshot(const struct vm *vm, const char *snapshot, struct tex
 static bool is_unpacked(const struct vm *vm, const char *path)
 {
     const char *name = vm_inside(vm, path);
-    CLEANUP_CLOSE int file = name != NULL ? vm_open(vm, name, O_PATH, 0) : -1;
+    TEXT(staged, VM_PATH_BYTES);
+    if (name == NULL)
+        return false;
+    text_add(&staged, BACKUP_STAGE "/%s", name);
+    CLEANUP_CLOSE int file = vm_open(vm, name, O_PATH, 0);
+    if (file == -ENOENT)
+        file = vm_open(vm, staged.bytes, O_PATH, 0);
     return file >= 0;
 }
 
@@ -148,14 +155,21 @@ static const char *find_missing(const struct vm *vm)
     return NULL;
 }
 
-bool backup_check_unpacked(const char *directory, const char *description, struct text *why)
+bool backup_check_unpacked(const char *directory, enum backup_place place, struct text *why)
 {
+    const char *description =
+        place == BACKUP_STAGED ? BACKUP_STAGE "/" BACKUP_NEXT_DESCRIPTION : BACKUP_NEXT_DESCRIPTION;
     struct vm vm;
     if (!vm_load_file(&vm, directory, description, why))
         return false;
     const char *missing = find_missing(&vm);
     bool is_complete = missing == NULL;
-    if (!is_complete)
+    if (!is_complete && place != BACKUP_UNPACKED)
+        text_add(why,
+                 "the backup does not contain %s, so nothing was changed; `lunvm unpack "
+                 "--in-place` unpacks its other files",
+                 missing);
+    else if (!is_complete)
         text_add(why,
                  "the backup does not contain %s; its other files are unpacked, and `lunvm define "
                  "%s %s/%s` makes a VM that uses this path",

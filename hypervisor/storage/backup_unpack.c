@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Two links in the directory say which snapshot it has, and which one it is getting. While it has
-// the second it has no description, so nobody starts it.
+// Two links in the directory say which snapshot it has, and which one it is getting in place. While
+// it has the second it has no description, so nobody starts it.
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,18 +17,18 @@
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
+#include "hypervisor/storage/backup_stage.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/signal_cleanup.h"
 
-#define HAS              ".backup"
-#define GETS             VM_UNPACKING
-#define NEXT_DESCRIPTION "." VM_DESCRIPTION
-
 struct unpacking {
+    struct backup_input *input;
     struct section_stream *from;
     const char *directory;
+    enum backup_mode mode;
     int folder;
-    uint64_t done_bytes, total_bytes; // of the stream; the total is 0 unless it is a file
+    struct backup_stage stage;
+    bool is_staged;
     struct progress progress;
     struct stop_request *stop; // NULL: signals are not held back
     struct stop_request held;
@@ -36,31 +36,34 @@ struct unpacking {
 
 static bool fail(const struct unpacking *u)
 {
-    return section_stream_fail(u->from, "%s: %s", u->directory, path_beneath_error_text(-errno));
+    bool lacks_space = u->is_staged && (errno == ENOSPC || errno == EDQUOT);
+    return section_stream_fail(u->from, "%s: %s%s", u->directory, path_beneath_error_text(-errno),
+                               lacks_space ? "; free some space, or use --in-place, which needs no "
+                                             "second copy but cannot be undone"
+                                           : "");
 }
 
-// One that is not there says "".
-static bool says(const struct unpacking *u, const char *link, const char *text)
+static bool is_restoring(const struct unpacking *u)
 {
-    char found[PATH_MAX];
-    ssize_t length = readlinkat(u->folder, link, found, sizeof(found) - 1);
-    found[length > 0 ? length : 0] = '\0';
-    return strcmp(found, text) == 0;
+    return u->mode == BACKUP_RESTORE_STEP || u->mode == BACKUP_RESTORE_LAST;
 }
 
 static void abandon(void *context)
 {
-    const struct unpacking *u = context;
+    struct unpacking *u = context;
     TEXT(ignored, 1);
-    machine_directory_remove(u->directory, &ignored);
+    if (u->is_staged)
+        backup_stage_close(&u->stage);
+    else
+        machine_directory_remove(u->directory, &ignored);
 }
 
-// An incremental backup overwrites the earlier one, so the only clean way out is its end.
+// In place, an incremental backup overwrites the earlier one, so the only clean way out is its end.
 static void prepare_for_signals(struct unpacking *u, bool is_incremental)
 {
-    if (!is_incremental) {
+    if (!is_incremental || u->is_staged) {
         signal_cleanup_begin(abandon, u);
-    } else if (u->total_bytes > 0) {
+    } else if (u->input->total_bytes > 0) {
         u->stop = &u->held;
         stop_request_init(u->stop);
     }
@@ -68,8 +71,8 @@ static void prepare_for_signals(struct unpacking *u, bool is_incremental)
 
 static void report(struct unpacking *u)
 {
-    u->done_bytes += sizeof(u->from->head) + u->from->length;
-    progress_update(&u->progress, host_clock_ns(CLOCK_MONOTONIC), u->done_bytes, u->total_bytes);
+    progress_update(&u->progress, host_clock_ns(CLOCK_MONOTONIC), u->input->done_bytes,
+                    u->input->total_bytes);
     if (!stop_request_has_come(u->stop))
         return;
     u->stop = NULL;
@@ -79,101 +82,142 @@ static void report(struct unpacking *u)
                 stderr);
 }
 
+static bool open_locked(struct unpacking *u)
+{
+    if (*u->input->since != '\0' && !is_restoring(u)) {
+        if (!backup_stage_open(&u->stage, u->directory, u->from->why))
+            return false;
+        u->folder = fcntl(u->stage.folder, F_DUPFD_CLOEXEC, 0);
+        return u->folder >= 0 || fail(u);
+    }
+    CLEANUP_CLOSE int found = path_named_find(u->directory, R_OK | W_OK);
+    u->folder = found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
+    return (u->folder >= 0 && flock(u->folder, LOCK_EX) == 0) || fail(u);
+}
+
 static bool begin(struct unpacking *u)
 {
-    const char *next = (const char *)u->from->bytes;
-    size_t length = strlen(next);
-    if (length == 0 || length == u->from->length)
-        return section_stream_fail(u->from, "it does not name a snapshot");
-    const char *since = next + length + 1;
+    const char *next = u->input->snapshot, *since = u->input->since;
     bool is_new = *since == '\0' && path_named_mkdir(u->directory, 0755) == 0;
     if (*since == '\0' && !is_new && (errno == ENOSPC || errno == EDQUOT))
         return fail(u);
-    CLEANUP_CLOSE int found = path_named_find(u->directory, R_OK | W_OK);
-    u->folder = found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
-    if (u->folder < 0 || flock(u->folder, LOCK_EX) != 0)
-        return fail(u);
-    bool goes_on = says(u, GETS, next);
+    if (!open_locked(u))
+        return false;
+    bool goes_on = backup_link_says(u->folder, VM_UNPACKING, next);
     if (faccessat(u->folder, VM_LOCK, F_OK, 0) == 0)
         return section_stream_fail(u->from, "%s has been used as a VM; unpack into a new directory",
                                    u->directory);
     if (*since == '\0' && !is_new && !goes_on)
         return section_stream_fail(u->from, "%s already exists", u->directory);
-    if (!says(u, HAS, since) || !(goes_on || says(u, GETS, "")))
+    if (!backup_link_says(u->folder, BACKUP_HOLDS, since) ||
+        !(goes_on || backup_link_says(u->folder, VM_UNPACKING, "")))
         return section_stream_fail(
-            u->from, "%s does not hold the base of this incremental backup, snapshot %s",
-            u->directory, since);
-    prepare_for_signals(u, *since != '\0');
-    return ((goes_on || symlinkat(next, u->folder, GETS) == 0) &&
+            u->from, "%s does not hold the base of this incremental backup, snapshot %s%s",
+            u->directory, since,
+            backup_link_says(u->folder, BACKUP_HOLDS, next) ? "; it already holds the result" : "");
+    // What was begun in place has no whole state left to protect.
+    u->is_staged = *since != '\0' && u->mode == BACKUP_ATOMIC && !goes_on;
+    if (!is_restoring(u))
+        prepare_for_signals(u, *since != '\0');
+    if (u->is_staged)
+        return backup_stage_begin(&u->stage) || fail(u);
+    return ((goes_on || symlinkat(next, u->folder, VM_UNPACKING) == 0) &&
             (unlinkat(u->folder, VM_DESCRIPTION, 0) == 0 || errno == ENOENT) &&
             fsync(u->folder) == 0) ||
            fail(u);
 }
 
-// 0 if the section is too short for it.
-static off_t number_at(const struct section_stream *from, size_t index)
-{
-    const le64_t *numbers = (const void *)from->bytes;
-    return from->length / sizeof(le64_t) > index ? (off_t)le64_get(numbers[index]) : 0;
-}
-
 // False with errno. Not every file system punches holes: one that is there is enough.
-static bool take_change(const struct section_stream *from, int file)
+static bool take_change(const struct backup_change *change, int file)
 {
-    off_t offset = number_at(from, 0);
-    if (section_is(from, "zeroes"))
+    off_t offset = (off_t)change->offset;
+    if (change->data == NULL)
         return (lseek(file, offset, SEEK_DATA) < 0 && errno == ENXIO) ||
                fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
-                         number_at(from, 1)) == 0;
-    size_t length = from->length > sizeof(le64_t) ? from->length - sizeof(le64_t) : 0;
+                         (off_t)change->length) == 0;
     errno = ENOSPC; // of a short write
-    return pwrite(file, from->bytes + sizeof(le64_t), length, offset) == (ssize_t)length;
+    return pwrite(file, change->data, change->length, offset) == (ssize_t)change->length;
+}
+
+static bool has_size(const struct unpacking *u, const char *name, uint64_t size)
+{
+    struct stat found;
+    return fstatat(u->folder, name, &found, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(found.st_mode) &&
+           (uint64_t)found.st_size == size;
 }
 
 // Up to the next section that is not of this file, which the stream has then.
 static bool take_file(struct unpacking *u)
 {
-    struct section_stream *from = u->from;
-    const char *name = (const char *)from->bytes + sizeof(le64_t);
-    if (from->length <= sizeof(le64_t) || *name == '.' || strchr(name, '/') != NULL)
-        return section_stream_fail(from, "it contains an invalid file name");
-    CLEANUP_CLOSE int file =
-        path_beneath_open(u->folder, strcmp(name, VM_DESCRIPTION) == 0 ? NEXT_DESCRIPTION : name,
-                          O_WRONLY | O_CREAT, 0600);
-    if (file < 0 || ftruncate(file, number_at(from, 0)) != 0)
+    struct backup_file file;
+    struct backup_change change;
+    if (!backup_input_file(u->input, &file))
+        return false;
+    const char *name = strcmp(file.name, VM_DESCRIPTION) == 0 ? BACKUP_NEXT_DESCRIPTION : file.name;
+    bool has_change = backup_input_change(u->input, &file, &change);
+    if (u->from->why->length > 0)
+        return false;
+    if (u->is_staged && !has_change && has_size(u, name, file.size))
+        return true;
+    bool is_replaced = has_change && change.length == file.size;
+    CLEANUP_CLOSE int target = u->is_staged
+                                   ? backup_stage_add(&u->stage, name, !is_replaced)
+                                   : path_beneath_open(u->folder, name, O_WRONLY | O_CREAT, 0600);
+    if (target < 0 || ftruncate(target, (off_t)file.size) != 0)
         return fail(u);
-    while (section_get(from)) {
-        if (!section_is(from, "data") && !section_is(from, "zeroes"))
-            return fsync(file) == 0 || fail(u);
-        if (!take_change(from, file))
+    for (; has_change; has_change = backup_input_change(u->input, &file, &change)) {
+        if (!take_change(&change, target))
             return fail(u);
         report(u);
     }
-    return false;
+    return u->from->why->length == 0 && (fsync(target) == 0 || fail(u));
 }
 
-static bool end(const struct unpacking *u)
+static bool commit(struct unpacking *u)
 {
-    return (renameat(u->folder, NEXT_DESCRIPTION, u->folder, VM_DESCRIPTION) == 0 &&
-            renameat(u->folder, GETS, u->folder, HAS) == 0 && fsync(u->folder) == 0) ||
+    stop_request_init(&u->held); // a signal does not interrupt the renames
+    signal_cleanup_end();
+    if (backup_stage_commit(&u->stage, u->input->snapshot))
+        return true;
+    return errno == EBUSY
+               ? section_stream_fail(u->from, "%s has been used as a VM meanwhile", u->directory)
+               : fail(u);
+}
+
+static bool end(struct unpacking *u)
+{
+    enum backup_place place = u->is_staged      ? BACKUP_STAGED
+                              : is_restoring(u) ? BACKUP_TEMPORARY
+                                                : BACKUP_UNPACKED;
+    if (u->mode != BACKUP_RESTORE_STEP && !backup_check_unpacked(u->directory, place, u->from->why))
+        return false;
+    if (u->is_staged)
+        return commit(u);
+    return (renameat(u->folder, BACKUP_NEXT_DESCRIPTION, u->folder, VM_DESCRIPTION) == 0 &&
+            renameat(u->folder, VM_UNPACKING, u->folder, BACKUP_HOLDS) == 0 &&
+            fsync(u->folder) == 0) ||
            fail(u);
 }
 
-bool backup_unpack(struct section_stream *from, const char *directory)
+bool backup_unpack(struct backup_input *input, const char *directory, enum backup_mode mode)
 {
-    struct unpacking u = {.from = from, .directory = directory, .folder = -1};
-    struct stat input;
-    if (fstat(from->file, &input) == 0 && S_ISREG(input.st_mode))
-        u.total_bytes = (uint64_t)input.st_size;
+    struct section_stream *from = &input->stream;
+    struct unpacking u = {.input = input,
+                          .from = from,
+                          .directory = directory,
+                          .mode = mode,
+                          .folder = -1,
+                          .stage = {.folder = -1, .staged = -1, .lock.file = -1}};
     progress_init(&u.progress);
     progress_begin(&u.progress, "unpacking", "B");
-    bool is_good = section_expect(from, "backup") && begin(&u) && section_get(from);
+    bool is_good = begin(&u) && section_get(from);
     while (is_good && section_is(from, "file"))
         is_good = take_file(&u);
-    is_good = is_good && section_require(from, "end") &&
-              backup_check_unpacked(directory, NEXT_DESCRIPTION, from->why) && end(&u);
+    is_good = is_good && section_require(from, "end") && end(&u);
     progress_clear(&u.progress);
-    signal_cleanup_end();
+    if (!is_restoring(&u))
+        signal_cleanup_end();
+    backup_stage_close(&u.stage);
     if (u.folder >= 0)
         close(u.folder);
     return is_good;

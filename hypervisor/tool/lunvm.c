@@ -63,6 +63,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_snapshot_command,
     &tool_backup_command,
     &tool_unpack_command,
+    &tool_verify_command,
     &tool_freeze_command,
     &tool_thaw_command,
 

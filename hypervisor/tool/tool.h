@@ -88,6 +88,9 @@ int tool_launch(struct vm *vm, struct arrival *arrival);
 int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options);
 // The work of `lunvm restore`, for tool_on_target.
 int tool_restore(struct vm *vm, const struct tool_options *options);
+// tool_backup.c: `lunvm restore NAME FILE...`.
+int tool_restore_backup(const struct cli_call *call);
+extern const struct cli_command tool_verify_command;
 // Has its memory copied to the node or snapshot `name`, or "", and says how it went: the exit
 // status. It is cancelled when `stop` comes.
 struct stop_request;

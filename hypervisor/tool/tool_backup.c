@@ -5,10 +5,14 @@
 #include <unistd.h>
 
 #include "base/host/path_beneath.h"
+#include "base/plural.h"
 #include "base/text.h"
+#include "fs/protocol/command_event.h"
 #include "hypervisor/files/new_file.h"
-#include "hypervisor/storage/backup.h"
+#include "hypervisor/storage/backup_chain.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_names.h"
 
 // Closes `file`.
 static bool write_to(int file, const struct vm *vm, const struct tool_options *options,
@@ -69,19 +73,74 @@ static int run_backup(const struct cli_call *call)
 static int run_unpack(const struct cli_call *call)
 {
     struct tool_options options;
-    struct section_stream from;
+    struct backup_input input;
     TEXT(why, PATH_MAX + 500);
     int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
-    const char *input = cli_value(call, "input");
-    bool is_file = input != NULL && strcmp(input, "-") != 0;
-    int file = is_file ? path_named_open(input, O_RDONLY, 0) : STDIN_FILENO;
-    if (file < 0)
-        return tool_fail("%s: %s", input, path_beneath_error_text(file));
-    section_stream_open(&from, file, is_file ? input : "the backup", &why);
-    bool is_done = backup_unpack(&from, options.target);
-    section_stream_close(&from);
+    const char *path = cli_value(call, "input");
+    bool is_done = backup_input_open(&input, path != NULL ? path : "-", &why) &&
+                   backup_unpack(&input, options.target,
+                                 cli_has(call, "in-place") ? BACKUP_IN_PLACE : BACKUP_ATOMIC);
+    backup_input_close(&input);
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+// The length of the name in "NAME INODE.BIRTH".
+static int name_length(const char *snapshot)
+{
+    const char *space = strrchr(snapshot, ' ');
+    return (int)(space != NULL ? (size_t)(space - snapshot) : strlen(snapshot));
+}
+
+static void report_chain(const struct backup_chain *chain, const char *what)
+{
+    const char *newest = chain->inputs[chain->count - 1].snapshot;
+    tool_say("%s snapshot %.*s: a full backup and %zu increment%s", what, name_length(newest),
+             newest, chain->count - 1, plural_s(chain->count - 1));
+}
+
+static int run_verify(const struct cli_call *call)
+{
+    struct backup_chain chain;
+    TEXT(why, 2 * PATH_MAX + 500);
+    if (cli_has(call, "json"))
+        tool_outcome_keep();
+    bool is_good = backup_chain_open(&chain, call->operands, (size_t)call->operand_count, &why) &&
+                   backup_chain_verify(&chain);
+    if (is_good)
+        report_chain(&chain, "verified");
+    backup_chain_close(&chain);
+    return is_good ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+static bool restore_into(void *chain, const char *partial, struct text *why)
+{
+    (void)why; // the chain has it
+    return backup_chain_restore(chain, partial);
+}
+
+int tool_restore_backup(const struct cli_call *call)
+{
+    struct backup_chain chain;
+    char directory[PATH_MAX];
+    TEXT(why, 3 * PATH_MAX);
+    if (cli_has(call, "json"))
+        tool_outcome_keep();
+    for (int i = 0; i < call->given_count; i++) {
+        if (strcmp(call->given[i].option->name, "json") != 0)
+            return tool_refuse("--%s applies to a saved VM, not to a backup",
+                               call->given[i].option->name);
+    }
+    bool is_done =
+        backup_chain_open(&chain, call->operands + 1, (size_t)call->operand_count - 1, &why) &&
+        vm_name_resolve(call->operands[0], ".", directory, &why) &&
+        machine_directory_make(directory, restore_into, &chain, &why);
+    if (is_done) {
+        command_event_note_vm(directory);
+        report_chain(&chain, "restored");
+    }
+    backup_chain_close(&chain);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 
@@ -101,6 +160,10 @@ static const struct cli_option backup_options[] = {
 
 static const struct cli_option unpack_options[] = {
     {.name = "input", .letters = "i", .value = "FILE", .help = "Read the backup from a file"},
+    {.name = "in-place",
+     .help = "Overwrite the earlier state, which needs no second copy but is not atomic",
+     .details = "If this is interrupted, the directory is no VM until the same backup is unpacked "
+                "again."},
     {0},
 };
 
@@ -117,8 +180,19 @@ const struct cli_command tool_unpack_command = {
     .name = "unpack",
     .operands = "NEW",
     .summary = "Create a VM from a backup in a file or on standard input",
-    .notes = "Unpack a backup made with --since into the VM that holds the earlier one.",
+    .notes = "Unpack a backup made with --since into the VM that holds the earlier one. It is "
+             "applied completely or not at all.",
     .examples = "lunvm unpack web < mon && lunvm unpack web < tue\n",
     .options = {unpack_options, tool_outcome_options},
     .run = run_unpack,
+};
+
+const struct cli_command tool_verify_command = {
+    .name = "verify",
+    .operands = "FILE...",
+    .summary = "Check a full backup and its increments without restoring them",
+    .notes = "The files may be given in any order; - is standard input. Needs no lunfs volume.",
+    .examples = "lunvm verify /backup/web.*\n",
+    .options = {tool_outcome_options},
+    .run = run_verify,
 };

@@ -172,7 +172,7 @@ static int run_start(const struct cli_call *call)
 
 static int run_restore(const struct cli_call *call)
 {
-    return tool_on_vm(call, tool_restore);
+    return call->operand_count > 1 ? tool_restore_backup(call) : tool_on_vm(call, tool_restore);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -204,9 +204,12 @@ const struct cli_command tool_start_command = {
 
 const struct cli_command tool_restore_command = {
     .name = "restore",
-    .operands = "NAME",
-    .summary = "Continue a saved VM",
-    .examples = "lunvm restore web\n",
+    .operands = "NAME [FILE...]",
+    .summary = "Continue a saved VM, or create a VM from backup files",
+    .notes = "The files are a full backup and its increments, in any order; - is standard input. "
+             "The VM that they create must not exist yet, and is not started.",
+    .examples = "lunvm restore web\n"
+                "lunvm restore web /backup/web.*\n",
     .options = {tool_restore_options, host_options, tool_no_ha_options, tool_outcome_options},
     .run = run_restore,
 };

@@ -13,6 +13,7 @@
 #include "hypervisor/cluster/vm_survey.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/moving/saved_state.h"
+#include "hypervisor/storage/backup_stage.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/machine_files.h"
@@ -25,6 +26,7 @@ int tool_on_target(const struct tool_options *options,
 {
     static struct vm vm;
     TEXT(why, PATH_MAX + 200);
+    backup_stage_recover(options->target);
     if (!vm_load(&vm, options->target, &why))
         return tool_fail("%s%s", why.bytes,
                          vm_remains_exist(options->target)

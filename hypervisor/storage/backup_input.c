@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decodes the sections of a backup. Unpacking and verifying share this, so they accept the same.
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
+#include "hypervisor/storage/backup.h"
+
+bool backup_input_open(struct backup_input *input, const char *path, struct text *why)
+{
+    struct section_stream *from = &input->stream;
+    struct stat found;
+    bool is_file = strcmp(path, "-") != 0;
+    *input = (struct backup_input){0};
+    int file = is_file ? path_named_open(path, O_RDONLY, 0) : STDIN_FILENO;
+    if (file < 0) {
+        text_add(why, "%s: %s", path, path_beneath_error_text(file));
+        return false;
+    }
+    section_stream_open(from, file, is_file ? path : "the backup", why);
+    if (fstat(file, &found) == 0 && S_ISREG(found.st_mode))
+        input->total_bytes = (uint64_t)found.st_size;
+    if (!section_expect(from, "backup"))
+        return false;
+    const char *snapshot = (const char *)from->bytes;
+    size_t length = strlen(snapshot);
+    if (length == 0 || length == from->length || from->length >= PATH_MAX)
+        return section_stream_fail(from, "it does not name a snapshot");
+    input->snapshot = strdup(snapshot);
+    input->since = strdup(snapshot + length + 1);
+    CHECK(input->snapshot != NULL && input->since != NULL);
+    return true;
+}
+
+void backup_input_close(struct backup_input *input)
+{
+    section_stream_close(&input->stream);
+    free(input->snapshot);
+    free(input->since);
+}
+
+static uint64_t number_at(const struct section_stream *from, size_t index)
+{
+    return le64_get(((const le64_t *)(const void *)from->bytes)[index]);
+}
+
+bool backup_input_file(struct backup_input *input, struct backup_file *file)
+{
+    struct section_stream *from = &input->stream;
+    const char *name = (const char *)from->bytes + sizeof(le64_t);
+    if (from->length <= sizeof(le64_t) || *name == '\0' || *name == '.' ||
+        strchr(name, '/') != NULL || strlen(name) > NAME_MAX || strcmp(name, VM_LOCK) == 0)
+        return section_stream_fail(from, "it contains an invalid file name");
+    file->size = number_at(from, 0);
+    text_copy(file->name, sizeof(file->name), name);
+    return file->size <= INT64_MAX || section_stream_fail(from, "%s has an invalid size", name);
+}
+
+bool backup_input_change(struct backup_input *input, const struct backup_file *file,
+                         struct backup_change *change)
+{
+    struct section_stream *from = &input->stream;
+    if (!section_get(from))
+        return false;
+    input->done_bytes += sizeof(from->head) + from->length;
+    if (section_is(from, "data") && from->length >= sizeof(le64_t))
+        *change = (struct backup_change){number_at(from, 0), from->length - sizeof(le64_t),
+                                         from->bytes + sizeof(le64_t)};
+    else if (section_is(from, "zeroes") && from->length >= 2 * sizeof(le64_t))
+        *change = (struct backup_change){number_at(from, 0), number_at(from, 1), NULL};
+    else
+        return false;
+    return (change->offset <= file->size && change->length <= file->size - change->offset) ||
+           section_stream_fail(from, "it has a change beyond the end of %s", file->name);
+}

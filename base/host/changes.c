@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <json-c/json.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/host/program_answer.h"
@@ -38,12 +39,15 @@ static uint64_t add_rows(struct file_extents *extents, struct json_object *rows)
 
 static bool read_extents(struct file_extents *extents, const char *path, struct text *why)
 {
+    // lunfs need not be in PATH to find itself.
+    const char *lunfs =
+        strcmp(program_invocation_short_name, "lunfs") == 0 ? "/proc/self/exe" : "lunfs";
     uint64_t from = 0;
     for (bool goes_on = path != NULL; goes_on;) {
         TEXT(offset, 24);
         text_add(&offset, "%" PRIu64, from);
         struct json_object *answer =
-            program_ask((const char *const[]){"lunfs", "stat", path, offset.bytes, "--json", NULL});
+            program_ask((const char *const[]){lunfs, "stat", path, offset.bytes, "--json", NULL});
         uint64_t end =
             answer != NULL ? add_rows(extents, json_object_object_get(answer, "extents")) : 0;
         goes_on = answer == NULL || number_of(answer, "truncated") != 0;

@@ -18,6 +18,7 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
+#include "fs/tool/nbd/tool_serve.h"
 #include "fs/tool/trees/tool_attributes.h"
 #include "fs/tool/trees/tool_clone_tree.h"
 #include "fs/tool/trees/tool_path.h"
@@ -441,5 +442,6 @@ const struct cli_command tool_snapshot_command = {
     .summary = "Manage snapshots",
     .notes = "A snapshot keeps the files of a directory, or one file, as they were at one point in "
              "time.",
-    .subcommands = CLI_COMMANDS(&create_command, &list_command, &revert_command, &delete_command),
+    .subcommands = CLI_COMMANDS(&create_command, &list_command, &revert_command, &delete_command,
+                                &tool_snapshot_serve_command),
 };

@@ -73,6 +73,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {.name = "quota show"},
     {.name = "report"},
     {.name = "snapshot list"},
+    {.name = "snapshot serve"},
     {.name = "replicate list"},
     {.name = "replicate status"},
     {.name = "replicate run-due"}, // posts its own events

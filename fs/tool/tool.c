@@ -35,6 +35,7 @@ extern const struct cli_command tool_quota_command;
 extern const struct cli_command tool_replicate_command;
 extern const struct cli_command tool_report_command;
 extern const struct cli_command tool_restart_command;
+extern const struct cli_command tool_schedule_command;
 extern const struct cli_command tool_scrub_command;
 extern const struct cli_command tool_slots_command;
 extern const struct cli_command tool_snapshot_command;
@@ -66,6 +67,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_clone_command,
     &tool_snapshot_command,
     &tool_replicate_command,
+    &tool_schedule_command,
     &tool_export_command,
     &tool_io_control_command,
     &tool_loop_command,

@@ -20,6 +20,8 @@ const struct command_event_row lunfs_command_rows[] = {
     {"replicate run", "replicate.run", "replicate", "replicated", "%1", 0, NULL},
     {"replicate handover", "replicate.handover", "hand over", "handed over", "%1", 0, NULL},
     {"replicate promote", "replicate.force", "promote", "promoted", "%1", 0, NULL},
+    {"schedule add", "schedule.add", "set", "set", "a snapshot schedule of %1", 0, NULL},
+    {"schedule remove", "schedule.remove", "remove", "removed", "a schedule of %1", 0, NULL},
     {"export create", "export.create", "create", "created", "an export[ of %1]", 0, NULL},
     {"export resize", "export.resize", "resize", "resized", "the export[ of %1]", 0, NULL},
     {"export set", "export.set", "change", "changed", "the export of %1", 0, NULL},
@@ -72,6 +74,8 @@ const struct command_event_row lunfs_command_rows[] = {
     {.name = "quota report"},
     {.name = "quota show"},
     {.name = "report"},
+    {.name = "schedule list"},
+    {.name = "schedule run-due"}, // records its failures itself
     {.name = "snapshot list"},
     {.name = "snapshot serve"},
     {.name = "replicate list"},

@@ -12,12 +12,14 @@
 #include "hypervisor/vmfs/private.h"
 
 enum { CHUNK_BYTES = 4 << 20, HOLE_BYTES = 64 << 10 };
+#define HEARTBEAT_CHECK_NS UINT64_C(3000000000)
 
 struct copy {
     struct vmfs_file *file;
     int descriptor;
     EVP_MD_CTX *digest; // or NULL
     struct progress progress;
+    uint64_t checked_ns;
 };
 
 static uint64_t now_ns(void)
@@ -58,6 +60,17 @@ static bool write_sparsely(const struct copy *copy, uint64_t offset, const uint8
     return write_range(copy, offset + start, from + start, bytes - start);
 }
 
+// A copy can take hours, which would be wasted once a host has mounted the datastore.
+static bool report_progress(struct copy *copy, uint64_t done_bytes)
+{
+    uint64_t now = now_ns();
+    progress_update(&copy->progress, now, done_bytes, copy->file->bytes);
+    if (now - copy->checked_ns < HEARTBEAT_CHECK_NS)
+        return true;
+    copy->checked_ns = now;
+    return vmfs_heartbeats_verify_unchanged(copy->file->vmfs);
+}
+
 static bool copy_content(struct copy *copy)
 {
     struct vmfs_file *file = copy->file;
@@ -76,7 +89,8 @@ static bool copy_content(struct copy *copy)
         if (copy->digest != NULL &&
             EVP_DigestUpdate(copy->digest, is_data ? data : zeroes, bytes) != 1)
             return vmfs_fail(file->vmfs, "OpenSSL cannot compute the checksum");
-        progress_update(&copy->progress, now_ns(), offset + bytes, file->bytes);
+        if (!report_progress(copy, offset + bytes))
+            return false;
     }
     return true;
 }
@@ -107,7 +121,7 @@ bool vmfs_copy(struct vmfs *vmfs, const char *path, int descriptor, const char *
                char checksum[VMFS_CHECKSUM_TEXT_BYTES])
 {
     CLEANUP_VMFS_FILE struct vmfs_file *file = vmfs_file_open(vmfs, path);
-    struct copy copy = {.file = file, .descriptor = descriptor};
+    struct copy copy = {.file = file, .descriptor = descriptor, .checked_ns = now_ns()};
     const char *slash = strrchr(path, '/');
     uint64_t data_bytes;
     if (file == NULL)

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 
-enum { SECTOR_BYTES = 512, DESCRIPTOR_BYTES_MAX = 1 << 20 };
+enum { SECTOR_BYTES = 512 };
 
 // One descriptor, while it is read.
 struct image {
@@ -19,6 +19,7 @@ struct image {
     struct text rewritten;
     char parent[VMFS_PATH_BYTES]; // empty: none
     uint64_t bytes;
+    unsigned long content_id, parent_content_id;
 };
 
 static bool is_named(const char *text, size_t length, const char *name)
@@ -146,6 +147,11 @@ static bool take_line(struct image *image, char *line)
         return reference == NULL ? vmfs_fail(image->vmfs, "the name of its parent is invalid")
                                  : vmfs_resolve(image->vmfs, image->path, reference, image->parent);
     }
+    const char *value = line + length + strspn(line + length, " \t=\"");
+    if (is_named(line, length, "CID"))
+        image->content_id = strtoul(value, NULL, 16);
+    if (is_named(line, length, "parentCID"))
+        image->parent_content_id = strtoul(value, NULL, 16);
     if (is_named(line, length, "version") || is_named(line, length, "CID") ||
         is_named(line, length, "parentCID") || is_named(line, length, "createType"))
         text_add(&image->rewritten, "%.80s\n", line);
@@ -167,8 +173,10 @@ static bool take_text(struct image *image, char *text)
            vmfs_fail(image->vmfs, "it is not the text descriptor of a disk");
 }
 
-// Replaces `path` with that of the parent, which is empty if there is none.
-static bool add_image(struct vmfs_disk *disk, struct vmfs *vmfs, char path[VMFS_PATH_BYTES])
+// Replaces `path` with that of the parent, which is empty if there is none, and likewise the
+// `content_id` that the image must have.
+static bool add_image(struct vmfs_disk *disk, struct vmfs *vmfs, char path[VMFS_PATH_BYTES],
+                      unsigned long *content_id)
 {
     struct image image = {.disk = disk, .vmfs = vmfs, .path = path};
     size_t bytes, index = disk->file_count;
@@ -178,11 +186,18 @@ static bool add_image(struct vmfs_disk *disk, struct vmfs *vmfs, char path[VMFS_
     CLEANUP_FREE char *text = vmfs_file_load(vmfs, path, &bytes);
     if (text == NULL)
         return false;
-    CLEANUP_FREE char *rewritten = memory_new(DESCRIPTOR_BYTES_MAX);
-    text_init(&image.rewritten, rewritten, DESCRIPTOR_BYTES_MAX);
+    size_t capacity = 2 * bytes + VMFS_PATH_BYTES; // each name grows by its number
+    CLEANUP_FREE char *rewritten = memory_new(capacity);
+    text_init(&image.rewritten, rewritten, capacity);
     add_file(disk, path);
     if (!take_text(&image, text))
         return vmfs_fail_in(vmfs, path);
+    if (index > 0 && image.content_id != *content_id)
+        return vmfs_fail(vmfs,
+                         "%s was changed after its snapshot was taken: its CID is %08lx, and the "
+                         "snapshot's parentCID %08lx",
+                         path, image.content_id, *content_id);
+    *content_id = image.parent_content_id;
     disk->files[index].descriptor =
         memcpy(memory_new(image.rewritten.length + 1), rewritten, image.rewritten.length);
     if (index == 0)
@@ -195,11 +210,12 @@ bool vmfs_disk_open(struct vmfs_disk *disk, struct vmfs *vmfs, const char *from,
                     const char *reference)
 {
     char path[VMFS_PATH_BYTES];
+    unsigned long content_id = 0;
     *disk = (struct vmfs_disk){0};
     if (!vmfs_resolve(vmfs, from, reference, path))
         return false;
     while (path[0] != '\0')
-        if (!add_image(disk, vmfs, path))
+        if (!add_image(disk, vmfs, path, &content_id))
             return false;
     return true;
 }

@@ -100,7 +100,7 @@ static void build(struct image *image, unsigned version)
                          "CID=1\nRW 8192 VMFS \"a-flat\"\nRW 8192 FLAT \"../vm/b-flat\" 0\n"),
         builder_add_text(builder, "s.vmdk", BUILDER_FILE,
                          "parentFileNameHint=\"/vmfs/volumes/Store One/vm/a.vmdk\"\n"
-                         "RW 16384 SESPARSE \"s-delta\"\n"),
+                         "parentCID=1\nRW 16384 SESPARSE \"s-delta\"\n"),
         add_extent(builder, "a-flat", 4 << 20, BUILDER_LARGE),
         add_extent(builder, "b-flat", 4 << 20, BUILDER_DOUBLE),
         add_extent(builder, "s-delta", 400 << 20, BUILDER_THIN),

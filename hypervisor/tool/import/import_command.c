@@ -22,7 +22,9 @@ static const struct cli_option disk_options[] = {
 
 // Each of these needs the helper.
 static const struct cli_option whole_vm_options[] = {
-    {.name = "name", .value = "NEW", .help = "Name or directory of the VM (default: the source's name)"},
+    {.name = "name",
+     .value = "NEW",
+     .help = "Name or directory of the VM (default: the source's name)"},
     {.name = "network",
      .value = "[NETWORK=]BRIDGE",
      .repeats = true,
@@ -35,6 +37,17 @@ static const struct cli_option whole_vm_options[] = {
     {.name = "dry-run", .help = "Show the plan and change nothing"},
     {.name = "libvirt", .help = "Write raw disks and domain.xml for libvirt instead of a VM"},
     {.name = "virt-v2v", .help = "Let virt-v2v install virtio drivers in the copied disks"},
+    {.name = "vmfs",
+     .help = "The operands are a VMFS device and a VM on it; without a VM, list them"},
+    {.name = "hosts-fenced",
+     .help = "With --vmfs: the hosts that left a heartbeat are powered off"},
+    {.name = "checksum",
+     .value = "sha256|sha1|md5|none",
+     .help = "With --vmfs: the checksum of each copied file (default: sha256)"},
+    {.name = "files", .help = "With --vmfs: list all files"},
+    {.name = "extract",
+     .value = "DIRECTORY",
+     .help = "With --vmfs: copy the named file or directory there unchanged"},
     {0},
 };
 
@@ -48,6 +61,7 @@ const struct cli_command tool_import_command = {
              "is on the same volume. Chains are merged; qcow2, VMDK, VDI and QED become raw. "
              "Without --disk, the VM is named after the first disk.",
     .examples = "lunvm import /mnt/datastore/web/web.vmx --network 'VM Network=br0'\n"
+                "lunvm import --vmfs /dev/mapper/old web --network br0\n"
                 "lunvm import /vm/from-hyper-v/web.vhdx --memory 4G --net tap0\n"
                 "lunvm import db --disk system.vmdk --disk data.vmdk\n",
     .options = {whole_vm_options, tool_hardware_options, tool_setting_options, disk_options,

@@ -2,6 +2,7 @@
 // lunvm-import: the part of `lunvm import` that reads whole VMs. lunvm runs it in its own place.
 #include "hypervisor/events/command_rows.h"
 #include "hypervisor/tool/import/import_run.h"
+#include "hypervisor/tool/import/import_vmfs.h"
 #include "hypervisor/tool/tool.h"
 
 static const struct cli_program program = {
@@ -19,8 +20,9 @@ int main(int argc, char **argv)
     int status = cli_parse(&program, argc, argv, &call);
     if (status != CLI_CONTINUE)
         return status;
-    command_event_begin(lunvm_command_rows, &call);
-    status = import_run(&call, NULL);
+    if (!import_vmfs_makes_no_vm(&call))
+        command_event_begin(lunvm_command_rows, &call);
+    status = import_vmfs_is_asked(&call) ? import_vmfs(&call) : import_run(&call, NULL);
     command_event_end(status == TOOL_EXIT_OK);
     cli_call_release(&call);
     status = tool_outcome_end(status);

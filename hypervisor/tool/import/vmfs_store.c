@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// A VM of a datastore as the source of an import.
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
+#include "hypervisor/tool/import/import_run.h"
+#include "hypervisor/tool/import/import_vmfs.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vmfs/disk.h"
+
+struct vm_source {
+    struct datastore *datastore;
+    char vmx[VMFS_PATH_BYTES];
+};
+
+static bool inspect(void *context, const char *reference, uint64_t *bytes, unsigned *image_count,
+                    struct text *why)
+{
+    struct vm_source *source = context;
+    struct vmfs *vmfs = &source->datastore->vmfs;
+    struct vmfs_disk disk;
+    bool is_open = vmfs_disk_open(&disk, vmfs, source->vmx, reference);
+    *bytes = disk.bytes;
+    *image_count = disk.image_count;
+    if (!is_open)
+        text_add(why, "%s", vmfs->error);
+    else if (disk.is_locked)
+        tool_say("Warning: %s was in use when its host stopped, so the guest will find it as after "
+                 "a power failure.",
+                 disk.files[0].path);
+    vmfs_disk_close(&disk);
+    return is_open;
+}
+
+static bool fetch_file(struct datastore *datastore, const struct vmfs_disk_file *file,
+                       const char *folder)
+{
+    TEXT(path, 3 * PATH_MAX);
+    text_add(&path, "%s/%s", folder, file->name);
+    CLEANUP_CLOSE int copy = path_named_open(path.bytes, O_WRONLY | O_CREAT | O_EXCL, 0600);
+    if (copy < 0)
+        return vmfs_fail(&datastore->vmfs, "%s: %s", path.bytes, path_beneath_error_text(copy));
+    if (file->descriptor == NULL && !datastore_copy(datastore, file->path, copy))
+        return false;
+    // A write error may show only here.
+    if ((file->descriptor != NULL && dprintf(copy, "%s", file->descriptor) < 0) || fsync(copy) != 0)
+        return vmfs_fail(&datastore->vmfs, "%s: cannot write the copy: %s", file->path,
+                         strerror(errno));
+    return true;
+}
+
+static bool fetch(void *context, const char *reference, const char *folder, char name[NAME_MAX + 1],
+                  struct text *why)
+{
+    struct vm_source *source = context;
+    struct vmfs *vmfs = &source->datastore->vmfs;
+    struct vmfs_disk disk;
+    bool is_fetched = vmfs_disk_open(&disk, vmfs, source->vmx, reference);
+    for (size_t i = 0; i < disk.file_count && is_fetched; i++)
+        is_fetched = fetch_file(source->datastore, &disk.files[i], folder);
+    if (is_fetched)
+        text_copy(name, NAME_MAX + 1, disk.files[0].name);
+    else
+        text_add(why, "%s", vmfs->error);
+    vmfs_disk_close(&disk);
+    return is_fetched;
+}
+
+int datastore_import_vm(struct datastore *datastore, const struct cli_call *call)
+{
+    struct vm_source source = {.datastore = datastore};
+    struct import_store store = {.context = &source, .inspect = inspect, .fetch = fetch};
+    TEXT(label, 2 * VMFS_PATH_BYTES);
+    if (!datastore_find_vm(datastore, call->operands[1], source.vmx))
+        return datastore_fail(datastore);
+    CLEANUP_FREE char *vmx = vmfs_file_load(&datastore->vmfs, source.vmx, &store.vmx_bytes);
+    if (vmx == NULL)
+        return datastore_fail(datastore);
+    text_add(&label, "/vmfs/volumes/%s/%s", datastore->vmfs.uuid, source.vmx);
+    store.label = label.bytes;
+    store.vmx = vmx;
+    return import_run(call, &store);
+}

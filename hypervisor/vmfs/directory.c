@@ -170,7 +170,8 @@ static struct vmfs_file *open_child(struct vmfs_file *directory, const char *nam
     size_t count;
     if (!vmfs_directory_list(directory, &entries, &count))
         return NULL;
-    const struct vmfs_entry *entry = bsearch(name, entries, count, sizeof(*entry), compare_names);
+    const struct vmfs_entry *entry =
+        count == 0 ? NULL : bsearch(name, entries, count, sizeof(*entry), compare_names);
     if (entry != NULL)
         return vmfs_file_open_inode(directory->vmfs, entry->address);
     vmfs_fail(directory->vmfs, "no such file on the datastore");

@@ -141,7 +141,7 @@ static bool covers_volume(const struct vmfs *vmfs, uint64_t volume_bytes)
 bool vmfs_extents_load(struct vmfs *vmfs)
 {
     struct vmfs_device_disk device = {0};
-    struct vmfs_volume_entry_disk volume;
+    struct vmfs_volume_entry_disk volume = {0};
     if (vmfs->partition.bytes >= VMFS_DEVICE_HEADER_OFFSET + sizeof(device) &&
         !read_partition(vmfs, VMFS_DEVICE_HEADER_OFFSET, &device, sizeof(device)))
         return false;

@@ -19,7 +19,8 @@ lunvm_LIBRARIES := hypervisor fs/protocol vhd base
 # Its tables of options and devices hold many pointers, whose relocations would take 45 KB.
 lunvm_LDLIBS    := -Wl,-z,pack-relative-relocs
 # No guest waits for the code of the subcommands, so it is compiled for size.
-$(BUILD)/hypervisor/tool/%.o: CFLAGS += $(if $(filter -O2,$(OPTIMISE)),-Os)
+$(patsubst %,$(BUILD)/hypervisor/%,tool/%.o cloud_init/%.o pacemaker/%.o placement/%.o storage/backup%.o): \
+    CFLAGS += $(if $(filter -O2,$(OPTIMISE)),-Os)
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-plan)
 lunvm-plan_SOURCES   := hypervisor/tool/plan/lunvm_plan.c

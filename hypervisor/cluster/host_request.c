@@ -21,7 +21,7 @@ enum { WORKING_EVERY_MS = 5000, WHY_BYTES = 2 * PATH_MAX };
 static bool put_json(struct section_stream *stream, const char *name, struct json_object *object)
 {
     const char *text = json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN);
-    return section_put(stream, name, text, strlen(text));
+    return strlen(text) <= SECTION_BYTES_MAX && section_put(stream, name, text, strlen(text));
 }
 
 // --- asking --------------------------------------------------------------------------------------

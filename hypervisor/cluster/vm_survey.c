@@ -6,22 +6,75 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/json.h"
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/host_request.h"
 #include "hypervisor/cluster/members.h"
+#include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/host/local_vms.h"
+#include "hypervisor/machine/host_clock.h"
 #include "hypervisor/machine/section.h"
 #include "hypervisor/moving/nodes.h"
+#include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 
-enum { VM_MS = 500, HOST_MS = 2000, SURVEY_MS = 3000, ANSWER_BYTES_MAX = SECTION_BYTES_MAX / 2 };
+// The answer must leave room in its section for the disks.
+enum { VM_MS = 500, HOST_MS = 2000, SURVEY_MS = 3000, ANSWER_BYTES_MAX = SECTION_BYTES_MAX / 8 };
+
+// Adds the export's counters to the answer of the VM in whose folder its socket is.
+static void add_disk(struct json_object *answers, struct json_object *export)
+{
+    static const char prefix[] = VM_RUN "/";
+    const char *socket = json_object_get_string(json_object_object_get(export, "socket"));
+    if (socket == NULL || strncmp(socket, prefix, strlen(prefix)) != 0)
+        return;
+    const char *folder = socket + strlen(prefix);
+    TEXT(name, VM_RUN_PATH_BYTES);
+    text_add(&name, "%.*s", (int)strcspn(folder, "/"), folder);
+    struct json_object *disks =
+        json_object_object_get(json_object_object_get(answers, name.bytes), "disks");
+    if (disks == NULL)
+        return;
+    struct json_object *disk = json_object_new_object();
+    cli_json_add_number(disk, "read_bytes",
+                        json_object_get_uint64(json_object_object_get(export, "lane_read_bytes")));
+    cli_json_add_number(disk, "write_bytes",
+                        json_object_get_uint64(json_object_object_get(export, "lane_write_bytes")));
+    json_object_array_add(disks, disk);
+}
+
+static void add_disks(struct json_object *answers)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    shared_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        struct json_object *answer = program_ask(
+            (const char *const[]){"lunfs", "export", "list", volumes.each[i], "--json", NULL});
+        struct json_object *exports = json_object_object_get(answer, "exports");
+        for (size_t j = 0; exports != NULL && j < json_object_array_length(exports); j++)
+            add_disk(answers, json_object_array_get_idx(exports, j));
+        json_object_put(answer);
+    }
+}
+
+// For query-usage each VM would list all exports of the host, so add_disks does that once.
+static struct json_object *ask_vm(const char *folder, bool is_for_usage)
+{
+    struct json_object *answer = local_vm_ask(
+        folder, is_for_usage ? "query-resources" : "query-status", local_now_ms() + VM_MS);
+    if (answer != NULL && is_for_usage) {
+        cli_json_add_number(answer, "clock_ns", host_clock_ns(CLOCK_MONOTONIC));
+        json_object_object_add(answer, "disks", json_object_new_array());
+    }
+    return answer;
+}
 
 struct json_object *vm_survey_answer(const char *command)
 {
-    if (command == NULL ||
-        (strcmp(command, "query-status") != 0 && strcmp(command, "query-usage") != 0))
+    bool is_for_usage = command != NULL && strcmp(command, "query-usage") == 0;
+    if (!is_for_usage && (command == NULL || strcmp(command, "query-status") != 0))
         return NULL;
     CLEANUP_PATHS struct paths folders = {.count = 0};
     struct json_object *answers = json_object_new_object(), *part = json_object_new_object();
@@ -31,12 +84,14 @@ struct json_object *vm_survey_answer(const char *command)
     for (size_t i = 0;
          i < folders.count && bytes < ANSWER_BYTES_MAX && local_now_ms() < deadline_ms; i++) {
         const char *folder = folders.each[i];
-        struct json_object *answer = local_vm_ask(folder, command, local_now_ms() + VM_MS);
+        struct json_object *answer = ask_vm(folder, is_for_usage);
         if (answer == NULL)
             continue;
         bytes += strlen(folder) + strlen(json_object_to_json_string(answer));
         json_object_object_add(answers, basename(folder), answer);
     }
+    if (is_for_usage)
+        add_disks(answers);
     char host[HOST_NAME_MAX + 1] = "";
     gethostname(host, sizeof(host) - 1);
     json_object_object_add(part, host, answers);
@@ -44,13 +99,15 @@ struct json_object *vm_survey_answer(const char *command)
 }
 
 struct question {
-    const char *host, *command;
+    const char *host; // NULL: this one
+    const char *command;
 };
 
 static struct json_object *ask_host(const void *context)
 {
     const struct question *question = context;
-    return host_request_survey(question->host, question->command);
+    return question->host != NULL ? host_request_survey(question->host, question->command)
+                                  : vm_survey_answer(question->command);
 }
 
 // Releases `part`.
@@ -78,8 +135,8 @@ struct json_object *vm_survey_take(const char *command)
     members_read(&members);
     uint64_t deadline_ms = local_now_ms() + SURVEY_MS;
     for (unsigned i = 0; i < nodes.count; i++) {
-        struct question question = {nodes.each[i].name, command};
-        if (i != nodes.own && (members.online & UINT64_C(1) << i) != 0)
+        struct question question = {i != nodes.own ? nodes.each[i].name : NULL, command};
+        if ((members.online & UINT64_C(1) << i) != 0)
             background_begin(&jobs[count++], ask_host, &question);
     }
     for (unsigned i = 0; i < count; i++)

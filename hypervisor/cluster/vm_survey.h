@@ -9,12 +9,13 @@
 struct json_object;
 struct vm;
 
-// `command` is "query-status" or "query-usage". Takes a few seconds at most. The caller's.
+// `command` is "query-status" or "query-usage", of whose answer it has only the clock, the CPU
+// time, the memory and the disks' bytes. Takes a few seconds at most. The caller's.
 struct json_object *vm_survey_take(const char *command);
 // A new reference to the answer of a VM that runs on `host`, or NULL. `survey` may be NULL.
 struct json_object *vm_survey_find(struct json_object *survey, const struct vm *vm,
                                    const char *host);
 
-// This host's part, without a look at any volume: {HOST NAME: {FOLDER IN /run/lunvm: ANSWER}}.
+// This host's part: {HOST NAME: {FOLDER IN /run/lunvm: ANSWER}}.
 // The caller's; NULL for any other command.
 struct json_object *vm_survey_answer(const char *command);

@@ -11,6 +11,19 @@
 #include "base/text.h"
 #include "hypervisor/storage/backup.h"
 
+// gzip, xz, zstd or bzip2. A pipe cannot be looked at, and counts as not compressed.
+static bool is_compressed(int file)
+{
+    static const char *const magics[] = {"\x1f\x8b", "\xfd\x37zXZ", "\x28\xb5\x2f\xfd", "BZh"};
+    char start[8] = "";
+    bool is_read = pread(file, start, sizeof(start), 0) > 0;
+    for (size_t i = 0; is_read && i < sizeof(magics) / sizeof(magics[0]); i++) {
+        if (memcmp(start, magics[i], strlen(magics[i])) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool backup_input_open(struct backup_input *input, const char *path, struct text *why)
 {
     struct section_stream *from = &input->stream;
@@ -25,6 +38,8 @@ bool backup_input_open(struct backup_input *input, const char *path, struct text
     section_stream_open(from, file, is_file ? path : "the backup", why);
     if (fstat(file, &found) == 0 && S_ISREG(found.st_mode))
         input->total_bytes = (uint64_t)found.st_size;
+    if (is_compressed(file))
+        return section_stream_fail(from, "it is compressed; decompress it first");
     if (!section_expect(from, "backup"))
         return false;
     const char *snapshot = (const char *)from->bytes;

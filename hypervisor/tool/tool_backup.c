@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/host/path_beneath.h"
 #include "base/plural.h"
 #include "base/text.h"
@@ -12,6 +13,7 @@
 #include "hypervisor/storage/backup_chain.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/snapshot.h"
 #include "hypervisor/vm/vm_names.h"
 
 // Closes `file`.
@@ -51,10 +53,34 @@ static int write_file(const char *path, const struct vm *vm, const struct tool_o
     return why.length > 0 ? tool_fail("%s", why.bytes) : refuse_output(path, error);
 }
 
+static int64_t birth_ns(const struct vm *vm, const char *snapshot)
+{
+    char path[VM_PATH_BYTES];
+    struct statx found;
+    if (!snapshot_is_name(snapshot))
+        return 0;
+    snapshot_path(vm, snapshot, "", path);
+    if (statx(AT_FDCWD, path, 0, STATX_BTIME, &found) != 0)
+        return 0;
+    return found.stx_btime.tv_sec * INT64_C(1000000000) + found.stx_btime.tv_nsec;
+}
+
+// Such a backup is valid, and wanted after a revert, but more often the names were swapped.
+static void warn_of_later_base(const struct vm *vm, const struct tool_options *options)
+{
+    int64_t made_ns = options->since != NULL ? birth_ns(vm, options->second) : 0;
+    if (made_ns != 0 && birth_ns(vm, options->since) >= made_ns)
+        escape_fprintf(stderr,
+                       "lunvm: warning: snapshot %s is not older than %s; a restore with this "
+                       "backup gives the state of %s\n",
+                       options->since, options->second, options->second);
+}
+
 static int write_out(struct vm *vm, const struct tool_options *options)
 {
     const char *output = cli_value(options->call, "output");
     TEXT(why, VM_PATH_BYTES + 300);
+    warn_of_later_base(vm, options);
     if (output != NULL && strcmp(output, "-") != 0)
         return write_file(output, vm, options);
     if (cli_has(options->call, "json"))
@@ -120,8 +146,18 @@ static bool restore_into(void *chain, const char *partial, struct text *why)
     return backup_chain_restore(chain, partial);
 }
 
+static bool check_is_new(const char *directory, struct text *why)
+{
+    struct stat found;
+    if (lstat(directory, &found) != 0)
+        return true;
+    text_add(why, "%s already exists; choose another name, or delete that VM first", directory);
+    return false;
+}
+
 int tool_restore_backup(const struct cli_call *call)
 {
+    struct stat named;
     struct backup_chain chain;
     char directory[PATH_MAX];
     TEXT(why, 3 * PATH_MAX);
@@ -132,9 +168,12 @@ int tool_restore_backup(const struct cli_call *call)
             return tool_refuse("--%s applies to a saved VM, not to a backup",
                                call->given[i].option->name);
     }
+    if (stat(call->operands[0], &named) == 0 && S_ISREG(named.st_mode))
+        return tool_refuse("%s is a file; give the name of the new VM before the backups",
+                           call->operands[0]);
     bool is_done =
         backup_chain_open(&chain, call->operands + 1, (size_t)call->operand_count - 1, &why) &&
-        vm_name_resolve(call->operands[0], ".", directory, &why) &&
+        vm_name_resolve(call->operands[0], ".", directory, &why) && check_is_new(directory, &why) &&
         machine_directory_make(directory, restore_into, &chain, &why);
     if (is_done) {
         command_event_note_vm(directory);

@@ -200,8 +200,8 @@ static bool open_folder(struct source *source, const char *path, struct text *wh
         text_copy(source->vm.name, sizeof(source->vm.name), source_last_name(folder));
         source->vm.has_local_clock = true;
         source_omit(&source->vm, "memory, vCPUs, UUID and NICs, because the folder has no "
-                                 "configuration in XML (.vmcx files are not read): give --memory, "
-                                 "--vcpus, --uuid and --net");
+                                 "configuration in XML (.vmcx files are not read); they come from "
+                                 "--memory, --vcpus, --uuid and --net");
     }
     return hyperv_folder_find_disks(source, &files, why);
 }

@@ -114,6 +114,9 @@ static bool add_nic(struct import_plan *plan, const struct source_nic *nic, bool
     paths_add(&plan->strings, settings.bytes);
     if (!vm_nic_parse(&planned->card, plan->strings.each[plan->strings.count - 1], why))
         return false;
+    if (planned->card.bridge[0] != '\0' && !is_host_bridge(planned->card.bridge))
+        text_add(plan->source->notes, "This host has no bridge %s, so the VM cannot start here.\n",
+                 planned->card.bridge);
     if (memory_is_zero(planned->card.mac, CARD_MAC_BYTES))
         memcpy(planned->card.mac, nic->mac, CARD_MAC_BYTES);
     if (!memory_is_zero(planned->card.mac, CARD_MAC_BYTES))

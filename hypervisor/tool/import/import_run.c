@@ -93,6 +93,13 @@ static void derive_name(const char *original, char name[NAME_BYTES])
         text_copy(name, NAME_BYTES, "imported");
 }
 
+static bool has_parent(const char *directory)
+{
+    char name[NAME_MAX + 1];
+    CLEANUP_CLOSE int parent = path_named_parent(directory, name);
+    return parent != -ENOENT;
+}
+
 // A dry run needs no volume, and does not create the folder of its VMs.
 static void choose_target(struct import_plan *plan)
 {
@@ -123,6 +130,8 @@ static void choose_target(struct import_plan *plan)
     else if (is_found && lstat(directory, &found) == 0)
         import_plan_add_problem(plan, "%s already exists; choose another name with --name",
                                 directory);
+    else if (strchr(name, '/') != NULL && !has_parent(directory))
+        import_plan_add_problem(plan, "%s: its parent directory does not exist", directory);
 }
 
 // --- copying -------------------------------------------------------------------------------------

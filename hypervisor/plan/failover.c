@@ -197,7 +197,8 @@ static bool discard_saved_state(const struct site *site, const struct plan_membe
     if (!is_done)
         text_add(why, "%s/" VM_STATE ": %s", path, strerror(errno));
     else if (is_stale)
-        site_say(site, "warning: %s was saved at the other site, and boots without its memory", member->name);
+        site_say(site, "warning: %s was saved at the other site, and boots without its memory",
+                 member->name);
     vm_unload(&vm);
     return is_done;
 }

@@ -80,7 +80,8 @@ def misbehave(path, name):
             pass
     # One that asks for much and reads nothing does not hold up the next.
     stalled = greeted(path)
-    stalled.sendall(flags + option + struct.pack(">II", 1, 0) + struct.pack(">IHHQQI", 0x25609513, 0, 0, 1, 0, 32 * MIB))
+    large_read = struct.pack(">IHHQQI", 0x25609513, 0, 0, 1, 0, 32 * MIB)
+    stalled.sendall(flags + option + struct.pack(">II", 1, 0) + large_read)
     assert connect(path).pread(5000, 0) == start
 
 

@@ -153,12 +153,16 @@ bool copies_send(const struct site *site, bool overwrites, struct text *why)
 {
     CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
     bool is_done = report != NULL;
-    for (size_t i = 0; is_done && i < site->plan->member_count; i++) {
+    // A member that fails must not leave the others unprotected.
+    for (size_t i = 0; report != NULL && i < site->plan->member_count; i++) {
         const struct plan_member *member = &site->plan->members[i];
         struct json_object *copy = json_object_array_get_idx(report, i);
-        if (copy_has_role(copy, "primary"))
-            is_done =
-                ensure_job(site, member, copy, why) && transfer(site, member, overwrites, why);
+        TEXT(problem, PLAN_WHY_BYTES);
+        if (!copy_has_role(copy, "primary") || (ensure_job(site, member, copy, &problem) &&
+                                                transfer(site, member, overwrites, &problem)))
+            continue;
+        text_add(why, "%s%s", is_done ? "" : "; ", problem.bytes);
+        is_done = false;
     }
     return is_done;
 }

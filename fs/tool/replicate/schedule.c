@@ -41,6 +41,10 @@ struct json_object *schedule_describe(struct json_object *record)
         tool_number(record, "source_interval_seconds") != 0)
         status_add_number(status, "interval_seconds",
                           tool_number(record, "source_interval_seconds"));
+    // A transfer cannot record this error, because it does not get as far as the record.
+    if (strcmp(tool_text(record, "role"), ROLE_PRIMARY) == 0 &&
+        replicated_is_missing(tool_text(record, "directory")))
+        status_add_text(status, "error", "the directory is missing: it was renamed or deleted");
     if (state_name_is_valid(state)) {
         time_t made = state_name_time(state);
         status_add_number(status, "state_time", (uint64_t)made);

@@ -251,7 +251,7 @@ static pid_t deadlocker_start(off_t mine, off_t other, int ready)
     if (child == 0) {
         int file = open("file", O_RDWR | O_CLOEXEC);
 
-        if (range(file, F_SETLK, F_WRLCK, mine, 1) < 0 || write(ready, "r", 1) != 1)
+        if (range(file, F_SETLKW, F_WRLCK, mine, 1) < 0 || write(ready, "r", 1) != 1)
             _exit(1);
         if (range(file, F_SETLKW, F_WRLCK, other, 1) < 0)
             _exit(errno);

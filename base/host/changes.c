@@ -37,30 +37,38 @@ static uint64_t add_rows(struct file_extents *extents, struct json_object *rows)
     return end;
 }
 
+int changes_add_extents(struct file_extents *extents, struct json_object *answer, uint64_t *from)
+{
+    if (answer == NULL)
+        return -1;
+    uint64_t end = add_rows(extents, json_object_object_get(answer, "extents"));
+    if (number_of(answer, "truncated") != 0) {
+        bool advances = end > *from;
+        *from = end;
+        return advances ? 1 : -1;
+    }
+    if (extents->count == 0) // a small file's bytes stand in its inode
+        extents->each[extents->count++] = (struct file_extent){.end = INODE_BYTES};
+    return 0;
+}
+
 static bool read_extents(struct file_extents *extents, const char *path, struct text *why)
 {
     // lunfs need not be in PATH to find itself.
     const char *lunfs =
         strcmp(program_invocation_short_name, "lunfs") == 0 ? "/proc/self/exe" : "lunfs";
-    uint64_t from = 0;
-    for (bool goes_on = path != NULL; goes_on;) {
+    int result = path != NULL ? 1 : 0;
+    for (uint64_t from = 0; result > 0;) {
         TEXT(offset, 24);
         text_add(&offset, "%" PRIu64, from);
         struct json_object *answer =
             program_ask((const char *const[]){lunfs, "stat", path, offset.bytes, "--json", NULL});
-        uint64_t end =
-            answer != NULL ? add_rows(extents, json_object_object_get(answer, "extents")) : 0;
-        goes_on = answer == NULL || number_of(answer, "truncated") != 0;
+        result = changes_add_extents(extents, answer, &from);
         json_object_put(answer);
-        if (goes_on && end <= from) {
-            text_add(why, "%s: cannot read the file's extent map from lunfs", path);
-            return false;
-        }
-        from = end;
     }
-    if (path != NULL && extents->count == 0) // a small file's bytes stand in its inode
-        extents->each[extents->count++] = (struct file_extent){.end = INODE_BYTES};
-    return true;
+    if (result < 0)
+        text_add(why, "%s: cannot read the file's extent map from lunfs", path);
+    return result == 0;
 }
 
 bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why)

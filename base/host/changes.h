@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct json_object;
 struct text;
 
 struct file_extent {
@@ -28,6 +29,9 @@ enum change { CHANGE_NONE, CHANGE_TO_DATA, CHANGE_TO_ZEROES };
 
 // `before` NULL: as from an empty file. False with one sentence in `why`; deinit in any case.
 bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why);
+// Adds one answer of `lunfs stat`, which was asked from `*from` on, and advances `*from`.
+// Returns 1 if the list goes on, 0 at its end, and -1 if the answer is NULL or does not advance.
+int changes_add_extents(struct file_extents *extents, struct json_object *answer, uint64_t *from);
 // From nothing to an open file of any file system.
 void changes_init_foreign(struct changes *changes, int file);
 void changes_deinit(struct changes *changes); // of zeroes: nothing

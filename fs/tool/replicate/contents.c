@@ -18,8 +18,6 @@
 #include "fs/tool/replicate/states.h"
 #include "fs/tool/trees/tool_clone_tree.h"
 
-enum { INODE_BYTES = 4096 };
-
 bool contents_is_carried(const char *attribute)
 {
     return strncmp(attribute, "user.", 5) == 0 || strncmp(attribute, "trusted.", 8) == 0 ||
@@ -52,30 +50,15 @@ static struct json_object *ask_stat(const struct replicated *replicated, int fil
 static bool read_extents(const struct replicated *replicated, int file,
                          struct file_extents *extents)
 {
-    uint64_t end = 0;
-    for (bool goes_on = true; goes_on;) {
-        uint64_t from = end;
+    int result = 1;
+    for (uint64_t from = 0; result > 0;) {
         CLEANUP_JSON struct json_object *answer = ask_stat(replicated, file, from);
         if (answer == NULL)
             return false;
-        unsigned count = tool_count(answer, "extents");
-        extents->each =
-            memory_resize(extents->each, extents->count + count + 1, sizeof(*extents->each));
-        for (unsigned i = 0; i < count; i++) {
-            struct json_object *row = tool_element(answer, "extents", i);
-            uint64_t offset = tool_number(row, "file_offset");
-            end = offset + tool_number(row, "length");
-            if (!tool_flag(row, "unwritten"))
-                extents->each[extents->count++] = (struct file_extent){
-                    offset, end, tool_number(row, "volume_offset"), tool_flag(row, "shared")};
-        }
-        goes_on = tool_flag(answer, "truncated");
-        if (goes_on && end <= from)
-            return replicated_refuse(replicated, "the daemon's list of extents does not advance");
+        result = changes_add_extents(extents, answer, &from);
     }
-    if (extents->count == 0) // a small file's bytes are in its inode
-        extents->each[extents->count++] = (struct file_extent){.end = INODE_BYTES};
-    return true;
+    return result == 0 ||
+           replicated_refuse(replicated, "the daemon's list of extents does not advance");
 }
 
 bool contents_changes(const struct replicated *replicated, int before, int after,

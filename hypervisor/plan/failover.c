@@ -169,7 +169,7 @@ static bool check_replica(const struct site *site, const struct plan_member *mem
     return is_fit;
 }
 
-static bool check_replicas(const struct site *site, struct text *why)
+bool failover_check_replicas(const struct site *site, struct text *why)
 {
     CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
     bool is_fit = report != NULL;
@@ -236,7 +236,7 @@ bool failover_planned(const struct site *site, struct text *why)
         !check_roles(site, own, other, why) || !rehearsal_clean(site, why))
         return false;
     if (count_role(other, "primary") > 0 &&
-        (!remote_call(site, REMOTE_SEND, why) || !check_replicas(site, why)))
+        (!remote_call(site, REMOTE_SEND, why) || !failover_check_replicas(site, why)))
         return false;
     if (count_role(other, "primary") + count_role(other, "demoting") > 0 &&
         !remote_call(site, REMOTE_RELEASE, why)) {

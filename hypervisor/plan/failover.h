@@ -14,6 +14,8 @@
 
 #include "hypervisor/plan/site.h"
 
+// Whether the VMs of this site's replicas could run on this host, as a planned fail-over demands.
+bool failover_check_replicas(const struct site *site, struct text *why);
 bool failover_planned(const struct site *site, struct text *why);
 // Promotes the newest whole states, and tries to power off the VMs at the other site.
 bool failover_forced(const struct site *site, struct text *why);

@@ -31,9 +31,10 @@ enum { WHY_BYTES = 4 * PATH_MAX, NOTES_BYTES = 16 << 10, NAME_BYTES = 81 };
 static int check_libvirt_options(const struct cli_call *call)
 {
     static const char *const kept[] = {
-        "name",   "network",   "disk-file", "dry-run",  "libvirt", "virt-v2v", "json",    "disk",
-        "from",   "allow-dir", "net",       "memory",   "vcpus",   "sockets",  "cores",   "threads",
-        "hyperv", "clock",     "uuid",      "disk-bus", "uefi",    "tpm",      "display", NULL};
+        "name",  "network", "disk-file", "dry-run",  "libvirt",      "virt-v2v", "json",
+        "disk",  "from",    "allow-dir", "net",      "memory",       "vcpus",    "sockets",
+        "cores", "threads", "hyperv",    "clock",    "uuid",         "disk-bus", "uefi",
+        "tpm",   "display", "vmfs",      "checksum", "hosts-fenced", NULL};
     for (int i = 0; i < call->given_count && cli_has(call, "libvirt"); i++) {
         const char *const *name = kept;
         while (*name != NULL && strcmp(*name, call->given[i].option->name) != 0)

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -169,6 +170,34 @@ static bool check_same_bytes(const struct replicated *replicated, int before, in
     return true;
 }
 
+static bool has_attributes_of(int file, int other)
+{
+    CLEANUP_FREE char *names = memory_new(XATTR_LIST_MAX + 1);
+    CLEANUP_FREE char *own = memory_new(XATTR_SIZE_MAX);
+    CLEANUP_FREE char *wanted = memory_new(XATTR_SIZE_MAX);
+    ssize_t total = flistxattr(other, names, XATTR_LIST_MAX);
+    for (const char *name = names; total > 0 && name < names + total; name += strlen(name) + 1) {
+        if (!contents_is_carried(name))
+            continue;
+        ssize_t length = fgetxattr(other, name, wanted, XATTR_SIZE_MAX);
+        if (length < 0 || fgetxattr(file, name, own, XATTR_SIZE_MAX) != length ||
+            memcmp(own, wanted, (size_t)length) != 0)
+            return false;
+    }
+    return total >= 0;
+}
+
+bool contents_check_same_attributes(const struct replicated *replicated, int before, int after,
+                                    const char *name)
+{
+    struct stat old, new;
+    return (fstat(before, &old) == 0 && fstat(after, &new) == 0 &&
+            old.st_mode == new.st_mode &&old.st_uid == new.st_uid &&old.st_gid ==
+                new.st_gid &&has_attributes_of(before, after) &&
+            has_attributes_of(after, before)) ||
+           refuse_changed(replicated, name);
+}
+
 static bool is_same_link(int before, int after, const char *name)
 {
     CLEANUP_FREE char *old = memory_new(PATH_MAX + 1);
@@ -193,12 +222,15 @@ static bool check_same_entry(const struct replicated *replicated,
     if (S_ISDIR(old.st_mode))
         return tool_tree_enter(state, name, &old_directory, replicated->why) &&
                tool_tree_enter(tree, name, &new_directory, replicated->why) &&
+               contents_check_same_attributes(replicated, old_directory.fd, new_directory.fd,
+                                              name) &&
                contents_check_same(replicated, &old_directory, &new_directory);
     if (!S_ISREG(old.st_mode))
         return true;
     CLEANUP_CLOSE int before = path_beneath_open(state->fd, name, O_RDONLY, 0);
     CLEANUP_CLOSE int after = path_beneath_open(tree->fd, name, O_RDONLY, 0);
-    return check_same_bytes(replicated, before, after, (uint64_t)old.st_size, name);
+    return check_same_bytes(replicated, before, after, (uint64_t)old.st_size, name) &&
+           contents_check_same_attributes(replicated, before, after, name);
 }
 
 bool contents_check_same(const struct replicated *replicated, const struct tool_directory *state,

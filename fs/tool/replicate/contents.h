@@ -29,5 +29,8 @@ bool contents_check_idle(const struct replicated *replicated, const struct tool_
 // Refuses a tree that differs from the state that was cloned from it.
 bool contents_check_same(const struct replicated *replicated, const struct tool_directory *state,
                          const struct tool_directory *tree);
+// Refuses two open files that differ in mode, owner or the extended attributes that are replicated.
+bool contents_check_same_attributes(const struct replicated *replicated, int before, int after,
+                                    const char *name);
 // Whether an extended attribute is replicated.
 bool contents_is_carried(const char *attribute);

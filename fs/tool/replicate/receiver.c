@@ -99,6 +99,17 @@ static bool open_target(struct receiver *receiver, bool creates, bool may_be_mis
            check_below(receiver, path, parts.parent);
 }
 
+// It may be the only copy of a site that is lost, and the new source's states would displace it.
+static bool keep_foreign_state(struct replicated *target, const char *state)
+{
+    struct state_name name = state_name_unique("replaced");
+    int snapshots = target->snapshots.fd;
+    if (renameat2(snapshots, state, snapshots, name.bytes, RENAME_NOREPLACE) != 0)
+        return tool_tree_fail(target->why, &target->snapshots, state, "cannot rename it");
+    replicated_set(target, "seed", name.bytes);
+    return tool_tree_sync(&target->snapshots, target->why);
+}
+
 // Rule: without the administrator's word, only an empty directory or a replica of the same source
 // takes a state.
 static bool admit(struct receiver *receiver)
@@ -107,9 +118,11 @@ static bool admit(struct receiver *receiver)
     const char *family = tool_text(receiver->hello, "family");
     bool overwrites = tool_flag(receiver->hello, "overwrite");
     CLEANUP_JSON struct json_object *files = names_of(&target->directory, target->why);
-    if (files == NULL)
+    CLEANUP_JSON struct json_object *states = files != NULL ? states_list(target) : NULL;
+    if (states == NULL)
         return false;
     bool has_files = json_object_array_length(files) > 0;
+    bool has_states = json_object_array_length(states) > 0;
     bool is_replica = replicated_is(target, ROLE_REPLICA);
     bool is_new = tool_text(target->record, "family")[0] == '\0'; // also after an interrupted seed
     bool is_ours = strcmp(tool_text(target->record, "family"), family) == 0;
@@ -119,7 +132,7 @@ static bool admit(struct receiver *receiver)
         return true;
     if (replicated_is(target, ROLE_PROMOTING))
         return replicated_refuse(target, "its promotion was interrupted; repeat it");
-    if (is_new && has_files && !overwrites && !tool_flag(receiver->hello, "seed"))
+    if (is_new && (has_files || has_states) && !overwrites && !tool_flag(receiver->hello, "seed"))
         return replicated_refuse(target, "it is not empty; if it is a copy of the source, use "
                                          "`lunfs replicate run --seed`");
     if (!is_new && !overwrites)
@@ -127,6 +140,8 @@ static bool admit(struct receiver *receiver)
                                  is_replica ? "a replica of another source"
                                             : "primary, and may have changes of its own");
     if (has_files && !roles_demote_keeping(target))
+        return false;
+    if (!has_files && has_states && !is_ours && !keep_foreign_state(target, names_last(states)))
         return false;
     replicated_set(target, "role", ROLE_REPLICA);
     replicated_set(target, "family", family);

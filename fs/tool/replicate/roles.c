@@ -75,8 +75,10 @@ static bool set_aside(struct replicated *replicated, const char *name, const cha
     replicated_set(replicated, "aside", name);
     if (replicated_save(replicated) && tool_clone_stage(&replicated->snapshots, name, aside, why) &&
         move_entries(directory, aside, why) && contents_check_idle(replicated, aside) &&
-        (state == NULL || (tool_tree_enter(&replicated->snapshots, state, &sent, why) &&
-                           contents_check_same(replicated, &sent, aside)))) {
+        (state == NULL ||
+         (tool_tree_enter(&replicated->snapshots, state, &sent, why) &&
+          contents_check_same_attributes(replicated, sent.fd, directory->fd, ".") &&
+          contents_check_same(replicated, &sent, aside)))) {
         replicated_set(replicated, "role", ROLE_REPLICA);
         replicated_set(replicated, "handover", state);
         replicated_set(replicated, "forced", NULL);
@@ -143,6 +145,28 @@ static bool drop_attributes(int directory)
     return total >= 0;
 }
 
+struct restored {
+    const struct tool_directory *directory;
+    struct text *why;
+};
+
+static bool check_restored(void *context, const struct tool_directory *state, const char *name,
+                           unsigned char type)
+{
+    const struct restored *restored = context;
+    TOOL_DIRECTORY(from);
+    TOOL_DIRECTORY(to);
+    if (!exists(restored->directory, name))
+        return tool_tree_refuse(restored->why, restored->directory, name,
+                                "it is missing after an interrupted promotion; move the "
+                                "directory's other files away, and repeat the command");
+    return type != DT_DIR ||
+           (tool_tree_enter(state, name, &from, restored->why) &&
+            tool_tree_enter(restored->directory, name, &to, restored->why) &&
+            tool_tree_visit(&from, check_restored, &(struct restored){&to, restored->why},
+                            restored->why));
+}
+
 static bool restore(struct replicated *replicated, const char *state)
 {
     const struct tool_directory *directory = &replicated->directory;
@@ -150,10 +174,12 @@ static bool restore(struct replicated *replicated, const char *state)
     CLEANUP_JSON struct json_object *files = names_of(directory, replicated->why);
     if (files == NULL || !tool_tree_enter(&replicated->snapshots, state, &from, replicated->why))
         return false;
-    // The revert has finished before an interruption, and the files may have been used since.
+    // A revert may have finished before an interruption, and its files may have been used since.
+    // But the files may also be the rest of one that has failed, or somebody else's.
     if (json_object_array_length(files) > 0 &&
         !exists(&replicated->snapshots, TOOL_SNAPSHOT_REVERTING))
-        return true;
+        return tool_tree_visit(&from, check_restored,
+                               &(struct restored){directory, replicated->why}, replicated->why);
     if (!drop_attributes(directory->fd) ||
         tool_attributes_copy(from.fd, &from.status, directory->fd) != 0)
         return tool_tree_fail(replicated->why, directory, NULL, "cannot set its attributes");

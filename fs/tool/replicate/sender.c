@@ -74,7 +74,12 @@ static bool resume(struct replicated *source, struct remote *remote, struct tran
          !(names_contain(states, base) && names_contain(remote_states(remote), base))))
         return true;
     transfer->has_resumed = true;
-    return send_state(source, remote, plan, transfer) && replicated_save(source);
+    if (send_state(source, remote, plan, transfer))
+        return replicated_save(source);
+    // The cause may be in the snapshot, and gone from the directory.
+    text_add(source->why, "; to start over instead of resuming, delete the snapshot %s",
+             transfer->state.bytes);
+    return false;
 }
 
 static const char *newest_common(struct json_object *local, struct json_object *remote)

@@ -2,6 +2,7 @@
 #include "hypervisor/import/manifest.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <openssl/evp.h>
 #include <string.h>
 #include <strings.h>
@@ -71,13 +72,30 @@ static int compute(struct vhd_file *file, const EVP_MD *algorithm, struct text *
     return result;
 }
 
+// Any file may be absent, such as a CD image or a disk that is left out, but not a part of one.
+static bool is_chunk_of_present_file(struct source_opener *opener, const struct vhd_file *manifest,
+                                     const char *name)
+{
+    static const char first[] = "000000000";
+    const char *dot = strrchr(name, '.');
+    struct vhd_file *file = NULL;
+    TEXT(first_name, PATH_MAX);
+    if (dot == NULL || strlen(dot + 1) != strlen(first) ||
+        strspn(dot + 1, "0123456789") != strlen(first))
+        return false;
+    text_add(&first_name, "%.*s.%s", (int)(dot - name), name, first);
+    bool is_present = source_opener_open(opener, manifest, first_name.bytes, &file, NULL) == 0;
+    vhd_file_close(file);
+    return is_present;
+}
+
 static bool verify(struct source_opener *opener, const struct vhd_file *manifest,
                    const struct entry *entry, struct text *why)
 {
     struct vhd_file *file = NULL;
     TEXT(digest, 2 * EVP_MAX_MD_SIZE + 1);
     int result = source_opener_open(opener, manifest, entry->name, &file, NULL);
-    if (result == -ENOENT)
+    if (result == -ENOENT && !is_chunk_of_present_file(opener, manifest, entry->name))
         return true;
     if (result == 0) {
         result = compute(file, entry->algorithm, &digest);

@@ -56,6 +56,14 @@ static bool import_file(struct source *source, unsigned index, const struct vhd_
     text_add(&stem, "disk%u", index);
     if (source_opener_open(&source->opener, from, path, &file, import->why) < 0)
         return false;
+    // Only a file of the package itself has the stated size, and a cut raw file shows no damage.
+    uint64_t stated = source->vm.disks[index].file_bytes;
+    if (path == source->vm.disks[index].file && file->size_bytes < stated) {
+        text_add(import->why, "%s has only %llu of the %llu bytes that the .ovf file states", path,
+                 (unsigned long long)file->size_bytes, (unsigned long long)stated);
+        vhd_file_close(file);
+        return false;
+    }
     memcpy(place->identity, file->identity, sizeof(place->identity));
     place->opened_begin = source->opener.opened_count;
     bool is_done = disk_import_file(import, &source->opener.posix, file, stem.bytes, disk);

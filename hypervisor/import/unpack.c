@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/import/confined.h"
+#include "hypervisor/import/gzip_check.h"
 #include "hypervisor/import/readers/source_vm.h"
 #include "hypervisor/machine/host_clock.h"
 #include "vhd/host/file_posix.h"
@@ -29,6 +30,7 @@ struct unpacking {
     // The child's:
     int64_t position;
     char *buffer;
+    struct gzip_check gzip;
     // The parent's:
     struct ova_listing *listing;
     int folder, target;
@@ -52,6 +54,8 @@ static la_ssize_t read_input(struct archive *archive, void *context, const void 
     ssize_t count = pread(vhd_posix_descriptor(job->file), job->buffer, READ_BYTES, job->position);
     if (count < 0)
         archive_set_error(archive, errno, "%s", strerror(errno));
+    if (count > 0 && job->mode != LIST)
+        gzip_check_add(&job->gzip, job->buffer, (size_t)count);
     job->position += count > 0 ? count : 0;
     *buffer = job->buffer;
     return count;
@@ -121,6 +125,18 @@ static bool send_member(struct unpacking *job, struct archive *archive, struct a
     return (job->mode == LIST && !is_descriptor(name)) || send_data(job, archive, output, why);
 }
 
+// libarchive stops at the end of a tar archive, which may be before gzip's checksum.
+static bool check_gzip(struct unpacking *job, struct archive *archive, struct text *why)
+{
+    const void *ignored;
+    while (gzip_check_wants_more(&job->gzip) && read_input(archive, job, &ignored) > 0)
+        continue;
+    if (gzip_check_has_passed(&job->gzip))
+        return true;
+    text_add(why, "it is damaged or incomplete: its gzip checksum does not match; copy it again");
+    return false;
+}
+
 static bool read_archive(void *context, int output, struct text *why)
 {
     struct unpacking *job = context;
@@ -143,11 +159,11 @@ static bool read_archive(void *context, int output, struct text *why)
         if (result != ARCHIVE_OK && result != ARCHIVE_WARN)
             break;
         if (job->mode == DECOMPRESS)
-            return send_data(job, archive, output, why);
+            return send_data(job, archive, output, why) && check_gzip(job, archive, why);
         if (!send_member(job, archive, entry, output, why))
             return false;
     }
-    return result == ARCHIVE_EOF || refuse_archive(archive, why);
+    return result == ARCHIVE_EOF ? check_gzip(job, archive, why) : refuse_archive(archive, why);
 }
 
 // --- the parent ----------------------------------------------------------------------------------

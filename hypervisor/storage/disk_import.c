@@ -146,6 +146,12 @@ static int check_image(struct job *job, struct vhd_image *image)
         result = vhd_source_verify_length(image, job->why);
     if (result == 0)
         result = vhd_source_partitions(image, &partitions);
+    // Not refused, because a nested ESXi host has such a disk.
+    if (partitions.has_vmfs && job->content == VHD_CONTENT_RAW && job->import->format == NULL)
+        text_add(job->import->notes,
+                 "Warning: %s holds a VMFS datastore, and is imported as one disk. To copy the VMs "
+                 "on it, use `lunvm import --vmfs`.\n",
+                 job->path);
     job->disk->needs_uefi = partitions.needs_uefi;
     job->disk->bytes = information.size_bytes;
     for (const struct vhd_image *at = image; at != NULL; at = vhd_image_parent(at))

@@ -14,6 +14,8 @@ enum {
     MBR_SIGNATURE_AT = 510,
     MBR_TYPE_GPT = 0xee,
     MBR_TYPE_EFI = 0xef,
+    MBR_TYPE_VMFS = 0xfb,
+    VMFS_MAGIC_AT = 1 << 20,
     GPT_ENTRY_BYTES = 128,
     GPT_ENTRY_COUNT = 128,
     GUID_BYTES = 16,
@@ -40,6 +42,8 @@ static const uint8_t efi_system[GUID_BYTES] = {0x28, 0x73, 0x2a, 0xc1, 0x1f, 0xf
 // GRUB keeps its BIOS code in a partition of this type.
 static const uint8_t bios_boot[GUID_BYTES] = {0x48, 0x61, 0x68, 0x21, 0x49, 0x64, 0x6f, 0x6e,
                                               0x74, 0x4e, 0x65, 0x65, 0x64, 0x45, 0x46, 0x49};
+static const uint8_t vmfs[GUID_BYTES] = {0x2a, 0xe0, 0x31, 0xaa, 0x0f, 0x40, 0xdb, 0x11,
+                                         0x95, 0x90, 0x00, 0x0c, 0x29, 0x11, 0xd1, 0xb8};
 
 static void extend(struct vhd_partitions *found, uint64_t end_sector, uint32_t sector_bytes)
 {
@@ -71,6 +75,7 @@ static struct vhd_partitions decode_gpt(const uint8_t *bytes, size_t count, uint
         memcpy(&entry, bytes + at, sizeof(entry));
         has_efi = has_efi || memcmp(entry.type, efi_system, GUID_BYTES) == 0;
         has_bios = has_bios || memcmp(entry.type, bios_boot, GUID_BYTES) == 0;
+        found.has_vmfs = found.has_vmfs || memcmp(entry.type, vmfs, GUID_BYTES) == 0;
         if (!memory_is_zero(entry.type, GUID_BYTES))
             extend(&found, le64_get(entry.last_sector) + 1, sector_bytes);
     }
@@ -91,6 +96,7 @@ static struct vhd_partitions decode_mbr(const uint8_t *bytes)
                    MBR_BYTES);
         if (entry->type == MBR_TYPE_EFI)
             found.needs_uefi = memory_is_zero(bytes, MBR_CODE_BYTES);
+        found.has_vmfs = found.has_vmfs || entry->type == MBR_TYPE_VMFS;
     }
     return found;
 }
@@ -102,5 +108,7 @@ struct vhd_partitions vhd_partitions_decode(const uint8_t *bytes, size_t count)
             return decode_gpt(bytes, count, sector_bytes);
     }
     bool has_mbr = count >= MBR_BYTES && memcmp(bytes + MBR_SIGNATURE_AT, "\x55\xaa", 2) == 0;
-    return has_mbr ? decode_mbr(bytes) : (struct vhd_partitions){0};
+    bool is_vmfs =
+        count >= VMFS_MAGIC_AT + 4 && memcmp(bytes + VMFS_MAGIC_AT, "\x0d\xd0\x01\xc0", 4) == 0;
+    return has_mbr ? decode_mbr(bytes) : (struct vhd_partitions){.has_vmfs = is_vmfs};
 }

@@ -12,6 +12,7 @@ struct vhd_partitions {
     uint32_t sector_bytes; // that a GPT counts in; 0: there is no GPT
     uint64_t end_bytes;    // of the last partition; an MBR is taken to count in 512 bytes
     bool needs_uefi;       // there is an EFI system partition, and nothing that a BIOS could boot
+    bool has_vmfs;         // a partition, or the whole disk, is a VMware datastore
 };
 
 // `bytes`: the disk's first `count` bytes, whatever they are.

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/cli/json.h"
 #include "base/host/changes.h"
@@ -122,6 +123,7 @@ static struct json_object *measure(const struct site *site, const struct plan_me
         walk(&tally, directory, snapshot.bytes, false);
         walk(&tally, snapshot.bytes, directory, true);
     }
+    cli_json_add_flag(changes, "missing", access(directory, F_OK) != 0 && errno == ENOENT);
     cli_json_add_text(changes, "since", tally.has_failed ? NULL : state);
     cli_json_add_number(changes, "file_count", tally.file_count);
     cli_json_add_number(changes, "bytes", tally.bytes);
@@ -147,6 +149,10 @@ void divergence_describe(struct json_object *copy, struct text *text)
     struct json_object *changes = json_object_object_get(copy, "changes"),
                        *names = json_object_object_get(changes, "files");
     uint64_t count = json_object_get_uint64(json_object_object_get(changes, "file_count"));
+    if (json_object_get_boolean(json_object_object_get(changes, "missing"))) {
+        text_add(text, "everything (its directory was renamed or deleted)");
+        return;
+    }
     if (site_json_text(changes, "since")[0] == '\0' ||
         !json_object_is_type(names, json_type_array)) {
         text_add(text, "an unknown amount");

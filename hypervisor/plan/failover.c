@@ -214,12 +214,12 @@ static bool settle_and_start(const struct site *site, struct text *why)
             (member->is_vm && (!discard_saved_state(site, member, &problem) ||
                                !power_prepare(site, member, &problem))) ||
             !copy_add_job(site, member, &problem))
-            text_add(&problems, "%s: %s. ", member->name, problem.bytes);
+            text_add(&problems, "%s%s: %s", problems.length > 0 ? ". " : "", member->name,
+                     problem.bytes);
     }
     if (power_start_in_order(site, power_start, &problems) && problems.length == 0)
         return true;
-    size_t length = problems.length - (problems.bytes[problems.length - 1] == ' ' ? 2 : 0);
-    text_add(why, "%.*s. Correct that, and repeat the command", (int)length, problems.bytes);
+    text_add(why, "%s. Correct that, and repeat the command", problems.bytes);
     return false;
 }
 
@@ -301,6 +301,11 @@ bool failover_start(const struct site *site, bool ignores_other_site, struct tex
         return false;
     if (!check_all_primary(site, own, why)) {
         text_add(why, "; `lunvm plan %s %s` brings it here", command_for(site->side), site->name);
+        if (count_role(own, "primary") > 0)
+            text_add(why,
+                     ". To finish an interrupted move to the %s site instead, repeat `lunvm plan "
+                     "%s %s` there",
+                     other_name(site), command_for(plan_other_side(site->side)), site->name);
         return false;
     }
     CLEANUP_JSON_OBJECT struct json_object *other =

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/plan/power.h"
 
+#include <string.h>
 #include <time.h>
 
 #include "base/text.h"
@@ -63,22 +64,33 @@ static void wait_after(const struct site *site, const struct plan_group *group)
     nanosleep(&rest, NULL);
 }
 
+static void report_failure(const struct plan_member *member, const char *problem, struct text *why)
+{
+    TEXT(cause, PLAN_WHY_BYTES);
+    text_add(&cause, "%s: %s", member->name, problem);
+    bool is_known = strstr(why->bytes, cause.bytes) != NULL;
+    text_add(why, "%s%s did not start", why->length > 0 ? ". " : "", member->name);
+    if (!is_known)
+        text_add(why, ": %s", problem);
+}
+
 bool power_start_in_order(const struct site *site, power_starter *start, struct text *why)
 {
     const struct plan *plan = site->plan;
-    size_t failures = 0;
+    bool is_done = true;
     for (const struct plan_group *group = plan->groups; group < plan->groups + plan->group_count;
          group++) {
         for (size_t i = group->first; group->starts && i < group->end; i++) {
             TEXT(problem, PLAN_WHY_BYTES);
-            if (plan->members[i].is_vm && !start(site, &plan->members[i], &problem))
-                text_add(why, "%s%s did not start: %s", failures++ > 0 ? ". " : "",
-                         plan->members[i].name, problem.bytes);
+            if (plan->members[i].is_vm && !start(site, &plan->members[i], &problem)) {
+                report_failure(&plan->members[i], problem.bytes, why);
+                is_done = false;
+            }
         }
         if (group->starts)
             wait_after(site, group);
     }
-    return failures == 0;
+    return is_done;
 }
 
 // --- stop ----------------------------------------------------------------------------------------

@@ -9,7 +9,7 @@ typedef bool power_starter(const struct site *site, const struct plan_member *me
                            struct text *why);
 
 // Calls `start` for the VMs, group by group, and waits for the delays between the groups. Reports
-// each failure, and returns false at the end if there was one.
+// each failure, without a cause that `why` has already, and returns false if there was one.
 bool power_start_in_order(const struct site *site, power_starter *start, struct text *why);
 // Maps the networks of the site's own VM, and starts it on the least busy host unless it runs.
 power_starter power_start;

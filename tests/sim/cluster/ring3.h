@@ -95,6 +95,7 @@ struct ring3_options {
     bool has_costs;           // ring3_costs.h
     bool has_drills;          // ring3_drills.h
     bool has_fence_history;   // an option, because its I/O would change what the known seeds do
+    bool kills_writers;       // ring3_lost_input.c
     bool is_short;            // a few seconds, some operations, one fault
     bool is_lean;             // short, and as cheap as can be: for very many (ring3_has_extras)
     FILE *trace;              // NULL: none

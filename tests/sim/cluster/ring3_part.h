@@ -21,6 +21,9 @@ bool ring3_size_settle(struct ring3_client *client, struct ring3_object *object)
 struct ring3_handle *ring3_file_open(struct ring3_client *client, struct ring3_object *object,
                                      int flags);
 void ring3_file_close(struct ring3_client *client, struct ring3_handle *handle);
+// A random write; a random write or truncation. The file's size must be certain.
+void ring3_file_write(struct ring3_client *client, struct ring3_handle *handle);
+void ring3_file_change(struct ring3_client *client, struct ring3_handle *handle);
 
 // ring3_space.c
 void ring3_space_allocate(struct ring3_client *client, struct ring3_handle *handle);
@@ -29,5 +32,10 @@ void ring3_space_seek(struct ring3_client *client, struct ring3_handle *handle);
 void ring3_space_copy(struct ring3_client *client, struct ring3_handle *to);
 // The handle's file, which is empty, becomes a clone of another one of the client's own.
 void ring3_space_clone(struct ring3_client *client, struct ring3_handle *to);
+// The same two with a given source.
+void ring3_space_copy_from(struct ring3_client *client, struct ring3_handle *from,
+                           struct ring3_handle *to);
+void ring3_space_clone_from(struct ring3_client *client, struct ring3_object *source,
+                            struct ring3_handle *to);
 // statfs
 void ring3_space_look(struct ring3_client *client);

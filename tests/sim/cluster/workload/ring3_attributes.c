@@ -104,6 +104,11 @@ static void change_mode(struct ring3_client *client, struct ring3_object *object
         object->access.is_blind = true;
 }
 
+void ring3_mode_step(struct ring3_client *client, struct ring3_object *object)
+{
+    change_mode(client, object);
+}
+
 void ring3_attributes_step(struct ring3_client *client)
 {
     static const struct {

@@ -4,6 +4,9 @@
 
 #include "tests/sim/cluster/workload/ring3_client.h"
 
+// ring3_attributes.c: chmod.
+void ring3_mode_step(struct ring3_client *client, struct ring3_object *object);
+
 // ring3_acl.c. A list is a number: 0 is none.
 void ring3_acl_step(struct ring3_client *client, struct ring3_object *object);
 // `list` (one of the object's two) is certain afterwards. False: not now.

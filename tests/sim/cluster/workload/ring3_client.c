@@ -194,6 +194,10 @@ static void step(struct ring3_client *client)
     };
     if (!ring3_special_undo(client) || client->life == NULL)
         return;
+    if (client->ring3->options.kills_writers && ring3_choose(client, 10) == 0) {
+        ring3_lost_input_step(client);
+        return;
+    }
     uint64_t dice = ring3_choose(client, 100);
     unsigned i = 0;
     while (dice >= steps[i].share)

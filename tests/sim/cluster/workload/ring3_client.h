@@ -73,6 +73,7 @@ void ring3_act_say_object(struct ring3_act *act, const struct ring3_object *obje
 bool ring3_lane_serves(struct ring3_life *life, struct open_file *open, bool is_write,
                        uint64_t offset, uint8_t *buffer, size_t length, long *result);
 void ring3_sync_step(struct ring3_client *client);
+void ring3_lost_input_step(struct ring3_client *client);
 void ring3_ranges_step(struct ring3_client *client);
 // The client has done its work: nobody is to wait for its range.
 void ring3_ranges_end(struct ring3_client *client);

@@ -170,6 +170,19 @@ static void set_size(struct ring3_client *client, struct ring3_object *object)
     ring3_size_end(&act, content);
 }
 
+void ring3_file_write(struct ring3_client *client, struct ring3_handle *handle)
+{
+    write_range(client, handle);
+}
+
+void ring3_file_change(struct ring3_client *client, struct ring3_handle *handle)
+{
+    if (ring3_choose(client, 3) == 0)
+        set_size(client, handle->object);
+    else
+        write_range(client, handle);
+}
+
 static void sync_file(struct ring3_client *client, struct ring3_handle *handle)
 {
     struct ring3_act act;

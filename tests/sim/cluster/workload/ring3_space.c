@@ -176,6 +176,15 @@ static void run_copy(struct ring3_client *client, const struct copy *copy)
     ring3_size_end(&act, target->content);
 }
 
+void ring3_space_copy_from(struct ring3_client *client, struct ring3_handle *from,
+                           struct ring3_handle *to)
+{
+    struct copy copy = {.from = from, .to = to};
+    if (from->life == to->life && to->open != NULL && from->open != NULL &&
+        plan_copy(client, &copy))
+        run_copy(client, &copy);
+}
+
 void ring3_space_copy(struct ring3_client *client, struct ring3_handle *to)
 {
     struct ring3_object *source =
@@ -184,13 +193,11 @@ void ring3_space_copy(struct ring3_client *client, struct ring3_handle *to)
         (to->flags & O_APPEND) != 0 || // the kernel refuses that
         !ring3_size_settle(client, source))
         return;
-    struct copy copy = {.from = ring3_file_open(client, source, O_RDONLY), .to = to};
-    if (copy.from == NULL)
+    struct ring3_handle *from = ring3_file_open(client, source, O_RDONLY);
+    if (from == NULL)
         return;
-    if (copy.from->life == to->life && to->open != NULL && copy.from->open != NULL &&
-        plan_copy(client, &copy))
-        run_copy(client, &copy);
-    ring3_file_close(client, copy.from);
+    ring3_space_copy_from(client, from, to);
+    ring3_file_close(client, from);
 }
 
 // --- clones --------------------------------------------------------------------------------------
@@ -222,14 +229,20 @@ static void run_clone(struct ring3_client *client, const struct ring3_object *so
     ring3_size_end(&act, target->content);
 }
 
+void ring3_space_clone_from(struct ring3_client *client, struct ring3_object *source,
+                            struct ring3_handle *to)
+{
+    if (to->open != NULL && may_clone(source, to->object))
+        run_clone(client, source, to);
+}
+
 void ring3_space_clone(struct ring3_client *client, struct ring3_handle *to)
 {
     struct ring3_object *source = ring3_names_choose(client, RING3_FILE);
     if (source == NULL || source->inode == 0 || to->object->content->is_shared ||
-        (to->flags & O_ACCMODE) == O_RDONLY || !ring3_size_settle(client, source) ||
-        to->open == NULL || !may_clone(source, to->object))
+        (to->flags & O_ACCMODE) == O_RDONLY || !ring3_size_settle(client, source))
         return;
-    run_clone(client, source, to);
+    ring3_space_clone_from(client, source, to);
 }
 
 // --- the volume ----------------------------------------------------------------------------------

@@ -683,6 +683,11 @@ tests/unit/test_machine_bounce_SOURCES   := tests/unit/hypervisor/test_machine_b
 tests/unit/test_machine_bounce_LIBRARIES := hypervisor base
 tests/unit/test_machine_bounce_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_ring3_model
+tests/unit/test_ring3_model_SOURCES   := tests/unit/sim/test_ring3_model.c tests/sim/cluster/workload/ring3_model.c
+tests/unit/test_ring3_model_LIBRARIES := base
+tests/unit/test_ring3_model_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_vcpu_model
 tests/unit/test_vcpu_model_SOURCES   := tests/unit/hypervisor/test_vcpu_model.c
 tests/unit/test_vcpu_model_LIBRARIES := hypervisor base

@@ -18,6 +18,9 @@ void ring3_file_modified(struct ring3_act *act, struct ring3_object *object);
 void ring3_file_undo(struct ring3_act *act, struct ring3_object *object);
 // The size of what only this client writes is known. False: not now.
 bool ring3_size_settle(struct ring3_client *client, struct ring3_object *object);
+// Reads the part and checks it against the model. False: it is wrong, or could not be read.
+bool ring3_look_part(struct ring3_client *client, struct ring3_object *object,
+                     struct ring3_part part);
 struct ring3_handle *ring3_file_open(struct ring3_client *client, struct ring3_object *object,
                                      int flags);
 void ring3_file_close(struct ring3_client *client, struct ring3_handle *handle);

@@ -35,6 +35,16 @@ uint64_t ring3_acl_with_mode(uint64_t list, mode_t mode)
     return kept | (mode >> 6 & 7) | (uint64_t)(mode >> 3 & 7) << 9 | (uint64_t)(mode & 7) << 12;
 }
 
+static uint64_t after_chmod(uint64_t list, uint64_t mode)
+{
+    return list != 0 ? ring3_acl_with_mode(list, (mode_t)mode) : 0;
+}
+
+void ring3_acl_follow_chmod(struct ring3_act *act, struct ring3_object *object, mode_t mode)
+{
+    ring3_cell_derive(&object->access, act->change, &object->access, after_chmod, mode);
+}
+
 // The number of a list that ring3_acl_step may have set; UINT64_MAX: it is none.
 static uint64_t pack(const uint8_t *value, size_t size)
 {

@@ -83,25 +83,18 @@ static void change_mode(struct ring3_client *client, struct ring3_object *object
     struct attributes wanted = {0}, out;
     if (object->kind == RING3_SYMLINK || !ring3_acl_settle(client, object, &object->access))
         return;
-    unsigned deaths = client->ring3->deaths;
-    uint64_t list = ring3_cell_latest(&object->access);
     ring3_act_say_object(&act, object);
     if (!ring3_act_begin(&act, client, "chmod", true))
         return;
     wanted.stat.st_mode = (mode_t)(0400 | ring3_choose(client, 01000));
     ring3_cell_change(&object->mode, act.change,
                       ring3_kind_mode(object->kind) | wanted.stat.st_mode);
-    if (list != 0)
-        ring3_cell_change(&object->access, act.change,
-                          ring3_acl_with_mode(list, wanted.stat.st_mode));
     int result =
         operation_set_attributes(ring3_act_volume(&act), object->inode, &wanted, SET_MODE, &out);
-    if (ring3_act_end(&act, result, 0) == RING3_REFUSED) {
+    if (ring3_act_end(&act, result, 0) == RING3_REFUSED)
         ring3_cell_undo(&object->mode, act.change);
-        ring3_cell_undo(&object->access, act.change);
-    }
-    if (list != 0 && client->ring3->deaths != deaths)
-        object->access.is_blind = true;
+    else
+        ring3_acl_follow_chmod(&act, object, wanted.stat.st_mode);
 }
 
 void ring3_mode_step(struct ring3_client *client, struct ring3_object *object)

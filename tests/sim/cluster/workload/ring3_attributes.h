@@ -15,6 +15,8 @@ bool ring3_acl_settle(struct ring3_client *client, struct ring3_object *object,
 // What the list is after a chmod, and the mode's last nine bits with a list.
 uint64_t ring3_acl_with_mode(uint64_t list, mode_t mode);
 mode_t ring3_acl_mode(uint64_t list);
+// After a chmod to `mode` that was not refused: the access ACL that it found follows the mode.
+void ring3_acl_follow_chmod(struct ring3_act *act, struct ring3_object *object, mode_t mode);
 // Both lists of the object are as the model says. False: not, or not now.
 bool ring3_look_acls(struct ring3_client *client, struct ring3_object *object);
 

@@ -31,12 +31,14 @@ bool ring3_act_begin(struct ring3_act *act, struct ring3_client *client, const c
     struct ring3 *ring3 = client->ring3;
     char where[sizeof(act->where)];
     memcpy(where, act->where, sizeof(where));
-    *act = (struct ring3_act){
-        .client = client, .life = life, .what = what, .began_ns = ring3->world->now_ns};
+    *act = (struct ring3_act){.client = client,
+                              .life = life,
+                              .what = what,
+                              .began_ns = ring3->world->now_ns,
+                              .deaths = ring3->deaths};
     memcpy(act->where, where, sizeof(where));
     if (ring3->result.is_failed || life == NULL || !ring3_life_begin(life))
         return false;
-    act->deaths = ring3->deaths;
     if (changes)
         act->change = ring3_change_begin(&ring3->memories, &life->memory, what);
     act->begin = changes ? act->change->begin : ring3_tick_next(&ring3->memories);

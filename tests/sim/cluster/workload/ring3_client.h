@@ -38,7 +38,7 @@ struct ring3_act {
     struct ring3_change *change; // NULL: it only looks
     ring3_tick begin;
     uint64_t began_ns;                 // of the world, before it waited for the life
-    unsigned deaths;                   // when it began
+    unsigned deaths;                   // also before that wait, when it was planned
     char where[RING3_NAME_BYTES + 40]; // for messages
 };
 

@@ -78,8 +78,8 @@ void ring3_content_copy(struct ring3_content *content, struct ring3_change *chan
                         unsigned count, const struct ring3_content *from, unsigned from_first)
 {
     for (unsigned i = 0; i < count; i++)
-        ring3_cell_change(&content->cells[first + i], change,
-                          ring3_cell_latest(&from->cells[from_first + i]));
+        ring3_cell_derive(&content->cells[first + i], change, &from->cells[from_first + i], NULL,
+                          0);
 }
 
 bool ring3_content_is_known(const struct ring3_content *content, unsigned first, unsigned count)

@@ -35,8 +35,16 @@ uint64_t ring3_size_of(const struct ring3_content *content)
 
 void ring3_size_end(struct ring3_act *act, struct ring3_content *content)
 {
-    if (act->client->ring3->deaths != act->deaths && !content->is_shared)
-        content->size.is_blind = true;
+    if (act->client->ring3->deaths == act->deaths || content->is_shared)
+        return;
+    // If a larger size was lost, a write inside the file has extended it after all. The size that
+    // the next look finds belongs to this change then, and can be lost with it.
+    if (!ring3_cell_is_certain(&content->size)) {
+        uint64_t size = ring3_size_of(content);
+        ring3_cell_undo(&content->size, act->change);
+        ring3_cell_change(&content->size, act->change, size);
+    }
+    content->size.is_blind = true;
 }
 
 void ring3_file_modified(struct ring3_act *act, struct ring3_object *object)
@@ -79,6 +87,37 @@ static long call_write(struct ring3_act *act, const struct ring3_handle *handle,
     return result;
 }
 
+// Whether the size that the append found is still certain.
+static bool is_end_certain(struct ring3_act *act, struct ring3_content *content)
+{
+    uint64_t size = ring3_size_of(content);
+    ring3_cell_undo(&content->size, act->change);
+    bool is_certain = ring3_cell_is_certain(&content->size);
+    ring3_cell_change(&content->size, act->change, size);
+    return is_certain;
+}
+
+// The end that `part` was planned for may have been lost. The new size tells where the data went.
+// False: the size could not be read.
+static bool locate_append(struct ring3_act *act, struct ring3_object *object,
+                          struct ring3_part part)
+{
+    struct ring3_content *content = object->content;
+    for (unsigned i = 0; i < part.count; i++)
+        ring3_cell_undo(&content->cells[part.first + i], act->change);
+    if (!ring3_size_settle(act->client, object))
+        return false;
+    uint64_t end = ring3_size_of(content) / RING3_CELL_BYTES;
+    if (end < part.count) {
+        ring3_act_wrong(act, "the file is shorter than the appended data");
+        return false;
+    }
+    for (uint64_t i = 0, at = end - part.count; i < part.count && at < RING3_FILE_CELLS; i++, at++)
+        ring3_cell_change(&content->cells[at], act->change,
+                          ring3_stamp(act->begin, part.first + (unsigned)i));
+    return true;
+}
+
 static void write_range(struct ring3_client *client, struct ring3_handle *handle)
 {
     struct ring3_object *object = handle->object;
@@ -102,8 +141,10 @@ static void write_range(struct ring3_client *client, struct ring3_handle *handle
         ring3_file_undo(&act, object);
     if (answer == RING3_DONE && result != (long)part.count * RING3_CELL_BYTES)
         ring3_act_wrong(&act, "it was short");
+    bool is_misplaced = appends && answer != RING3_REFUSED && client->ring3->deaths != act.deaths &&
+                        !is_end_certain(&act, content);
     ring3_size_end(&act, content);
-    if (appends && client->ring3->deaths != act.deaths)
+    if (is_misplaced && (answer != RING3_DONE || !locate_append(&act, object, part)))
         ring3_content_doubt(content); // nobody knows which end it met
 }
 
@@ -283,17 +324,22 @@ bool ring3_size_settle(struct ring3_client *client, struct ring3_object *object)
     return false;
 }
 
-bool ring3_look_content(struct ring3_client *client, struct ring3_object *object)
+bool ring3_look_part(struct ring3_client *client, struct ring3_object *object,
+                     struct ring3_part part)
 {
     if (!ring3_size_settle(client, object))
         return false;
     struct ring3_handle *handle = ring3_file_open(client, object, O_RDONLY);
     if (handle == NULL)
         return false;
-    bool holds = read_range(client, handle, (struct ring3_part){0, RING3_FILE_CELLS});
-    client->handles[0] = handle;
-    close_handle(client, 0);
+    bool holds = read_range(client, handle, part);
+    ring3_file_close(client, handle);
     return holds;
+}
+
+bool ring3_look_content(struct ring3_client *client, struct ring3_object *object)
+{
+    return ring3_look_part(client, object, (struct ring3_part){0, RING3_FILE_CELLS});
 }
 
 static struct ring3_object *choose_file(struct ring3_client *client)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // --kill-writers: an operation whose input is lost while it waits for the lock. Random faults hit
-// this window in about one run of a thousand, so this step sets it up.
+// this window in very few runs, so this step sets it up.
 //
 //   A: changes the input, no sync ─────────► is killed, before or after it has released the lock
 //   B:                              begins a clone, a copy, a write or a chmod ──► answered

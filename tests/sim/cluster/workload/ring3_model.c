@@ -69,6 +69,8 @@ static bool is_certain(const struct ring3_version *version, ring3_tick begin)
     const struct ring3_change *change = version->change;
     if (change == NULL)
         return true;
+    if (version->has_alternative)
+        return false;
     if (change->fate == RING3_SURVIVED)
         return (change->seen != 0 && change->seen <= begin) ||
                (change->end != 0 && change->end <= begin);
@@ -163,6 +165,8 @@ static void remove_version(struct ring3_cell *cell, uint32_t index)
 static bool is_durable(const struct ring3_version *version)
 {
     const struct ring3_change *change = version->change;
+    if (version->has_alternative)
+        return false;
     return change == NULL || version->is_durable || change->fate == RING3_SURVIVED ||
            (change->end != 0 && change->end <= change->memory->durable);
 }
@@ -198,6 +202,56 @@ void ring3_cell_undo(struct ring3_cell *cell, const struct ring3_change *change)
         if (cell->versions[i].change == change)
             remove_version(cell, i);
     }
+}
+
+// The values that `reader` may have found, newest first. It cannot miss its own completed changes,
+// even if it has died since. `values` has room for one more than the cell has versions.
+static uint32_t list_inputs(const struct ring3_cell *cell, const struct ring3_memory *reader,
+                            uint64_t *values)
+{
+    uint32_t count = 0;
+    for (uint32_t i = cell->count; i-- > 0;) {
+        const struct ring3_version *version = &cell->versions[i];
+        const struct ring3_change *change = version->change;
+        if (change != NULL && change->fate == RING3_LOST)
+            continue;
+        values[count++] = version->value;
+        if (is_certain(version, UINT64_MAX) ||
+            (change->memory == reader && change->end != 0 && !version->has_alternative))
+            return count;
+    }
+    values[count++] = 0;
+    return count;
+}
+
+static bool contains(const uint64_t *values, uint32_t count, uint64_t value)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (values[i] == value)
+            return true;
+    }
+    return false;
+}
+
+void ring3_cell_derive(struct ring3_cell *cell, struct ring3_change *change,
+                       const struct ring3_cell *input,
+                       uint64_t (*map)(uint64_t value, uint64_t argument), uint64_t argument)
+{
+    ring3_cell_undo(cell, change);
+    uint64_t *values = memory_new((input->count + 1) * sizeof(*values));
+    uint32_t input_count = list_inputs(input, change->memory, values), count = 0;
+    bool has_effect = input != cell;
+    for (uint32_t i = 0; i < input_count; i++) {
+        uint64_t value = map != NULL ? map(values[i], argument) : values[i];
+        has_effect |= value != values[i];
+        if (!contains(values, count, value))
+            values[count++] = value;
+    }
+    for (uint32_t i = count; has_effect && i-- > 0;) {
+        ring3_cell_change(cell, change, values[i]);
+        cell->versions[cell->count - 1].has_alternative = i < count - 1;
+    }
+    free(values);
 }
 
 uint64_t ring3_cell_latest(const struct ring3_cell *cell)
@@ -369,6 +423,23 @@ static void content_seen(const struct ring3_memories *memories, struct ring3_cel
     }
 }
 
+// A look has found the version `match`, so its change did not give one of the alternatives.
+// False: it had none.
+static bool drop_alternatives(struct ring3_cell *cell, uint32_t match)
+{
+    if (match == UINT32_MAX)
+        return false;
+    uint32_t first = match, end = match + 1;
+    while (cell->versions[first].has_alternative)
+        first--;
+    while (end < cell->count && cell->versions[end].has_alternative)
+        end++;
+    cell->versions[first].value = cell->versions[match].value;
+    for (uint32_t i = end - 1; i > first; i--)
+        remove_version(cell, i);
+    return end - first > 1;
+}
+
 bool ring3_cell_seen(struct ring3_memories *memories, struct ring3_cell *cell,
                      struct ring3_memory *reader, ring3_tick begin, uint64_t value)
 {
@@ -379,6 +450,8 @@ bool ring3_cell_seen(struct ring3_memories *memories, struct ring3_cell *cell,
         say_not_allowed(memories, cell, begin, value);
         return false;
     }
+    if (drop_alternatives(cell, sight.match))
+        sight = look(cell, begin, value);
     if (sight.is_early) // what it saw was there before: whether that change is lost stays open
         return true;
     if (cell->is_content) {

@@ -12,6 +12,15 @@
 // Once another life has seen a change it is durable: the lock went over, and with it the commit.
 // Content is looser: each cell of it for itself, and what others have seen survives its writer, but
 // not a power cut of the LUN.
+//
+// Some changes compute their value from another cell: a clone, a copy, the ACL after a chmod. An
+// input that is certain when the operation begins can be lost before it gets the lock:
+//
+//   A: writes x to file f, no sync ─────────────► dies, is recovered: x is lost
+//   B:                 clones f to g: waits for f's lock ───────────────────────► g has no x
+//
+// So the value is derived when the operation has ended (ring3_cell_derive). If the input is
+// uncertain by then, the change gets one version for each possible value, and the next look picks.
 #pragma once
 
 #include <stdbool.h>
@@ -55,6 +64,7 @@ struct ring3_version {
     uint64_t value;
     struct ring3_change *change; // NULL: certain
     bool is_durable;             // content: synced
+    bool has_alternative;        // the change may have given the value of the version below instead
     uint64_t seen_cut;           // content: others have seen it after so many cuts, less 1
 };
 
@@ -81,6 +91,12 @@ void ring3_cell_change(struct ring3_cell *cell, struct ring3_change *change, uin
 void ring3_change_end(struct ring3_memories *memories, struct ring3_change *change);
 // It was refused: the cells it is in are named again with ring3_cell_undo.
 void ring3_cell_undo(struct ring3_cell *cell, const struct ring3_change *change);
+// Replaces the change's value in `cell` by map(v, argument), for each value v that the change may
+// have found in `input`. `map` may be NULL for a copy. `input` may be `cell`; a change that leaves
+// each of its values as it is then gets no version.
+void ring3_cell_derive(struct ring3_cell *cell, struct ring3_change *change,
+                       const struct ring3_cell *input,
+                       uint64_t (*map)(uint64_t value, uint64_t argument), uint64_t argument);
 
 // It holds that, whatever was known.
 void ring3_cell_set(struct ring3_memories *memories, struct ring3_cell *cell, uint64_t value);

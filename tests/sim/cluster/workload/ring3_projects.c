@@ -43,6 +43,8 @@ static bool set(struct ring3_client *client, struct ring3_object *directory, boo
     enum ring3_answer answer = ring3_act_end(&act, result, 0);
     if (answer == RING3_REFUSED)
         ring3_cell_undo(&directory->mode, act.change);
+    else
+        ring3_acl_follow_chmod(&act, directory, mode);
     return answer == RING3_DONE && client->life == life && ring3_special_sync(client);
 }
 

@@ -26,6 +26,8 @@ static bool change_mode(struct ring3_client *client, struct ring3_object *object
     enum ring3_answer answer = ring3_act_end(&act, result, 0);
     if (answer == RING3_REFUSED)
         ring3_cell_undo(&object->mode, act.change);
+    else if (field == SET_MODE)
+        ring3_acl_follow_chmod(&act, object, mode);
     if (answer == RING3_DONE && out.stat.st_mode != mode)
         ring3_act_wrong(&act, "it answers another mode");
     return answer == RING3_DONE;
@@ -38,9 +40,6 @@ static mode_t mode_of(const struct ring3_object *object)
 
 static bool undo(struct ring3_client *client, struct ring3_object *object)
 {
-    // It may bring back the mode of a chmod that was lost, and then the access list follows.
-    if (!ring3_cell_is_certain(&object->mode))
-        object->access.is_blind = true;
     return change_mode(client, object, "chmod without set-id bits",
                        mode_of(object) & ~(mode_t)(S_ISUID | S_ISGID), SET_MODE) &&
            ring3_special_sync(client);

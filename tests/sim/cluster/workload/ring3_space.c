@@ -3,6 +3,7 @@
 // statfs.
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/falloc.h>
 #include <unistd.h>
 
@@ -69,7 +70,9 @@ static bool may_be_zero(const struct ring3_cell *cell, ring3_tick begin)
 static bool may_all_be_zero(const struct ring3_content *content, ring3_tick begin, uint64_t from,
                             uint64_t to)
 {
-    for (uint64_t at = from; at < to; at += RING3_CELL_BYTES) {
+    // An append that finds a truncation undone can end beyond the cells of the model.
+    for (uint64_t at = from; at < to && at / RING3_CELL_BYTES < RING3_FILE_CELLS;
+         at += RING3_CELL_BYTES) {
         if (!may_be_zero(&content->cells[at / RING3_CELL_BYTES], begin))
             return false;
     }
@@ -121,16 +124,20 @@ struct copy {
     unsigned count; // that there is to copy
 };
 
+static unsigned cells_to_copy(const struct copy *copy, uint64_t source_size)
+{
+    unsigned cells = (unsigned)(source_size / RING3_CELL_BYTES);
+    unsigned count = copy->from_first >= cells ? 0 : cells - copy->from_first;
+    return count < copy->part.count ? count : copy->part.count;
+}
+
 // Only what the source has, and never onto itself.
 static bool plan_copy(struct ring3_client *client, struct copy *copy)
 {
     const struct ring3_object *source = copy->from->object, *target = copy->to->object;
-    unsigned cells = (unsigned)(ring3_size_of(source->content) / RING3_CELL_BYTES);
     copy->part = ring3_part_draw(client);
     copy->from_first = (unsigned)ring3_choose(client, RING3_FILE_CELLS - copy->part.count + 1);
-    copy->count = copy->from_first >= cells ? 0 : cells - copy->from_first;
-    if (copy->count > copy->part.count)
-        copy->count = copy->part.count;
+    copy->count = cells_to_copy(copy, ring3_size_of(source->content));
     bool overlaps = copy->part.first < copy->from_first + copy->part.count &&
                     copy->from_first < copy->part.first + copy->part.count;
     return (source != target || !overlaps) && ring3_cell_is_certain(&source->content->size) &&
@@ -150,30 +157,72 @@ static void expect_copied(struct ring3_act *act, const struct copy *copy, unsign
     ring3_file_modified(act, target);
 }
 
+struct bounds {
+    unsigned least, most;
+};
+
+// The cells that a copy transfers, over all sizes that the source may have.
+static struct bounds copy_bounds(const struct copy *copy)
+{
+    const struct ring3_cell *size = &copy->from->object->content->size;
+    struct bounds bounds = {.least = UINT_MAX};
+    uint64_t value;
+    for (unsigned i = 0; ring3_cell_candidate(size, UINT64_MAX, i, &value); i++) {
+        unsigned count = cells_to_copy(copy, value);
+        bounds.least = count < bounds.least ? count : bounds.least;
+        bounds.most = count > bounds.most ? count : bounds.most;
+    }
+    return bounds;
+}
+
+static bool is_within(struct bounds bounds, long bytes)
+{
+    return bytes % RING3_CELL_BYTES == 0 && bytes >= (long)bounds.least * RING3_CELL_BYTES &&
+           bytes <= (long)bounds.most * RING3_CELL_BYTES;
+}
+
+// A node has died with unsynced changes of the source (ring3_model.h). The target must have what
+// the source has after the recovery, so the source is read to find out which changes survived.
+static void look_at_source(struct ring3_client *client, struct ring3_object *source,
+                           struct ring3_part part)
+{
+    if (!ring3_cell_is_certain(&source->content->size) ||
+        !ring3_content_is_known(source->content, part.first, part.count))
+        ring3_look_part(client, source, part);
+}
+
+static void check_copied(struct ring3_act *act, const struct copy *copy, unsigned count)
+{
+    struct ring3_object *source = copy->from->object, *target = copy->to->object;
+    look_at_source(act->client, source, (struct ring3_part){copy->from_first, copy->part.count});
+    ring3_content_copy(target->content, act->change, copy->part.first, count, source->content,
+                       copy->from_first);
+    // A copy within one file may have changed that size, and an I/O error may shorten any copy.
+    if (source != target && !act->life->had_errors &&
+        !is_within(copy_bounds(copy), (long)count * RING3_CELL_BYTES))
+        ring3_act_wrong(act, "its length does not match the size of the source");
+}
+
 static void run_copy(struct ring3_client *client, const struct copy *copy)
 {
     struct ring3_object *target = copy->to->object;
-    unsigned count = copy->count;
     struct ring3_act act;
     ring3_act_say_object(&act, target);
     if (!ring3_act_begin(&act, client, "copy_file_range", true))
         return;
-    expect_copied(&act, copy, count);
     long result = operation_copy(ring3_act_volume(&act), copy->from->open,
                                  (uint64_t)copy->from_first * RING3_CELL_BYTES, copy->to->open,
                                  (uint64_t)copy->part.first * RING3_CELL_BYTES,
                                  (uint64_t)copy->part.count * RING3_CELL_BYTES);
-    if (result >= 0 && result < (long)count * RING3_CELL_BYTES &&
-        act.deaths != client->ring3->deaths) {
-        count = (unsigned)(result / RING3_CELL_BYTES); // the source's end has died with its writer
-        ring3_file_undo(&act, target);
-        expect_copied(&act, copy, count);
-    }
-    bool is_wrong = result >= 0 && result != (long)count * RING3_CELL_BYTES;
+    struct bounds bounds = copy_bounds(copy);
+    bool is_wrong = result >= 0 && !is_within(bounds, result);
     enum ring3_answer answer = ring3_act_end(&act, is_wrong ? -EIO : result, 0);
-    if (answer == RING3_REFUSED)
-        ring3_file_undo(&act, target);
+    unsigned count = answer == RING3_DONE ? (unsigned)(result / RING3_CELL_BYTES) : bounds.most;
+    if (answer != RING3_REFUSED)
+        expect_copied(&act, copy, count);
     ring3_size_end(&act, target->content);
+    if (answer == RING3_DONE && act.deaths != client->ring3->deaths)
+        check_copied(&act, copy, count);
 }
 
 void ring3_space_copy_from(struct ring3_client *client, struct ring3_handle *from,
@@ -212,7 +261,7 @@ static bool may_clone(const struct ring3_object *source, const struct ring3_obje
            !ring3_content_is_busy(target->content, 0, RING3_FILE_CELLS);
 }
 
-static void run_clone(struct ring3_client *client, const struct ring3_object *source,
+static void run_clone(struct ring3_client *client, struct ring3_object *source,
                       struct ring3_handle *to)
 {
     struct ring3_object *target = to->object;
@@ -220,13 +269,17 @@ static void run_clone(struct ring3_client *client, const struct ring3_object *so
     ring3_act_say_object(&act, target);
     if (!ring3_act_begin(&act, client, "clone", true))
         return;
-    ring3_content_copy(target->content, act.change, 0, RING3_FILE_CELLS, source->content, 0);
-    ring3_cell_change(&target->content->size, act.change, ring3_size_of(source->content));
-    ring3_file_modified(&act, target);
     int result = operation_clone(ring3_act_volume(&act), source->inode, to->open);
-    if (ring3_act_end(&act, result, 0) == RING3_REFUSED)
-        ring3_file_undo(&act, target);
-    ring3_size_end(&act, target->content);
+    enum ring3_answer answer = ring3_act_end(&act, result, 0);
+    if (answer == RING3_DONE)
+        look_at_source(client, source, (struct ring3_part){0, RING3_FILE_CELLS});
+    if (answer != RING3_REFUSED) {
+        ring3_content_copy(target->content, act.change, 0, RING3_FILE_CELLS, source->content, 0);
+        ring3_cell_change(&target->content->size, act.change, ring3_size_of(source->content));
+        ring3_file_modified(&act, target);
+    }
+    if (answer != RING3_DONE || !ring3_cell_is_certain(&source->content->size))
+        ring3_size_end(&act, target->content);
 }
 
 void ring3_space_clone_from(struct ring3_client *client, struct ring3_object *source,

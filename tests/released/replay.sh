@@ -14,11 +14,12 @@
 #
 # A list is a record of its release. When a line fails, repair the program, not the line.
 
-# Prints "TYPE PARENT NAME" and "any PARENT NAME" for every member of the JSON values in a file.
+# members_of FILE...: prints "FILE TYPE PARENT NAME" and "FILE any PARENT NAME" for every member of
+# their JSON values. One run of jq reads them all, because it is slow to start.
 members_of() {
-    jq --raw-output 'paths as $path | select($path[-1] | type == "string")
+    jq --null-input --raw-output 'inputs | input_filename as $file | paths as $path | select($path[-1] | type == "string")
         | ($path[:-1] | map(if type == "number" then "[]" else "." + . end) | join("")) as $parent
-        | "\(getpath($path) | type, "any") .\($parent | ltrimstr(".")) \($path[-1])"' "$1"
+        | "\($file) \(getpath($path) | type, "any") .\($parent | ltrimstr(".")) \($path[-1])"' "$@"
 }
 
 # replay_command STATUS COMMAND OUTPUT_FILE
@@ -31,23 +32,22 @@ replay_command() {
     return 1
 }
 
-# replay_members COMMAND OUTPUT_FILE TYPE PARENT NAME...
+# replay_members LIST MEMBER...: each is "NUMBER TYPE PARENT NAME", with the line number of its command.
 replay_members() {
-    local command=$1 output=$2 type=$3 parent=$4 name members missing=
-    shift 4
-    [ -f "$output.members" ] || members_of "$output" > "$output.members"
-    members=$'\n'$(< "$output.members")$'\n'
-    for name in "$@"; do
-        [[ $members == *$'\n'"$type $parent $name"$'\n'* ]] || missing+=" $name"
-    done
-    [ -z "$missing" ] && return
-    echo "missing in $parent, or not of type $type:$missing: $command"
-    return 1
+    local list=$1 numbers number type parent name is_same=true
+    shift
+    mapfile -t numbers < <(printf '%s\n' "${@%% *}" | uniq)
+    (cd "$OUTPUTS" && members_of "${numbers[@]}") > "$OUTPUTS/members" || is_same=false
+    while read -r number type parent name; do
+        echo "missing in $parent, or not of type $type: $name: $(sed -n "${number}s/^[0-9]* //p" "$list")"
+        is_same=false
+    done < <(LC_ALL=C comm -23 <(printf '%s\n' "$@" | LC_ALL=C sort -u) <(LC_ALL=C sort -u "$OUTPUTS/members"))
+    $is_same
 }
 
 # replay_case LIST TITLE: reports every difference, not only the first.
 replay_case() {
-    local line words command output number=0 commands=0 is_inside=false is_same=true
+    local line words name output members=() number=0 commands=0 is_inside=false is_same=true
     while IFS= read -r -u 3 line; do
         number=$((number + 1))
         if [[ $line == '== '* ]]; then
@@ -56,16 +56,17 @@ replay_case() {
             continue
         elif [[ $line == ' '* ]]; then
             read -r -a words <<< "$line"
-            replay_members "$command" "$output" "${words[@]}" || is_same=false
+            for name in "${words[@]:2}"; do members+=("$output ${words[0]} ${words[1]} $name"); done
         else
-            command=${line#* } output=$OUTPUTS/$number commands=$((commands + 1))
-            replay_command "${line%% *}" "$command" "$output" 3<&- || is_same=false
+            output=$number commands=$((commands + 1))
+            replay_command "${line%% *}" "${line#* }" "$OUTPUTS/$output" 3<&- || is_same=false
         fi
     done 3< "$1"
+    [ "${#members[@]}" -eq 0 ] || replay_members "$1" "${members[@]}" || is_same=false
     [ "$commands" -gt 0 ] && $is_same
 }
 
-# replay LIST DIRECTORY: the commands run in DIRECTORY.
+# replay LIST DIRECTORY [PREFIX OF THE CASES' NAMES]: the commands run in DIRECTORY.
 replay() {
     local title titles
     OUTPUTS=$2/outputs
@@ -74,6 +75,6 @@ replay() {
     mapfile -t titles < <(sed -n 's/^== //p' "$1")
     [ "${#titles[@]}" -gt 0 ] || fail "$1 has no test case"
     for title in "${titles[@]}"; do
-        test_case "released interface: $title" replay_case "$1" "$title"
+        test_case "${3:-released interface}: $title" replay_case "$1" "$title"
     done
 }

@@ -34,6 +34,20 @@ test_case() {
     rm -f "$log"
 }
 
+# cmocka_cases LABEL COMMAND...: the tests of a cmocka program as result lines that begin with LABEL. Returns its status.
+cmocka_cases() {
+    local label=${1//%/} status=0
+    (
+        set -o pipefail
+        CMOCKA_MESSAGE_OUTPUT=TAP "${@:2}" 2>&1 | sed -E -e '/^1\.\.[0-9]+$/d' \
+            -e "s%^not ok [0-9]+ # SKIP (.*)%skip $label: \\1 # the test calls skip()%" \
+            -e "s%^(not ok|ok) [0-9]+ (- )?%\\1 $label: %"
+    ) || status=$?
+    # cmocka exits with the number of failed tests. The others are those of timeout(1), the shell and signals.
+    [ "$status" -lt 124 ] || echo "not ok $label: ended with status $status"
+    return "$status"
+}
+
 # fail MESSAGE: ends the running test case.
 fail() {
     echo "FAILED: $*" >&2

@@ -123,4 +123,5 @@ step() {
     [ "$TEST_STATUS" -eq 0 ] || exit 1
 }
 
-has_kvm || [ "${NEEDS_KVM:-}" = no ] || { echo "skip ha # this host has no /dev/kvm" && exit 0; }
+# Without KVM the ledger guest runs on a mock of it, unless the test has VMs of another kind.
+has_kvm || [ "${NEEDS_KVM:-}" = no ] || mount --bind "$TESTS/mock-ledger/lunvm" "$BUILD/lunvm"

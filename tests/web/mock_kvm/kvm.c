@@ -16,7 +16,7 @@
 
 #include "tests/web/mock_kvm/guest.h"
 
-enum { FILES_MAX = 4096, SLOTS_MAX = 32, IDLE_MS = 50, TSC_KHZ = 2000000, PAGE_BYTES = 4096 };
+enum { FILES_MAX = 4096, SLOTS_MAX = 32, TSC_KHZ = 2000000, PAGE_BYTES = 4096 };
 
 // What the kernel would keep for the process.
 static struct {
@@ -44,24 +44,31 @@ static int create_vcpu(uintptr_t id)
     return kernel.runs[file] != MAP_FAILED ? file : -1;
 }
 
+static uint8_t *memory_at(uint64_t address)
+{
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): KVM's interface
+    return (uint8_t *)(uintptr_t)kernel.slots[0].userspace_addr + address;
+}
+
 // A migration skips pages of zeros, and would have nothing to copy.
 static void fill_memory(void)
 {
     enum { FIRST = 16 << 20, BYTES = 16 << 20 };
-    // NOLINTNEXTLINE(performance-no-int-to-ptr): KVM's interface
-    memset((uint8_t *)(uintptr_t)kernel.slots[0].userspace_addr + FIRST, 'x', BYTES);
+    memset(memory_at(FIRST), 'x', BYTES);
 }
 
 static int run_vcpu(int file)
 {
     struct kvm_run *run = kernel.runs[file];
+    if (file == kernel.first_vcpu)
+        kernel.guest.page = memory_at(GUEST_PAGE_ADDRESS);
     while (!__atomic_load_n(&run->immediate_exit, __ATOMIC_SEQ_CST)) {
         bool is_first = file == kernel.first_vcpu;
         if (is_first && !kernel.guest.has_booted && kernel.guest.boot_step == 0)
             fill_memory();
         if (is_first && guest_step(&kernel.guest, run))
             return 0;
-        poll(NULL, 0, IDLE_MS);
+        poll(NULL, 0, GUEST_IDLE_MS);
     }
     errno = EINTR;
     return -1;
@@ -78,10 +85,12 @@ static void list_cpu_features(struct kvm_cpuid2 *list)
     }
 }
 
-static void clear_dirty_log(const struct kvm_dirty_log *log)
+static void fill_dirty_log(const struct kvm_dirty_log *log)
 {
     uint64_t pages = kernel.slots[log->slot % SLOTS_MAX].memory_size / PAGE_BYTES;
     memset(log->dirty_bitmap, 0, (pages + 63) / 64 * sizeof(uint64_t));
+    if (log->slot == 0)
+        ((uint8_t *)log->dirty_bitmap)[GUEST_PAGE_ADDRESS / PAGE_BYTES / 8] = 1;
 }
 
 static int answer(int file, unsigned long request, void *argument)
@@ -115,7 +124,7 @@ static int answer(int file, unsigned long request, void *argument)
         kernel.slots[slot->slot % SLOTS_MAX] = *slot;
         return 0;
     case KVM_GET_DIRTY_LOG:
-        clear_dirty_log(argument);
+        fill_dirty_log(argument);
         return 0;
     case KVM_SET_VCPU_EVENTS: // only a migration or a restore sets them
         kernel.guest.has_booted = true;

@@ -26,8 +26,8 @@ MORE_PACKAGES=() MORE_MODULES=() MORE_HOST_OPTIONS=() HOST_INIT=/sbin/init
 
 VOLUME=/vm
 IMAGES=$BUILD/san
-LOGS=$BUILD/test-logs/${SAN_LOGS:-san}
-declare -A KERNEL=([stable]=$BUILD/machine/kernel [backports]=$IMAGES/kernel-backports)
+LOGS=$BUILD/test-logs/${SAN_LOGS:-${PART:-san}}
+declare -A KERNEL=([stable]=$BUILD/machine/kernel [backports]=$BUILD/machine-trixie-backports/kernel)
 declare -A PORTAL=([a]=1 [b]=2 [c]=3)
 # shellcheck disable=SC2034 # for faults.sh and load.sh
 declare -A LUN_DEVICE=([iscsi]=/dev/mapper/mpatha [nvme]=/dev/disk/by-id/nvme-uuid.6c756e66-7300-4000-8000-000000000001)

@@ -3,7 +3,7 @@
 #
 #   sudo make demo        three nodes, one LUN, a real VM, a node dies, the VM goes on
 #   sudo make demo-web    three nodes, a few VMs and the web console, until Ctrl-C
-#   sudo make check       all tests within 20 minutes on two cores
+#   sudo make check       the tests before a commit; docs/internals/testing.md has the other suites
 #   sudo make lint        clang-format, shellcheck, clang-tidy, and a build with clang
 #   make                  the programs, in build/
 #   make console          the web console, in build/console/; needs Node.js and the npm registry
@@ -91,9 +91,12 @@ $(BUILD)/%.o: %.c
 	@echo "  CC      $<"
 	@$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
 
-.PHONY: all tests clean format
+.PHONY: all tests unit-programs test-helpers clean format
 all: $(addprefix $(BUILD)/,$(PROGRAMS))
 tests: all $(addprefix $(BUILD)/,$(TEST_PROGRAMS))
+unit-programs: $(addprefix $(BUILD)/,$(UNIT_TESTS))
+# What the test scripts run beside the product.
+test-helpers: $(addprefix $(BUILD)/,$(filter-out $(UNIT_TESTS) %-sim tests/fuzz-%,$(TEST_PROGRAMS)))
 
 clean:
 	rm -rf $(BUILD)

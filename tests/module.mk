@@ -81,7 +81,8 @@ $(foreach test,$(POSIX_TESTS),$(eval $(call posix_test,$(test))))
 
 # These install what is missing first and build in a second make, so that they work on a machine
 # that has nothing but make.
-.PHONY: packages test-packages demo demo-web check check-cluster check-long lint bench torture torture-vm hosts sabotage-programs
+.PHONY: packages test-packages demo demo-web check check-ci check-release check-long check-changed lint bench torture
+.PHONY: torture-vm hosts sabotage-programs
 packages:
 	@tests/lib/install-packages $(or $(FOR),build run)
 
@@ -98,19 +99,22 @@ demo-web:
 	@$(MAKE) --no-print-directory -j2 all web-cluster console
 	@BUILD=$(BUILD) exec tests/demo/demo-web
 
+# PARTS="NAME..." runs those parts of tests/parts.table instead, and RECORD=1 writes the measured times to it.
+# check-changed compares with SINCE=COMMIT.
 suite_check         := check
-suite_check-cluster := cluster
+suite_check-ci      := ci
+suite_check-release := release
 suite_check-long    := long
-check check-cluster check-long: test-packages
-	@$(MAKE) --no-print-directory -j2 all tests $(if $(if $(PARTS),$(filter web%,$(PARTS)),$(filter-out check,$@)),console)
-	@$(if $(or $(filter fuzz%,$(PARTS)),$(if $(PARTS),,$(filter-out check-cluster,$@))),$(MAKE) --no-print-directory fuzz-build)
+suite_check-changed  = changed --since '$(or $(SINCE),HEAD)'
+check check-ci check-release check-long check-changed: test-packages
+	@$(MAKE) --no-print-directory -s -j$$(nproc) tests
 	@printf '%s\n' $(addprefix $(BUILD)/,$(UNIT_TESTS)) > $(BUILD)/unit-tests
 	@printf '%s\n' $(call objects,$(PURE)) > $(BUILD)/pure-objects
-	@BUILD=$(BUILD) SAN=$(SAN) tests/lib/run-parts $(suite_$@) $(PARTS)
+	@set -f; BUILD=$(BUILD) SAN=$(SAN) exec tests/runner/main.py $(suite_$@) $(PARTS) $(if $(RECORD),--record)
 
 lint:
 	@tests/lib/install-packages build lint console
-	@BUILD=$(BUILD) SLACK=$(or $(SLACK),10) tests/lib/run-parts lint
+	@BUILD=$(BUILD) exec tests/runner/main.py ci 'lint-*'
 
 bench: test-packages
 	@$(MAKE) --no-print-directory -j2 all tests
@@ -162,6 +166,6 @@ SIM_sim          = $(BUILD)/tests/ring3-sim --table --jobs $$(nproc) --seeds $(S
 SIM_sim-shrink   = tests/sim/cluster/shrink-ring3 $(SEED)
 SIM_sim-campaign = tests/sim/cluster/campaign $(LONG) $(SHORT) $(CAMPAIGN)
 
-# With SABOTAGE=1 and a BUILD of its own: what tests/lib/run-sabotage runs.
+# With SABOTAGE=1 and a BUILD of its own: what tests/lib/run-mutations runs.
 sabotage-programs:
 	@$(MAKE) --no-print-directory $(addprefix $(BUILD)/,$(filter tests/sabotage-% tests/%-sim,$(TEST_PROGRAMS)))

@@ -12,7 +12,7 @@ echo "# seed $SEED (SEED=... repeats it)"
 
 keep_logs() {
     local folder
-    folder=$BUILD/test-logs/$(basename "$0")
+    folder=$BUILD/test-logs/${PART:-$(basename "$0")}
     rm -rf "$folder"
     node_logs_keep "$folder"
 }

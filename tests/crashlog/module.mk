@@ -13,7 +13,7 @@ tests/crash-replay_SOURCES   := tests/crashlog/crash_replay.c tests/crashlog/blo
 tests/crash-replay_LIBRARIES := mkfs fsck fs dlm journal base
 tests/crash-replay_LDLIBS    := -lz
 
-# tests/lib/run-sabotage builds this in a folder of its own, with SABOTAGE=1.
+# tests/lib/build-variant builds this in a folder of its own, with SABOTAGE=1.
 ifneq ($(SABOTAGE),)
 TEST_PROGRAMS += tests/sabotage-lunfsd
 tests/sabotage-lunfsd_SOURCES   := $(lunfsd_SOURCES) tests/crashlog/sabotaged_daemon.c

@@ -1,0 +1,51 @@
+#!/usr/bin/python3 -B
+# SPDX-License-Identifier: Apache-2.0
+"""Checks tests/parts.table and tests/skips.list against the tree, which is the working directory."""
+import pathlib
+import sys
+
+import changes
+import results
+import table
+import work
+
+# On two cores. CI has 55 minutes, of which the packages, the build and `make check` take up to 20.
+MINUTES_MAX = {"check": 10, "ci": 35}
+
+
+def scripts_in_no_part(parts):
+    words = {word.rstrip(";") for part in parts.values() for word in part.command.split()}
+    return [str(path) for path in changes.tree_files()
+            if path.parts[0] == "tests" and path.name.startswith("test-") and str(path) not in words]
+
+
+def missing_paths(parts):
+    paths = {covered.removesuffix("/**") for part in parts.values() for covered in part.covers} - {"*"}
+    return sorted(path for path in paths if not pathlib.Path(path).exists())
+
+
+def overlong_suites(parts):
+    for suite, limit in MINUTES_MAX.items():
+        minutes = work.expected_seconds(table.with_needs(parts, table.of_suite(parts, suite)), 2) / 60
+        print(f"# {suite}: {minutes:.1f} of {limit} minutes")
+        if minutes > limit:
+            yield f"the suite {suite} takes {minutes:.0f} minutes"
+
+
+def main():
+    parts = table.read(pathlib.Path("tests/parts.table"))
+    skips = results.read_allowed_skips(pathlib.Path("tests/skips.list"))
+    checks = {
+        "every test script is in a part": scripts_in_no_part(parts),
+        "a part that CI runs covers every product folder": changes.uncovered_folders(parts),
+        "what the parts cover exists": missing_paths(parts),
+        "the allowed skips name parts that exist": sorted({skip.part for skip in skips} - set(parts)),
+        "the suites fit their time limits": list(overlong_suites(parts)),
+    }
+    for name, wrong in checks.items():
+        print(*wrong, f"{'not ok' if wrong else 'ok'} house: {name}", sep="\n")
+    return int(any(checks.values()))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One queue of parts for all CPUs.
+
+Each part has a load: its CPU time over its duration, from the table. Parts start, longest first, while the loads leave
+a CPU idle. Parts with timeouts never exceed the CPUs together, and have priority; batch parts take what they leave.
+"""
+import contextlib
+import os
+import signal
+import subprocess
+import time
+
+import results
+import usage
+
+TOLERANCE = 0.1  # a load is only an average
+PARTS_PER_CPU = 4  # bounds the memory, and the bursts that coincide
+NICE_WITH_TIMEOUTS = -10
+
+
+def next_part(waiting, running, cpus):
+    """The first of `waiting` that can start beside `running`, or None."""
+    if len(running) >= cpus * PARTS_PER_CPU or sum(part.load for part in running) >= cpus * (1 - TOLERANCE / 2):
+        return None
+    unfinished = {part.name for part in (*waiting, *running)}
+    taken = sum(part.load for part in running if not part.is_batch)
+    return next((part for part in waiting if unfinished.isdisjoint(part.needs)
+                 and (part.is_batch or not taken or taken + part.load <= cpus * (1 + TOLERANCE))), None)
+
+
+def in_order(parts):
+    """The longest chain of a part and those that need it comes first. `parts` are in the table's order."""
+    chain = {}
+    for part in reversed(parts):
+        chain[part.name] = part.seconds + max((chain[other.name] for other in parts if part.name in other.needs),
+                                              default=0)
+    return sorted(parts, key=lambda part: -chain[part.name])
+
+
+def expected_seconds(parts, cpus):
+    """How long the queue takes if every part takes the time of the table."""
+    waiting, left, now = in_order(parts), {}, 0
+    while waiting or left:
+        while part := next_part(waiting, left, cpus):
+            waiting.remove(part)
+            left[part] = part.seconds
+        step = min(left.values())
+        now += step * max(1, sum(part.load for part in left) / cpus)
+        left = {part: seconds - step for part, seconds in left.items() if seconds > step}
+    return round(now)
+
+
+class Job:
+    """A part that runs, in a container of its own (tests/lib/contain) that ends with this process."""
+
+    def __init__(self, part, settings):
+        self.part = part
+        self._log = settings.logs / f"{part.name}.log"
+        self._limit_seconds = settings.limit_seconds(part)
+        self._allowed_skips = settings.allowed_skips
+        self._problem = None
+        self._meter = usage.Meter(part.name)
+        with self._log.open("w") as log:
+            self._process = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", "tests/lib/contain", part.name, *settings.launcher,
+                 "bash", "-c", part.command],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={**os.environ, "PART": part.name},
+                start_new_session=True, preexec_fn=self._prepare)
+
+    def _prepare(self):
+        self._meter.enter()
+        if not self.part.is_batch:
+            # Heartbeats must not queue behind a compiler. Between sessions, only the autogroup's value counts.
+            with contextlib.suppress(OSError):
+                os.nice(NICE_WITH_TIMEOUTS)
+                with open("/proc/self/autogroup", "w") as autogroup:
+                    autogroup.write(str(NICE_WITH_TIMEOUTS))
+
+    def _signal(self, number):
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self._process.pid, number)
+
+    def ask_to_stop(self):
+        self._signal(signal.SIGTERM)
+
+    def close(self):
+        try:
+            self._process.wait(timeout=10)
+        except subprocess.TimeoutExpired:
+            self._signal(signal.SIGKILL)
+            self._process.wait()
+        self._meter.close()
+
+    def poll(self):
+        """The result, or None while it runs."""
+        status = self._process.poll()
+        if status is None and self._meter.own_seconds() <= self._limit_seconds:
+            return None
+        times = self._meter.elapsed_seconds(), self._meter.own_seconds(), self._meter.cpu_seconds()
+        if status is None:
+            status = f"hangs: stopped after {times[0]:.0f} s, and {self.part.seconds} s are usual"
+            self.ask_to_stop()
+        self.close()
+        result = results.judge(self.part, self._log.read_text(errors="replace"), status, self._allowed_skips)
+        result.elapsed_seconds, result.own_seconds, result.cpu_seconds = times
+        return result
+
+
+def run(parts, settings, report):
+    """Calls report(part, result) as each part ends. An exception stops the parts that run."""
+    usage.remove_leftovers()
+    waiting, jobs, failed = in_order(parts), [], set()
+
+    def finish(part, result):
+        if result.failures:
+            failed.add(part.name)
+        report(part, result)
+
+    try:
+        while waiting or jobs:
+            while part := next_part(waiting, [job.part for job in jobs], settings.cpus):
+                waiting.remove(part)
+                if missing := failed.intersection(part.needs):
+                    (settings.logs / f"{part.name}.log").write_text("")
+                    finish(part, results.Result(failures=[f"not run, because {min(missing)} has failed"]))
+                else:
+                    jobs.append(Job(part, settings))
+            time.sleep(0.1)
+            for job in list(jobs):
+                if result := job.poll():
+                    jobs.remove(job)
+                    finish(job.part, result)
+    finally:
+        for job in jobs:
+            job.ask_to_stop()
+        for job in jobs:
+            job.close()

@@ -6,6 +6,12 @@
 #
 # on stdout, each alone on its line; all else that a test prints is its log.
 
+# Also ends the last line, which would otherwise swallow the result that follows it.
+as_comments() {
+    # shellcheck disable=SC1003 # sed's command
+    sed -e 's/^/# /' -e '$a\'
+}
+
 # test_case NAME FUNCTION...: runs it in a subshell with `set -e`; prints its result line. Always
 # returns 0; TEST_STATUS says how it went, for tests that cannot go on after a failure.
 # A function that returns 77 skips: the last line it printed is the reason.
@@ -22,7 +28,7 @@ test_case() {
     ) > "$log" 2>&1
     status=$?
     set -e
-    sed 's/^/# /' "$log"
+    as_comments < "$log"
     # shellcheck disable=SC2034 # for the caller
     TEST_STATUS=$status
     case $status in
@@ -34,18 +40,22 @@ test_case() {
     rm -f "$log"
 }
 
-# cmocka_cases LABEL COMMAND...: the tests of a cmocka program as result lines that begin with LABEL. Returns its status.
+# cmocka_cases LABEL COMMAND...: the tests of a cmocka program as result lines that begin with LABEL. A program that
+# ends early, or fails without a failed test, gets a failed line of its own. Fails if any line says so.
 cmocka_cases() {
-    local label=${1//%/} status=0
-    (
-        set -o pipefail
-        CMOCKA_MESSAGE_OUTPUT=TAP "${@:2}" 2>&1 | sed -E -e '/^1\.\.[0-9]+$/d' \
-            -e "s%^not ok [0-9]+ # SKIP (.*)%skip $label: \\1 # the test calls skip()%" \
-            -e "s%^(not ok|ok) [0-9]+ (- )?%\\1 $label: %"
-    ) || status=$?
-    # cmocka exits with the number of failed tests. The others are those of timeout(1), the shell and signals.
-    [ "$status" -lt 124 ] || echo "not ok $label: ended with status $status"
-    return "$status"
+    { CMOCKA_MESSAGE_OUTPUT=TAP "${@:2}" 2>&1 && printf '\nstatus 0\n' || printf '\nstatus %d\n' "$?"; } |
+        LABEL=$1 awk 'BEGIN { label = ENVIRON["LABEL"] ": " }
+            /^1\.\.[0-9]+$/ { missing += substr($0, 4); next }
+            /^status [0-9]+$/ { status = $2; next }
+            sub(/^not ok [0-9]+ # SKIP /, "") { missing--; print "skip " label $0 " # the test calls skip()"; next }
+            sub(/^not ok [0-9]+ (- )?/, "") { missing--; failed = 1; print "not ok " label $0; next }
+            sub(/^ok [0-9]+ (- )?/, "") { missing--; print "ok " label $0; next }
+            NF { print }
+            END {
+                if (missing > 0 || (status != 0 && !failed))
+                    print "not ok " label "ended with status " status ", and " missing + 0 " tests have no result"
+                exit failed || missing > 0 || status != 0
+            }'
 }
 
 # fail MESSAGE: ends the running test case.

@@ -62,7 +62,7 @@ host_mount() {
 
 hosts_start() {
     local host joiners=()
-    make -s -C "$REPOSITORY" --old-file=all install "BUILD=$BUILD" "DESTDIR=$RUN_DIR/installed"
+    make -s -C "$REPOSITORY" --old-file=all --old-file=console install "BUILD=$BUILD" "DESTDIR=$RUN_DIR/installed"
     lun_make 2048
     lunfs_format -L hosts
     # The guests' first disk: here it takes no time.

@@ -86,7 +86,7 @@ _archive() { (cd "$1" && find . | cpio --quiet --create --format=newc); }
 # _lunfs_files TREE: lunfs as `make install` leaves it, and the libraries for it that the image lacks.
 _lunfs_files() {
     local tree=$1 library
-    make -s -C "$REPOSITORY" --old-file=all install "BUILD=$BUILD" "DESTDIR=$tree" \
+    make -s -C "$REPOSITORY" --old-file=all --old-file=console install "BUILD=$BUILD" "DESTDIR=$tree" \
         UNITDIR=/usr/lib/systemd/system UDEVDIR=/usr/lib/udev/rules.d
     find "$tree/usr/sbin" -type f ! -name fence_lunfs -exec strip --strip-debug {} +
     mkdir -p "$tree/usr/lib/x86_64-linux-gnu"

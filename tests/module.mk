@@ -110,7 +110,7 @@ check check-ci check-release check-long check-changed: test-packages
 	@$(MAKE) --no-print-directory -s -j$$(nproc) tests
 	@printf '%s\n' $(addprefix $(BUILD)/,$(UNIT_TESTS)) > $(BUILD)/unit-tests
 	@printf '%s\n' $(call objects,$(PURE)) > $(BUILD)/pure-objects
-	@set -f; BUILD=$(BUILD) SAN=$(SAN) exec tests/runner/main.py $(suite_$@) $(PARTS) $(if $(RECORD),--record)
+	@set -f; BUILD=$(BUILD) SAN=$(SAN) exec tests/runner/main.py $(suite_$@) $(PARTS) $(if $(filter 1,$(RECORD)),--record)
 
 lint:
 	@tests/lib/install-packages build lint console

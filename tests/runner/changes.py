@@ -42,36 +42,49 @@ def _covers(part, folder):
                for covered in part.covers)
 
 
-def _of_test_file(parts, path):
-    """The parts that run this file, or else those that name or run something of the nearest folder above it."""
-    def runs(part, wanted):
-        return any(pathlib.Path(word.rstrip(";")).is_relative_to(wanted) for word in part.command.split())
+def _test_scripts():
+    return {path: path.read_text(errors="replace") for path in tree_files()
+            if path.parts[0] == "tests" and path.suffix in ("", ".sh") and "corpus" not in path.parts}
 
-    found = [part for part in parts if _covers(part, path.parent)]
-    for wanted in (path, *path.parents[:-2]):
-        if runners := [part for part in parts if runs(part, wanted)]:
-            return found + runners
+
+def _with_users(path, scripts):
+    """The file, the scripts that name it, and those that name these."""
+    found = [path]
+    for used in found:
+        found += [script for script, text in scripts.items() if script not in found and str(used) in text]
     return found
+
+
+def _of_test_file(parts, path, scripts):
+    """The parts that run or use this file, or else those that run something of the nearest folder above it."""
+    def running(wanted):
+        return [part for part in parts for word in part.command.split()
+                if any(map(pathlib.Path(word.rstrip(";")).is_relative_to, wanted))]
+
+    nearest = [_with_users(path, scripts), *([folder] for folder in path.parents[:-2])]
+    return next(filter(None, map(running, nearest)), [])
 
 
 def covering(parts, paths):
     """The parts for these changed files, without soak tests. A file that no part covers selects `make check`."""
-    candidates = table.of_suite(parts, "release")
+    candidates = table.with_needs(parts, table.of_suite(parts, "release"))
     chosen = {part for part in candidates if paths and "*" in part.covers}
+    scripts = _test_scripts()
     for path in paths:
+        found = [part for part in candidates if _covers(part, path.parent) or str(path) in part.covers]
         if path.parts[0] == "tests":
-            found = _of_test_file(candidates, path)
-        else:
-            found = [part for part in candidates if _covers(part, path.parent) or str(path) in part.covers]
-        if not found and path.suffix != ".md" or path.is_relative_to("tests/lib"):
-            found += table.of_suite(parts, "check")
+            found += _of_test_file(candidates, path, scripts)
+        found += [part for part in candidates if any(step.name in part.needs for step in found)]
+        if not found and path.suffix != ".md":
+            found = table.of_suite(parts, "check")
         chosen.update(found)
     return [part for part in candidates if part in chosen]
 
 
-def uncovered_folders(parts):
-    """The folders of the product that no part of CI covers. A folder with only a module.mk has no product."""
-    in_ci = [part for part in parts.values() if part.kind in ("check", "ci")]
+def uncovered_folders(parts, skips):
+    """The folders of the product that no part of CI covers, also without KVM. A module.mk is not the product."""
+    need_kvm = {skip.part for skip in skips if "/dev/kvm" in skip.reason}
+    in_ci = [part for part in parts.values() if part.kind in ("check", "ci") and part.name not in need_kvm]
     folders = {path.parent for path in tree_files()
                if len(path.parts) > 1 and path.parts[0] not in ("tests", "docs", ".ci") and path.name != "module.mk"}
     return sorted(str(folder) for folder in folders if not any(_covers(part, folder) for part in in_ci))

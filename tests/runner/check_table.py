@@ -1,6 +1,7 @@
 #!/usr/bin/python3 -B
 # SPDX-License-Identifier: Apache-2.0
 """Checks tests/parts.table and tests/skips.list against the tree, which is the working directory."""
+import fnmatch
 import pathlib
 import sys
 
@@ -9,8 +10,8 @@ import results
 import table
 import work
 
-# On two cores. CI has 55 minutes, of which the packages, the build and `make check` take up to 20.
-MINUTES_MAX = {"check": 10, "ci": 35}
+# On two cores. CI has 55 minutes, of which the packages, the build and `make check` take about 17.
+MINUTES_MAX = {"check": 10, "ci": 38}
 
 
 def scripts_in_no_part(parts):
@@ -37,10 +38,10 @@ def main():
     skips = results.read_allowed_skips(pathlib.Path("tests/skips.list"))
     checks = {
         "every test script is in a part": scripts_in_no_part(parts),
-        "a part that CI runs covers every product folder": changes.uncovered_folders(parts),
+        "a part that CI runs covers every product folder": changes.uncovered_folders(parts, skips),
         "what the parts cover exists": missing_paths(parts),
-        "the allowed skips name parts that exist": sorted({skip.part for skip in skips} - set(parts)),
-        "the suites fit their time limits": list(overlong_suites(parts)),
+        "the skips name parts that exist": [skip.part for skip in skips if not fnmatch.filter(parts, skip.part)],
+        "check and check-ci fit their time limits": list(overlong_suites(parts)),
     }
     for name, wrong in checks.items():
         print(*wrong, f"{'not ok' if wrong else 'ok'} house: {name}", sep="\n")

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs parts of tests/parts.table, for `make check` and the other suites.
 
-The last line is `N passed, N failed, N skipped`. Exit status: 0 nothing failed, 1 something did, 2 nothing was run.
+The last line is `N passed, N failed, N skipped`. Exit status: 0 nothing failed, 1 something did, 2 it could not run.
 Environment: BUILD and SAN as make has them; SLACK, the multiple of its usual time after which a part is stopped.
 """
 import argparse
@@ -94,15 +94,15 @@ def run(arguments):
     if arguments.suite == "release" and not arguments.parts:
         kept = progress.Progress(settings.logs / "check-release.json", changes.tree_digest())
     finished = dict(kept.results) if kept else {}
-    left = [part for part in chosen if part.name not in finished]
-    # A step runs again for the parts that are left, in case its output was removed.
-    left = table.with_needs(parts, left) if finished else left
+    # Steps are not kept: they run again for the parts that are left, in case their output was removed.
+    left = chosen if not finished else table.with_needs(
+        parts, [part for part in chosen if part.name not in finished and part.kind != "step"])
     print(f"{arguments.suite}: {len(left)} parts, about {math.ceil(work.expected_seconds(left, settings.cpus) / 60)}"
           f" min on {settings.cpus} CPUs" + (f"; {len(finished)} were run before a stop" if finished else ""))
 
     def report(part, result):
         finished[part.name] = result
-        if kept:
+        if kept and part.kind != "step" and result.was_run:
             kept.add(part.name, result)
         print_result(part, result, settings.logs)
 
@@ -110,7 +110,7 @@ def run(arguments):
     work.run(left, settings, report)
     if kept:
         kept.complete()
-    if arguments.record:
+    if arguments.record and not settings.is_sanitized:
         record(finished)
     print_summary(finished, time.monotonic() - began)
     return int(any(result.failures for result in finished.values()))
@@ -125,7 +125,7 @@ def main():
         signal.signal(number, lambda number, _: sys.exit(128 + number))
     try:
         return run(parse_arguments())
-    except table.UsageError as error:
+    except (table.UsageError, OSError) as error:
         print(f"tests: {error}", file=sys.stderr)
         return 2
 

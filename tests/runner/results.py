@@ -18,6 +18,7 @@ class Result:
     elapsed_seconds: float = 0
     own_seconds: float = 0
     cpu_seconds: float | None = None
+    was_run: bool = True
 
 
 @dataclasses.dataclass(frozen=True)
@@ -27,7 +28,7 @@ class AllowedSkip:
     reason: str
 
     def allows(self, part, test, reason):
-        return part == self.part and fnmatch.fnmatchcase(test, self.test) and fnmatch.fnmatchcase(reason, self.reason)
+        return all(map(fnmatch.fnmatchcase, (part, test, reason), (self.part, self.test, self.reason)))
 
 
 def read_allowed_skips(path):

@@ -6,16 +6,18 @@ a CPU idle. Parts with timeouts never exceed the CPUs together, and have priorit
 """
 import contextlib
 import os
+import pathlib
+import select
 import signal
 import subprocess
-import time
 
 import results
 import usage
 
 TOLERANCE = 0.1  # a load is only an average
 PARTS_PER_CPU = 4  # bounds the memory, and the bursts that coincide
-NICE_WITH_TIMEOUTS = -10
+NICE_WITH_TIMEOUTS = -3
+NICE_OF_BATCH = 6  # any lower, and other programs of a busy host would starve it
 
 
 def next_part(waiting, running, cpus):
@@ -55,26 +57,35 @@ class Job:
 
     def __init__(self, part, settings):
         self.part = part
-        self._log = settings.logs / f"{part.name}.log"
+        self._log = (settings.logs / f"{part.name}.log").open("wb", buffering=0)
+        self._output = bytearray()
         self._limit_seconds = settings.limit_seconds(part)
         self._allowed_skips = settings.allowed_skips
-        self._problem = None
         self._meter = usage.Meter(part.name)
-        with self._log.open("w") as log:
-            self._process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", "tests/lib/contain", part.name, *settings.launcher,
-                 "bash", "-c", part.command],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={**os.environ, "PART": part.name},
-                start_new_session=True, preexec_fn=self._prepare)
+        self._process = subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", "tests/lib/contain", part.name, *settings.launcher,
+             "bash", "-c", part.command],
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0,
+            env={**os.environ, "PART": part.name}, start_new_session=True, preexec_fn=self._prepare)
+        os.set_blocking(self._process.stdout.fileno(), False)
 
     def _prepare(self):
         self._meter.enter()
-        if not self.part.is_batch:
-            # Heartbeats must not queue behind a compiler. Between sessions, only the autogroup's value counts.
+        # Where the kernel groups processes by session, only the group's value counts, and a daemon has 0.
+        nice = NICE_OF_BATCH if self.part.is_batch else NICE_WITH_TIMEOUTS
+        with contextlib.suppress(OSError):
+            os.nice(nice)
+            pathlib.Path("/proc/self/autogroup").write_text(str(nice))
+
+    def fileno(self):
+        return self._process.stdout.fileno()
+
+    def _read(self):
+        """The result comes from this copy, so a full disk or another run cannot take a failure out of it."""
+        while chunk := self._process.stdout.read(1 << 16):
+            self._output += chunk
             with contextlib.suppress(OSError):
-                os.nice(NICE_WITH_TIMEOUTS)
-                with open("/proc/self/autogroup", "w") as autogroup:
-                    autogroup.write(str(NICE_WITH_TIMEOUTS))
+                self._log.write(chunk)
 
     def _signal(self, number):
         with contextlib.suppress(ProcessLookupError):
@@ -89,10 +100,14 @@ class Job:
         except subprocess.TimeoutExpired:
             self._signal(signal.SIGKILL)
             self._process.wait()
+        self._read()
+        self._process.stdout.close()
+        self._log.close()
         self._meter.close()
 
     def poll(self):
         """The result, or None while it runs."""
+        self._read()
         status = self._process.poll()
         if status is None and self._meter.own_seconds() <= self._limit_seconds:
             return None
@@ -101,7 +116,7 @@ class Job:
             status = f"hangs: stopped after {times[0]:.0f} s, and {self.part.seconds} s are usual"
             self.ask_to_stop()
         self.close()
-        result = results.judge(self.part, self._log.read_text(errors="replace"), status, self._allowed_skips)
+        result = results.judge(self.part, self._output.decode(errors="replace"), status, self._allowed_skips)
         result.elapsed_seconds, result.own_seconds, result.cpu_seconds = times
         return result
 
@@ -122,10 +137,11 @@ def run(parts, settings, report):
                 waiting.remove(part)
                 if missing := failed.intersection(part.needs):
                     (settings.logs / f"{part.name}.log").write_text("")
-                    finish(part, results.Result(failures=[f"not run, because {min(missing)} has failed"]))
+                    failure = f"not run, because {min(missing)} has failed"
+                    finish(part, results.Result(failures=[failure], was_run=False))
                 else:
                     jobs.append(Job(part, settings))
-            time.sleep(0.1)
+            select.select(jobs, [], [], 0.1)
             for job in list(jobs):
                 if result := job.poll():
                     jobs.remove(job)

@@ -75,7 +75,7 @@ struct vmfs_file *vmfs_file_decode(struct vmfs *vmfs, uint32_t address, const ui
 
 struct vmfs_file *vmfs_file_open_inode(struct vmfs *vmfs, uint32_t address)
 {
-    uint8_t inode[VMFS_INODE_BYTES_MAX];
+    uint8_t inode[VMFS_INODE_BYTES_MAX] = {0};
     uint64_t offset;
     if (address % VMFS_ADDRESS_KINDS != VMFS_INODE) {
         vmfs_fail(vmfs, "the address 0x%" PRIx32 " is not that of an inode", address);

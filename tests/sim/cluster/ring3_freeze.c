@@ -14,8 +14,12 @@
 #include "base/runtime/coroutine.h"
 #include "fs/admin/volume_start.h"
 #include "fs/cluster/solo.h"
+#include "fs/files/inode_table.h"
+#include "fs/files/open_inode.h"
+#include "fs/locks/cluster_lock.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/freeze.h"
+#include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 #include "tests/sim/cluster/ring3.h"
@@ -152,21 +156,39 @@ static bool is_same_time(struct timespec a, struct timespec b)
     return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
 }
 
-static bool is_same(const struct attributes *a, const struct attributes *b)
+// A node stores the time of a write only with the exclusive right, and does not ask for that while
+// it freezes (fs/files/inode_table.c). Any file that another node has used lately may be written
+// without it.
+static bool has_late_time(struct volume *volume, uint64_t inode)
 {
-    return a->generation == b->generation && a->stat.st_mode == b->stat.st_mode &&
-           a->stat.st_nlink == b->stat.st_nlink && a->stat.st_size == b->stat.st_size &&
-           a->stat.st_blocks == b->stat.st_blocks && a->xattr_count == b->xattr_count;
+    struct open_inode *open = open_inode_find(volume, inode);
+    if (open == NULL || atomic_load(&open->pass.modified_ns) == 0)
+        return false;
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_inode(inode));
+    bool is_exclusive = cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+    return !is_exclusive;
 }
 
-// A file that several nodes write together may have times that stay behind
-// (fs/files/inode_table.c): the copy has older ones, each node's clock being what it is.
-static bool has_same_times(const struct ring3_object *object, const struct attributes *a,
-                           const struct attributes *b)
+// The first attribute that differs, or NULL.
+static const char *other_attribute(const struct attributes *a, const struct attributes *b,
+                                   bool may_be_late)
 {
-    bool may_be_late = object->kind == RING3_FILE && object->content->is_shared;
-    return may_be_late || (is_same_time(a->stat.st_mtim, b->stat.st_mtim) &&
-                           is_same_time(a->stat.st_ctim, b->stat.st_ctim));
+    if (a->generation != b->generation)
+        return "another generation";
+    if (a->stat.st_mode != b->stat.st_mode || a->stat.st_nlink != b->stat.st_nlink)
+        return "another mode or link count";
+    if (a->stat.st_size != b->stat.st_size)
+        return "another size";
+    if (a->stat.st_blocks != b->stat.st_blocks)
+        return "another number of blocks";
+    if (a->xattr_count != b->xattr_count)
+        return "other extended attributes";
+    if (!may_be_late && !is_same_time(a->stat.st_mtim, b->stat.st_mtim))
+        return "another modification time";
+    if (!may_be_late && !is_same_time(a->stat.st_ctim, b->stat.st_ctim))
+        return "another change time";
+    return NULL;
 }
 
 // What has no name any more is there as long as somebody has it open: here, not in the copy.
@@ -177,10 +199,12 @@ static void compare_object(struct copier *copier, struct volume *volume, struct 
     if (object->inode == 0 || operation_get_attributes(volume, object->inode, &here) != 0 ||
         here.stat.st_nlink == 0)
         return;
-    if (operation_get_attributes(copy, object->inode, &there) != 0)
-        differ(copier, object, "it is not there");
-    else if (!is_same(&here, &there) || !has_same_times(object, &here, &there))
-        differ(copier, object, "other attributes");
+    bool may_be_late = has_late_time(volume, object->inode);
+    const char *other = operation_get_attributes(copy, object->inode, &there) != 0
+                            ? "it is not there"
+                            : other_attribute(&here, &there, may_be_late);
+    if (other != NULL)
+        differ(copier, object, other);
     else if (S_ISREG(here.stat.st_mode))
         compare_content(copier, volume, copy, object);
     else if (S_ISDIR(here.stat.st_mode))

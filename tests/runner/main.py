@@ -6,6 +6,7 @@ The last line is `N passed, N failed, N skipped`. Exit status: 0 nothing failed,
 Environment: BUILD and SAN as make has them; SLACK, the multiple of its usual time after which a part is stopped.
 """
 import argparse
+import contextlib
 import math
 import os
 import pathlib
@@ -60,19 +61,26 @@ def choose(parts, arguments, settings):
     return [part for part in chosen if not (part.is_plain and settings.is_sanitized)]
 
 
-def print_result(part, result, logs):
+def print_result(part, result):
     cpu = "" if result.cpu_seconds is None else f" {result.cpu_seconds:5.0f} s of CPU"
     print(f"{part.name:18} {result.passed:5} passed {len(result.failures):3} failed {len(result.skips):3} skipped"
           f" {result.elapsed_seconds:5.0f} s{cpu}")
-    if result.failures:
-        log = logs / f"{part.name}.log"
+
+
+def print_excerpt(log):
+    with contextlib.suppress(FileNotFoundError):
         print(f"---- {log}\n{results.excerpt(log.read_text(errors='replace'))}\n----")
 
 
-def print_summary(finished, seconds):
+def print_summary(finished, seconds, logs):
+    """The failures come last, because a CI service may keep only the end of the output."""
     skips = [f"skipped  {name}: {skip}" for name, result in finished.items() for skip in result.skips]
     failures = [f"FAILED   {name}: {failure}" for name, result in finished.items() for failure in result.failures]
-    print("", *skips, *failures, f"{seconds:.0f} s in all", sep="\n")
+    print("", *skips, sep="\n")
+    for name, result in finished.items():
+        if result.failures:
+            print_excerpt(logs / f"{name}.log")
+    print(*failures, f"{seconds:.0f} s in all", sep="\n")
     print(f"{sum(result.passed for result in finished.values())} passed, {len(failures)} failed, {len(skips)} skipped")
 
 
@@ -104,7 +112,7 @@ def run(arguments):
         finished[part.name] = result
         if kept and part.kind != "step" and result.was_run:
             kept.add(part.name, result)
-        print_result(part, result, settings.logs)
+        print_result(part, result)
 
     began = time.monotonic()
     work.run(left, settings, report)
@@ -112,7 +120,7 @@ def run(arguments):
         kept.complete()
     if arguments.record and not settings.is_sanitized:
         record(finished)
-    print_summary(finished, time.monotonic() - began)
+    print_summary(finished, time.monotonic() - began, settings.logs)
     return int(any(result.failures for result in finished.values()))
 
 

@@ -13,6 +13,7 @@ MOUNT=$RUN_DIR/mount
 PATH=$BUILD:$PATH
 export PATH
 mkdir -p "$MOUNT"
+. "$REPOSITORY/tests/lib/loops.sh"
 . "$REPOSITORY/tests/lib/uring.sh"
 
 # lunfs_is_built: whether there is anything to test.
@@ -25,15 +26,6 @@ lun_make() {
     local file=${2:-$LUN}
     rm -f "$file"
     fallocate --length "$(($1 << 20))" "$file"
-}
-
-# device_make FILE: prints the loop device over it. It goes with the test.
-device_make() {
-    local device
-    device=$(losetup --find)
-    echo "$device" >> "$RUN_DIR/loops"
-    losetup "$device" "$1"
-    echo "$device"
 }
 
 # lunfs_format [MKFS_OPTION...]

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Loop devices of a test: source this file inside contain, which runs detach-loops at its end.
+
+# device_make FILE [LOSETUP_OPTION...]: prints the loop device over it. It goes with the test.
+device_make() {
+    local device
+    device=$(losetup --find --show "${@:2}" "$1") || return
+    echo "$device $(< "/sys/block/${device##*/}/diskseq")" >> "$RUN_DIR/loops"
+    echo "$device"
+}

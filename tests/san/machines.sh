@@ -202,11 +202,11 @@ _vm_boot() {
     echo "==== power on" >> "$LOGS/$vm.console"
     (
         cd "$folder" || exit # the path of a socket must be short
-        while echo; do sleep 0.5; done | _net qemu-system-x86_64 -accel tcg -machine q35 -cpu max,+svm,+npt,-la57 -smp 1 -m "$2" \
+        while echo; do sleep 0.5; done | _net qemu-system-x86_64 -accel tcg -machine q35 -cpu max,+svm,+npt,-la57,-erms -smp 1 -m "$2" \
             -display none -nodefaults -no-reboot -pidfile "$folder/qemu.pid" -monitor "unix:monitor,server=on,wait=off" \
             -chardev "file,id=console,path=$LOGS/$vm.console,append=on" -serial chardev:console -serial stdio \
             -kernel "$folder/vmlinux" -initrd "$folder/initramfs" \
-            -append "console=ttyS0 loglevel=5 panic=-1 no_timer_check mitigations=off cryptomgr.notests net.ifnames=0 apparmor=0 selinux=0 audit=0 systemd.show_status=0 systemd.log_target=journal next=$3" \
+            -append "console=ttyS0 loglevel=5 panic=-1 no_timer_check mitigations=off cryptomgr.notests norandmaps net.ifnames=0 apparmor=0 selinux=0 audit=0 systemd.show_status=0 systemd.log_target=journal next=$3" \
             -drive "if=none,id=root,cache=unsafe,file=$folder/root.qcow2" -device virtio-blk-pci,drive=root "${options[@]}" &
     ) > /dev/null 2>> "$LOGS/$vm.errors"
     wait_until 60 "the QEMU of $vm to start" vm_is_on "$vm" || fail "$(cat "$LOGS/$vm.errors")"

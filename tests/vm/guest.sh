@@ -5,10 +5,10 @@
 # A guest's serial output goes to a file; guest_init.c says what stands in it.
 
 _guest_machine() {
-    printf '%s\n' qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 1 \
+    printf '%s\n' qemu-system-x86_64 -accel tcg,thread=multi -cpu max,-la57,-erms -smp 1 \
         -display none -nodefaults -no-reboot -serial "file:$3" \
         -kernel "$1/vmlinuz" -initrd "$1/initramfs" \
-        -append "console=ttyS0 quiet panic=-1 guest.records=$2"
+        -append "console=ttyS0 quiet panic=-1 cryptomgr.notests guest.records=$2"
 }
 
 # guest_command_exported FOLDER RECORDS SERIAL SOCKET: the same with the disk of an export; QEMU

@@ -2,26 +2,37 @@
 # shellcheck shell=bash
 # Waiting for conditions, never for time: source this file.
 
-# Milliseconds of a clock that nothing sets back.
-clock_ms() {
-    local up
-    read -r up _ < /proc/uptime
-    up=${up/./}0
-    echo "$((10#$up))"
+# _read_clock VARIABLE: as clock_ms, without a subshell.
+_read_clock() {
+    local _up
+    read -r _up _ < /proc/uptime
+    printf -v "$1" %d "$((10#${_up/./}0))"
 }
 
-# wait_until SECONDS WHAT COMMAND...: runs the command every 50 ms until it succeeds.
+# Milliseconds of a clock that nothing sets back.
+clock_ms() {
+    local _ms
+    _read_clock _ms
+    echo "$_ms"
+}
+
+# wait_until SECONDS WHAT COMMAND...: runs the command until it succeeds, every 50 ms at first. In a long wait, a slow
+# command gets pauses of three times its duration, so that it leaves the CPU to what it waits for.
 # Returns 1, and says on stderr what did not come true, when SECONDS have passed.
 wait_until() {
-    local seconds=$1 what=$2 end
+    local seconds=$1 what=$2 _began _tried _now _pause
     shift 2
-    end=$(($(clock_ms) + seconds * 1000))
-    until "$@" > /dev/null 2>&1; do
-        if [ "$(clock_ms)" -ge "$end" ]; then
+    _read_clock _began
+    while _read_clock _tried && ! "$@" > /dev/null 2>&1; do
+        _read_clock _now
+        if ((_now - _began >= seconds * 1000)); then
             echo "waited ${seconds} s in vain: $what" >&2
             return 1
         fi
-        sleep 0.05
+        _pause=$((3 * (_now - _tried)))
+        ((_pause <= (_now - _began) / 20)) || _pause=$(((_now - _began) / 20))
+        ((_pause >= 50)) || _pause=50
+        sleep "${_pause}e-3"
     done
 }
 

@@ -2,7 +2,7 @@
 # The payload: a guest of our own in a ROM of 64 KiB (payload.h). No flag of the host's programs is its.
 PAYLOAD_SOURCES := tests/payload/start.S $(wildcard tests/payload/*.c)
 
-tests: $(BUILD)/tests/payload.rom
+tests test-helpers: $(BUILD)/tests/payload.rom
 $(BUILD)/tests/payload.rom: $(PAYLOAD_SOURCES) tests/payload/payload.h tests/payload/rom.ld
 	@mkdir -p $(@D)
 	@echo "  CC      $@"

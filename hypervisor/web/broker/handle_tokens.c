@@ -63,7 +63,7 @@ void handle_token_revoke(struct request *request)
     const char *id = route_parameter(&request->match, "id");
     CLEANUP_MEMBERS struct json_object *token = NULL;
     TEXT(why, PATH_MAX);
-    int status = token_revoke(id, whose(&request->caller), &token, &why);
+    int status = token_revoke(id, &request->caller, &token, &why);
     if (status != 0) {
         request_refuse(request, status, "%s", why.bytes);
         return;

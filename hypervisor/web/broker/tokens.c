@@ -142,15 +142,32 @@ static void forget_copy(const char *id)
     unlink(path.bytes);
 }
 
-int token_revoke(const char *id, const char *user, struct json_object **token, struct text *why)
+// A viewer's token can only look, and give itself up.
+static bool may_revoke(const struct caller *caller, const char *id, struct json_object *token)
+{
+    if (caller == NULL || caller->token == NULL ||
+        strncmp(caller->token + strlen(PREFIX), id, ID_LENGTH) == 0)
+        return true;
+    return caller->role > ROLE_VIEWER && role_parse(member_text(token, "role")) <= caller->role;
+}
+
+int token_revoke(const char *id, const struct caller *caller, struct json_object **token,
+                 struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
+    const char *user = caller != NULL && caller->role != ROLE_ADMINISTRATOR ? caller->user : NULL;
     bool has_all = places_usable_volumes(&volumes, why);
     for (size_t i = 0; i < volumes.count && state_is_digits(id, ID_LENGTH); i++) {
         CLEANUP_CLOSE int folder = open_folder(volumes.each[i], false);
         CLEANUP_MEMBERS struct json_object *found = folder >= 0 ? read_token(folder, id) : NULL;
         if (!belongs_to(found, user))
             continue;
+        if (!may_revoke(caller, id, found)) {
+            text_add(why,
+                     "a token with the role %s cannot revoke that token; log in with a password",
+                     role_name(caller->role));
+            return 403;
+        }
         if (unlinkat(folder, id, 0) != 0 || fsync(folder) != 0) {
             text_add(why, "cannot revoke the token: %s", strerror(errno));
             return 503;

@@ -21,8 +21,10 @@ int token_create(const char *name, const char *user, enum role role, uint64_t da
                  struct json_object **token, struct text *why);
 // An array of {id, name, user, role, created_ms, expires_ms}. `user` NULL: of all users.
 int token_list(const char *user, struct json_object **tokens, struct text *why);
-// `*token` is the caller's. `user` NULL: of any user.
-int token_revoke(const char *id, const char *user, struct json_object **token, struct text *why);
+// `*token` is to be released. Only an administrator revokes another user's token, and a token none
+// with a higher role than its own. `caller` NULL: root.
+int token_revoke(const char *id, const struct caller *caller, struct json_object **token,
+                 struct text *why);
 
 // Sets the caller's user, role and is_degraded from caller->token. False if it is not valid.
 bool token_find(struct caller *caller);

@@ -91,6 +91,16 @@ async function testTokens(): Promise<void> {
         await waitFor("the end of the stream", () => stream.hasEnded, 15);
     });
 
+    await testCase("a token revokes no token above its own role, and a viewer's only itself", async () => {
+        const [looks, alsoLooks, operates, deploys] = await Promise.all(["viewer", "viewer", "operator", "administrator"].map((role) => newToken(admin, { name: role, role })));
+        const [looking, operating] = [Client.withToken("n1", looks.secret), Client.withToken("n1", operates.secret)];
+        for (const token of [alsoLooks, operates, deploys]) await looking.refuses(403, /cannot revoke/, "DELETE", `/tokens/${token.id}`);
+        await operating.refuses(403, /cannot revoke/, "DELETE", `/tokens/${deploys.id}`);
+        await operating.expect(204, "DELETE", `/tokens/${alsoLooks.id}`);
+        await looking.expect(204, "DELETE", `/tokens/${looks.id}`);
+        for (const token of [operates, deploys]) await Client.withToken("n1", deploys.secret).expect(204, "DELETE", `/tokens/${token.id}`);
+    });
+
     await testCase("a token expires, and can be revoked on the command line", async () => {
         const token = await newToken(viewer, { name: "brief", expires_days: 2 });
         assert.equal(token.expires_ms - token.created_ms, 2 * 86400_000);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "fs/fuse/fuse_caller.h"
+#include "fs/protocol/file_identity.h"
 #include "fs/volume/volume.h"
 
 // --- run: in a coroutine of the core ---------------------------------------------------------
@@ -117,8 +118,27 @@ static bool is_label(const struct fuse_request *request)
     return strcmp(request->name, "security.selinux") == 0;
 }
 
+// For kernels that do not ask for birth times (rule 74).
+static int run_get_birth(struct fuse_request *request)
+{
+    struct attributes found;
+    TEXT(value, FILE_IDENTITY_TEXT_BYTES);
+    int result =
+        operation_get_attributes(request->server->volume, fuse_request_inode(request), &found);
+    if (result != 0)
+        return result;
+    text_add(&value, "%lld.%09ld", (long long)found.created.tv_sec, found.created.tv_nsec);
+    if (request->in.xattr.size > 0 && request->in.xattr.size < value.length)
+        return -ERANGE;
+    if (request->in.xattr.size > 0)
+        memcpy(request->buffer, value.bytes, value.length);
+    return take_count(request, (ssize_t)value.length);
+}
+
 static int run_get_xattr(struct fuse_request *request)
 {
+    if (strcmp(request->name, FILE_IDENTITY_BIRTH_NAME) == 0)
+        return run_get_birth(request);
     ssize_t result = operation_get_xattr(request->server->volume, fuse_request_inode(request),
                                          request->name, request->buffer, request->in.xattr.size);
     if (result == -ENODATA && is_label(request))

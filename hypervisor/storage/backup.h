@@ -2,9 +2,14 @@
 // A snapshot as a stream of sections: all of its files, or what has changed since an earlier one.
 //
 //   "backup"  which snapshot, a 0, since which one or nothing     a snapshot is "NAME INODE.BIRTH"
+//             and optionally a 0 and the alias of that base
 //   "file"    its size, 8 bytes, and name; and for it, any number of:
 //   "data"    offset, 8 bytes, and what is there        "zeroes"   offset and length, 8 bytes each
 //   "end"
+//
+// On Linux before 6.6, releases up to 8e960478 wrote every BIRTH as 0. The alias is that form of a
+// base which such a release has made, so that a chain continues across the upgrade (rule 74).
+// Those releases ignore it.
 //
 // Functions return false with one sentence in the stream's `why`.
 #pragma once
@@ -21,6 +26,8 @@ bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
 struct backup_input {
     struct section_stream stream;
     char *snapshot, *since;           // `since` is "" in a full backup
+    char *alias;                      // of `since`, or ""
+    bool ignores_birth;               // set by the caller: --ignore-time
     uint64_t done_bytes, total_bytes; // of the stream; the total is 0 unless it is a file
 };
 
@@ -38,6 +45,10 @@ struct backup_change {
 // case.
 bool backup_input_open(struct backup_input *input, const char *path, struct text *why);
 void backup_input_close(struct backup_input *input);
+// Whether `snapshot` is the base of this backup; "" is that of a full one.
+bool backup_input_follows(const struct backup_input *input, const char *snapshot);
+// To be added to an error: "", or what to do if `snapshot` may be the base all the same.
+const char *backup_input_advice(const struct backup_input *input, const char *snapshot);
 // Decodes the "file" section that was read last.
 bool backup_input_file(struct backup_input *input, struct backup_file *file);
 // Reads the next section. False with an empty `why`: it is no change, and the stream has it.

@@ -19,10 +19,12 @@ enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
 static bool find_next(struct backup_chain *chain, size_t place)
 {
     struct backup_input *inputs = chain->inputs, *next = NULL;
-    const char *base = place > 0 ? inputs[place - 1].snapshot : "";
+    const char *base = place > 0 ? inputs[place - 1].snapshot : "", *advice = "";
     for (size_t i = place; i < chain->count; i++) {
-        if (strcmp(inputs[i].since, base) != 0)
+        if (!backup_input_follows(&inputs[i], base)) {
+            advice = *advice != '\0' ? advice : backup_input_advice(&inputs[i], base);
             continue;
+        }
         if (next != NULL)
             return section_stream_fail(&inputs[i].stream, "%s %s; give only one of them",
                                        place > 0 ? "it has the same base as"
@@ -33,8 +35,8 @@ static bool find_next(struct backup_chain *chain, size_t place)
     if (next == NULL)
         return section_stream_fail(&inputs[place].stream,
                                    "this incremental backup needs snapshot %s, and the other "
-                                   "backups do not lead to it",
-                                   inputs[place].since);
+                                   "backups do not lead to it%s",
+                                   inputs[place].since, advice);
     struct backup_input displaced = inputs[place];
     inputs[place] = *next;
     *next = displaced;
@@ -42,14 +44,14 @@ static bool find_next(struct backup_chain *chain, size_t place)
 }
 
 bool backup_chain_open(struct backup_chain *chain, char *const *paths, size_t count,
-                       struct text *why)
+                       bool ignores_birth, struct text *why)
 {
     bool is_good = true;
     *chain = (struct backup_chain){.inputs = memory_new(count * sizeof(*chain->inputs))};
     descriptors_reserve((int)count);
     while (is_good && chain->count < count) {
         is_good = backup_input_open(&chain->inputs[chain->count], paths[chain->count], why);
-        chain->count++;
+        chain->inputs[chain->count++].ignores_birth = ignores_birth;
     }
     for (size_t i = 0; is_good && i < count; i++)
         is_good = find_next(chain, i);

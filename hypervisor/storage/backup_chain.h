@@ -13,7 +13,7 @@ struct backup_chain {
 // Opens the files, which may be given in any order; "-" is standard input. Reads only their first
 // sections. Refuses a gap, a branch, and a backup of another chain. Close in any case.
 bool backup_chain_open(struct backup_chain *chain, char *const *paths, size_t count,
-                       struct text *why);
+                       bool ignores_birth, struct text *why);
 void backup_chain_close(struct backup_chain *chain);
 
 // Either of these reads the files to their ends.

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "fs/protocol/file_identity.h"
 #include "hypervisor/storage/backup.h"
 
 // gzip, xz, zstd or bzip2. A pipe cannot be looked at, and counts as not compressed.
@@ -48,8 +49,26 @@ bool backup_input_open(struct backup_input *input, const char *path, struct text
         return section_stream_fail(from, "it does not name a snapshot");
     input->snapshot = strdup(snapshot);
     input->since = strdup(snapshot + length + 1);
-    CHECK(input->snapshot != NULL && input->since != NULL);
+    length += 1 + strlen(snapshot + length + 1);
+    input->alias = strdup(length < from->length ? snapshot + length + 1 : "");
+    CHECK(input->snapshot != NULL && input->since != NULL && input->alias != NULL);
     return true;
+}
+
+bool backup_input_follows(const struct backup_input *input, const char *snapshot)
+{
+    if (input->ignores_birth && file_identity_texts_may_match(input->since, snapshot))
+        return true;
+    return strcmp(input->since, snapshot) == 0 ||
+           (*input->alias != '\0' && strcmp(input->alias, snapshot) == 0);
+}
+
+const char *backup_input_advice(const struct backup_input *input, const char *snapshot)
+{
+    if (*snapshot == '\0' || !file_identity_texts_may_match(input->since, snapshot))
+        return "";
+    return "; a snapshot of that name is there, but an older release has recorded no time for "
+           "one of the two. If it is the same snapshot, add --ignore-time";
 }
 
 void backup_input_close(struct backup_input *input)
@@ -57,6 +76,7 @@ void backup_input_close(struct backup_input *input)
     section_stream_close(&input->stream);
     free(input->snapshot);
     free(input->since);
+    free(input->alias);
 }
 
 static uint64_t number_at(const struct section_stream *from, size_t index)

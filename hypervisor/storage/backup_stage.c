@@ -29,7 +29,7 @@ static bool is_at(int file, const char *path)
            held.st_ino == named.st_ino;
 }
 
-static void read_link(int folder, const char *name, char text[PATH_MAX])
+void backup_link_read(int folder, const char *name, char text[PATH_MAX])
 {
     ssize_t length = readlinkat(folder, name, text, PATH_MAX - 1);
     text[length > 0 ? length : 0] = '\0';
@@ -38,7 +38,7 @@ static void read_link(int folder, const char *name, char text[PATH_MAX])
 bool backup_link_says(int folder, const char *name, const char *text)
 {
     char found[PATH_MAX];
-    read_link(folder, name, found);
+    backup_link_read(folder, name, found);
     return strcmp(found, text) == 0;
 }
 
@@ -117,7 +117,7 @@ int backup_stage_add(struct backup_stage *stage, const char *name, bool keeps_da
 static bool is_committed(int folder)
 {
     char next[PATH_MAX];
-    read_link(folder, VM_UNPACKING, next);
+    backup_link_read(folder, VM_UNPACKING, next);
     return *next != '\0' && backup_link_says(folder, BACKUP_STAGE "/" BACKUP_HOLDS, next) &&
            !has_entry(folder, VM_LOCK);
 }

@@ -26,7 +26,8 @@ struct backup_stage {
     struct name_lock lock;
 };
 
-// Whether the link `name` has this text. A missing link has the text "".
+// The text of the link `name`, and whether it has this text. A missing link has the text "".
+void backup_link_read(int folder, const char *name, char text[PATH_MAX]);
 bool backup_link_says(int folder, const char *name, const char *text);
 
 // Locks the directory, and completes or discards what a killed command has left in it. Waits for

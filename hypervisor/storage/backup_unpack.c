@@ -109,12 +109,15 @@ static bool begin(struct unpacking *u)
                                    u->directory);
     if (*since == '\0' && !is_new && !goes_on)
         return section_stream_fail(u->from, "%s already exists", u->directory);
-    if (!backup_link_says(u->folder, BACKUP_HOLDS, since) ||
+    char held[PATH_MAX];
+    backup_link_read(u->folder, BACKUP_HOLDS, held);
+    if (!backup_input_follows(u->input, held) ||
         !(goes_on || backup_link_says(u->folder, VM_UNPACKING, "")))
         return section_stream_fail(
             u->from, "%s does not hold the base of this incremental backup, snapshot %s%s",
             u->directory, since,
-            backup_link_says(u->folder, BACKUP_HOLDS, next) ? "; it already holds the result" : "");
+            strcmp(held, next) == 0 ? "; it already holds the result"
+                                    : backup_input_advice(u->input, held));
     // What was begun in place has no whole state left to protect.
     u->is_staged = *since != '\0' && u->mode == BACKUP_ATOMIC && !goes_on;
     if (!is_restoring(u))

@@ -13,6 +13,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/text.h"
+#include "fs/protocol/file_identity.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
@@ -35,28 +36,39 @@ static bool fail(const struct writing *w)
     return false;
 }
 
-// A name may be given again.
-static bool identify(struct writing *w, const char *name, struct text *identity)
+// A name may be given again, and so may an inode number. `alias` may be NULL.
+static bool identify(struct writing *w, const char *name, struct text *identity, struct text *alias)
 {
-    struct statx found;
+    struct file_identity found;
     snapshot_path(w->vm, name, "", w->path);
     if (!snapshot_find(w->vm, name, w->to->why))
         return false;
-    if (statx(AT_FDCWD, w->path, 0, STATX_INO | STATX_BTIME, &found) != 0)
+    CLEANUP_CLOSE int folder = snapshot_open(w->vm, name, "", O_PATH | O_DIRECTORY);
+    int result = folder < 0 ? folder : file_identity_read(folder, &found);
+    errno = -result;
+    if (result != 0)
         return fail(w);
-    text_add(identity, "%s %llu.%lld%09u", name, found.stx_ino, found.stx_btime.tv_sec,
-             found.stx_btime.tv_nsec);
+    text_add(identity, "%s ", name);
+    file_identity_to_text(&found, identity);
+    if (alias != NULL && !file_identity_is_marked(folder)) {
+        text_add(alias, "%s ", name);
+        file_identity_to_text(&(struct file_identity){.inode = found.inode}, alias);
+    }
     return true;
 }
 
 static bool put_head(struct writing *w)
 {
-    TEXT(both, 4 * SNAPSHOT_NAME_BYTES);
-    if (!identify(w, w->snapshot, &both))
+    TEXT(head, 6 * SNAPSHOT_NAME_BYTES);
+    TEXT(alias, 2 * SNAPSHOT_NAME_BYTES);
+    if (!identify(w, w->snapshot, &head, NULL))
         return false;
-    text_add(&both, "%c", '\0');
-    return (w->since == NULL || identify(w, w->since, &both)) &&
-           section_put(w->to, "backup", both.bytes, both.length);
+    text_add(&head, "%c", '\0');
+    if (w->since != NULL && !identify(w, w->since, &head, &alias))
+        return false;
+    if (alias.length > 0)
+        text_add(&head, "%c%s", '\0', alias.bytes);
+    return section_put(w->to, "backup", head.bytes, head.length);
 }
 
 static bool put_changes(struct writing *w, int file, const struct changes *changes, uint64_t size)

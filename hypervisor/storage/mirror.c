@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
+#include "fs/protocol/file_identity.h"
 #include "hypervisor/storage/image_changes.h"
 #include "hypervisor/vm/program.h"
 #include "vhd/edit/create.h"
@@ -75,13 +76,17 @@ static bool check(const struct round *r, const char *path, int result)
     return result == 0;
 }
 
-// 0: it is not there.
+// 0: it is not there. Nothing changes a clone, so its time of change serves as well where an older
+// daemon tells no birth time.
 static uint64_t born_ns(const char *path)
 {
-    struct statx found;
-    if (statx(AT_FDCWD, path, 0, STATX_BTIME, &found) != 0)
+    struct file_identity identity;
+    struct stat found;
+    CLEANUP_CLOSE int file = open(path, O_PATH | O_CLOEXEC);
+    if (file < 0 || file_identity_read(file, &identity) != 0 || fstat(file, &found) != 0)
         return 0;
-    return (uint64_t)found.stx_btime.tv_sec * 1000000000 + found.stx_btime.tv_nsec;
+    struct timespec born = file_identity_has_birth(&identity) ? identity.born : found.st_ctim;
+    return (uint64_t)born.tv_sec * 1000000000 + (uint64_t)born.tv_nsec;
 }
 
 static enum vhd_format format_of(const char *path)
@@ -241,9 +246,11 @@ static bool begin_round(struct round *r)
 
 // --- all of them ---------------------------------------------------------------------------------
 
+// Older releases recorded 0 for every clone on Linux before 6.6, which proves nothing.
 static bool has_clone(const struct round *r, uint64_t round)
 {
-    return round == 0 || born_ns(r->clones[round % 2]) == le64_get(r->mark.born_ns[round % 2]);
+    uint64_t recorded_ns = le64_get(r->mark.born_ns[round % 2]);
+    return round == 0 || (recorded_ns != 0 && born_ns(r->clones[round % 2]) == recorded_ns);
 }
 
 // Without the clones, or the map, that the mark speaks of all begins anew.

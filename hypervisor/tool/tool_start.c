@@ -172,7 +172,11 @@ static int run_start(const struct cli_call *call)
 
 static int run_restore(const struct cli_call *call)
 {
-    return call->operand_count > 1 ? tool_restore_backup(call) : tool_on_vm(call, tool_restore);
+    if (call->operand_count > 1)
+        return tool_restore_backup(call);
+    if (cli_has(call, "ignore-time"))
+        return tool_refuse("--ignore-time applies to a backup, not to a saved VM");
+    return tool_on_vm(call, tool_restore);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -210,6 +214,7 @@ const struct cli_command tool_restore_command = {
              "The VM that they create must not exist yet, and is not started.",
     .examples = "lunvm restore web\n"
                 "lunvm restore web /backup/web.*\n",
-    .options = {tool_restore_options, host_options, tool_no_ha_options, tool_outcome_options},
+    .options = {tool_restore_options, host_options, tool_no_ha_options, tool_chain_options,
+                tool_outcome_options},
     .run = run_restore,
 };

@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/control_client.h"
+#include "fs/protocol/file_identity.h"
 #include "fs/protocol/status_json.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/replicate/states.h"
@@ -21,6 +22,8 @@
 
 bool contents_is_carried(const char *attribute)
 {
+    if (strcmp(attribute, FILE_IDENTITY_MARK_NAME) == 0)
+        return false;
     return strncmp(attribute, "user.", 5) == 0 || strncmp(attribute, "trusted.", 8) == 0 ||
            strcmp(attribute, "system.posix_acl_access") == 0 ||
            strcmp(attribute, "system.posix_acl_default") == 0;

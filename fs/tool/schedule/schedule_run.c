@@ -21,6 +21,7 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
+#include "fs/protocol/file_identity.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/schedule/schedule_store.h"
 #include "fs/tool/trees/tool_tree_lock.h"
@@ -113,18 +114,18 @@ static bool ask_lunfs(const struct run *run, const char *action, const char *nam
 // Adds nothing if there is no such snapshot. False if that cannot be told.
 static bool identify(const struct run *run, const char *name, struct text *identity)
 {
-    struct statx found;
+    struct file_identity found;
     TEXT(below, NAME_MAX + 16);
     text_add(&below, TOOL_SNAPSHOTS "/%s", name);
     CLEANUP_CLOSE int folder = path_beneath_open(run->folder, below.bytes, O_PATH | O_DIRECTORY, 0);
     if (folder == -ENOENT || folder == -ENOTDIR || folder == -ELOOP)
         return true;
-    if (folder < 0 || statx(folder, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &found) != 0) {
-        text_add(run->message, "cannot examine snapshot %s: %s", name, strerror(errno));
+    int result = folder < 0 ? folder : file_identity_read(folder, &found);
+    if (result != 0) {
+        text_add(run->message, "cannot examine snapshot %s: %s", name, strerror(-result));
         return false;
     }
-    text_add(identity, "%llu.%lld%09u", found.stx_ino, found.stx_btime.tv_sec,
-             found.stx_btime.tv_nsec);
+    file_identity_to_text(&found, identity);
     return true;
 }
 
@@ -199,8 +200,9 @@ static bool prune(const struct run *run)
         TEXT(identity, IDENTITY_BYTES);
         if (!identify(run, name, &identity))
             return false;
-        bool is_ours =
-            identity.length > 0 && strcmp(identity.bytes, tool_text(entry, "identity")) == 0;
+        // Older releases recorded no birth time on Linux before 6.6. The name has a random part.
+        bool is_ours = identity.length > 0 &&
+                       file_identity_texts_may_match(identity.bytes, tool_text(entry, "identity"));
         if (is_ours && kept++ < tool_number(run->record, "keep"))
             continue;
         if (!is_ours || ask_lunfs(run, "delete", name))

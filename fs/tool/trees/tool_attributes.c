@@ -14,6 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "fs/protocol/file_identity.h"
 #include "fs/tool/trees/tool_path.h"
 
 #define WRITE_BITS_NAME "user.lunfs.write_bits" // in octal
@@ -129,7 +130,7 @@ static int copy_xattrs(int from, int to, bool (*is_wanted)(const char *name))
         return errno == EOPNOTSUPP ? 0 : -1;
     for (const char *name = names; name < names + size; name += strlen(name) + 1) {
         if (is_wanted(name) && strcmp(name, WRITE_BITS_NAME) != 0 &&
-            copy_xattr(from, to, name) != 0)
+            strcmp(name, FILE_IDENTITY_MARK_NAME) != 0 && copy_xattr(from, to, name) != 0)
             return -1;
     }
     return 0;

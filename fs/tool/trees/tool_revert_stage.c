@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "fs/protocol/file_identity.h"
 #include "fs/tool/trees/tool_attributes.h"
 #include "fs/tool/trees/tool_clone_tree.h"
 #include "fs/tool/trees/tool_revert_chains.h"
@@ -41,14 +42,11 @@ static bool is_before(struct timespec a, struct timespec b)
     return a.tv_sec < b.tv_sec || (a.tv_sec == b.tv_sec && a.tv_nsec < b.tv_nsec);
 }
 
-// Zero if the kernel does not tell it.
+// Zero if it is unknown.
 static struct timespec birth_of(int file)
 {
-    struct statx found;
-    if (statx(file, "", AT_EMPTY_PATH, STATX_BTIME, &found) != 0 ||
-        (found.stx_mask & STATX_BTIME) == 0)
-        return (struct timespec){0, 0};
-    return (struct timespec){found.stx_btime.tv_sec, found.stx_btime.tv_nsec};
+    struct file_identity found;
+    return file_identity_read(file, &found) == 0 ? found.born : (struct timespec){0, 0};
 }
 
 // Those versions made no lock file, and left each copy with the time of the copying.

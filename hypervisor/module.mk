@@ -38,7 +38,7 @@ lunvm-import_LDLIBS    := -lxml2 -larchive -lz
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-web)
 lunvm-web_SOURCES   := hypervisor/web/lunvm_web.c
-lunvm-web_LIBRARIES := hypervisor/web hypervisor/cluster hypervisor/host fs/protocol base
+lunvm-web_LIBRARIES := hypervisor fs/protocol vhd base
 lunvm-web_LDLIBS    := -lmicrohttpd -lgnutls -lwslay -lpam
 $(BUILD)/hypervisor/web/api/openapi.o: hypervisor/web/api/schemas.json
 

@@ -17,6 +17,7 @@
 #include "base/host/descriptors.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "fs/protocol/file_identity.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/nbd/tool_serve.h"
 #include "fs/tool/trees/tool_attributes.h"
@@ -155,6 +156,13 @@ static bool protect_entry(void *why, const struct tool_directory *parent, const 
            tool_tree_fail(why, parent, name, "cannot make it read-only");
 }
 
+static bool mark(const struct tool_directory *staged, struct text *why)
+{
+    int result = file_identity_mark(staged->fd);
+    errno = -result;
+    return result == 0 || tool_tree_fail(why, staged, NULL, "cannot record its identity");
+}
+
 static bool create_locked(struct snapshot *snapshot, const char *name)
 {
     struct text *why = snapshot->why;
@@ -165,7 +173,7 @@ static bool create_locked(struct snapshot *snapshot, const char *name)
     bool is_made =
         tool_clone_check_free(&snapshot->snapshots, name, why) &&
         tool_clone_survey(&clone, &snapshot->locks) &&
-        tool_clone_stage(&snapshot->snapshots, partial.bytes, &staged, why) &&
+        tool_clone_stage(&snapshot->snapshots, partial.bytes, &staged, why) && mark(&staged, why) &&
         tool_clone_fill(&clone, &staged) &&
         (snapshot->only != NULL || tool_snapshot_vm_check(&snapshot->directory, &staged, why)) &&
         tool_tree_visit(&staged, protect_entry, why, why) && holds_lock(snapshot, why) &&
@@ -236,7 +244,8 @@ static bool delete_one(struct snapshot *snapshot)
             why, &named, NULL,
             "the snapshot contains other files than %s; to delete it, specify the directory %s",
             snapshot->only, snapshot->directory.name);
-    if (!tool_tree_check_removable(&named, why))
+    if (!tool_tree_check_removable(&named, why) ||
+        (!cli_has(snapshot->call, "ignore-vms") && !tool_snapshot_vm_check_unused(&named, why)))
         return false;
     if (renameat2(snapshots->fd, snapshot->name, snapshots->fd, doomed.bytes, RENAME_NOREPLACE) !=
         0)
@@ -248,6 +257,9 @@ static bool revert(struct snapshot *snapshot)
 {
     TOOL_DIRECTORY(named);
     if (!open_named(snapshot, &named))
+        return false;
+    if (snapshot->only == NULL && !cli_has(snapshot->call, "ignore-vms") &&
+        !tool_snapshot_vm_check_revert(&snapshot->directory, &named, snapshot->why))
         return false;
     struct tool_clone clone = {.source = &named, .only = snapshot->only, .why = snapshot->why};
     struct tool_revert revert = {
@@ -267,15 +279,17 @@ static bool revert(struct snapshot *snapshot)
 // When the snapshot was made; false if it is none of this file.
 static bool look_at(const struct snapshot *snapshot, const char *name, time_t *made)
 {
-    struct statx found;
-    struct stat status;
+    struct file_identity found;
+    struct stat status, inside;
     CLEANUP_CLOSE int place =
         name[0] != '.' ? tool_tree_peek(snapshot->snapshots.fd, name, &status) : -1;
     if (place < 0 || !S_ISDIR(status.st_mode) ||
-        (snapshot->only != NULL && fstatat(place, snapshot->only, &status, AT_SYMLINK_NOFOLLOW)) ||
-        statx(place, "", AT_EMPTY_PATH, STATX_BTIME, &found) != 0)
+        (snapshot->only != NULL && fstatat(place, snapshot->only, &inside, AT_SYMLINK_NOFOLLOW)) ||
+        file_identity_read(place, &found) != 0)
         return false;
-    *made = (time_t)found.stx_btime.tv_sec;
+    // A daemon of an older release may not tell it. The directory was last changed when it was
+    // made.
+    *made = file_identity_has_birth(&found) ? found.born.tv_sec : status.st_ctim.tv_sec;
     return true;
 }
 
@@ -416,13 +430,18 @@ static const struct cli_option revert_options[] = {
     {0},
 };
 
+static const struct cli_option vm_options[] = {
+    {.name = "ignore-vms", .help = "Do not ask lunvm whether a VM uses one of the files"},
+    {0},
+};
+
 static const struct cli_command revert_command = {
     .name = "revert",
     .operands = "DIRECTORY|FILE NAME",
     .summary = "Replace the files with those of a snapshot",
     .notes = "Shut the guest down first.",
     .examples = "lunfs snapshot revert /vm/guest1 before-update\n",
-    .options = {revert_options, tool_locks_options, tool_no_result_options},
+    .options = {revert_options, vm_options, tool_locks_options, tool_no_result_options},
     .run = run_snapshot,
     .id = REVERT,
 };
@@ -432,7 +451,7 @@ static const struct cli_command delete_command = {
     .operands = "DIRECTORY|FILE NAME",
     .summary = "Delete a snapshot",
     .examples = "lunfs snapshot delete /vm/guest1 before-update\n",
-    .options = {tool_locks_options, tool_no_result_options},
+    .options = {vm_options, tool_locks_options, tool_no_result_options},
     .run = run_snapshot,
     .id = DELETE,
 };

@@ -118,6 +118,19 @@ static void add_load(struct json_object *report, uint64_t cpus, uint64_t measure
     json_object_put(after);
 }
 
+static struct json_object *list_running(void)
+{
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    struct json_object *directories = json_object_new_array();
+    local_vms_list(&folders);
+    for (size_t i = 0; i < folders.count; i++) {
+        char directory[PATH_MAX];
+        if (local_vm_read_directory(folders.each[i], directory))
+            json_object_array_add(directories, json_object_new_string(directory));
+    }
+    return directories;
+}
+
 struct json_object *host_report_make(uint64_t measure_ms)
 {
     struct json_object *report = json_object_new_object();
@@ -125,6 +138,7 @@ struct json_object *host_report_make(uint64_t measure_ms)
     cli_json_add_number(report, "memory_bytes", memory_pool_bytes());
     cli_json_add_number(report, "cpus", cpus);
     cli_json_add_flag(report, "shutting_down", host_shutdown_has_begun());
+    json_object_object_add(report, "running", list_running());
     if (measure_ms > 0)
         add_load(report, cpus, measure_ms);
     return report;

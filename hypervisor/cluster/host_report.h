@@ -2,7 +2,7 @@
 // What a host says about itself, as a JSON object:
 //
 //   memory_bytes    its pool for VMs         cpus       how many it has
-//   shutting_down   it takes no VM
+//   shutting_down   it takes no VM            running    the directories of its VMs
 //   cpu_milli       thousandths of a CPU in use                     } only with a measurement
 //   vms             by directory: cpu_milli, memory_bytes, disk_bytes_per_s }
 #pragma once

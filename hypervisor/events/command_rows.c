@@ -78,6 +78,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {.name = "screenshot"},
     {.name = "show"},
     {.name = "snapshot list"},
+    {.name = "users"},
     {.name = "verify"},
     {.name = "view"},
     {.name = NULL},

@@ -132,6 +132,19 @@ static void take_load(struct inventory *inventory, int host, struct json_object 
     inventory->measured |= vms != NULL ? model_host_bit(host) : 0;
 }
 
+static void take_running(struct inventory *inventory, int host, struct json_object *report)
+{
+    struct json_object *running = json_object_object_get(report, "running");
+    size_t count =
+        json_object_is_type(running, json_type_array) ? json_object_array_length(running) : 0;
+    for (size_t i = 0; i < count; i++) {
+        const char *directory = json_object_get_string(json_object_array_get_idx(running, i));
+        if (directory != NULL &&
+            inventory_find_vm(inventory, directory) == inventory->directories.count)
+            paths_add(&inventory->unlisted[host], directory);
+    }
+}
+
 static void take_report(struct inventory *inventory, int index, struct json_object *report)
 {
     struct model_host *host = &inventory->model.hosts[index];
@@ -145,6 +158,7 @@ static void take_report(struct inventory *inventory, int index, struct json_obje
         inventory->reported |= model_host_bit(index);
     }
     take_load(inventory, index, report);
+    take_running(inventory, index, report);
 }
 
 // A host that does not tell its size is taken to be as Pacemaker knows it, or as this one.
@@ -308,6 +322,8 @@ void inventory_free(struct inventory *inventory)
     if (inventory == NULL)
         return;
     paths_deinit(&inventory->directories);
+    for (size_t i = 0; i < NODES_MAX; i++)
+        paths_deinit(&inventory->unlisted[i]);
     free(inventory->model.vms);
     free(inventory->model.rules);
     free((void *)inventory->resources);

@@ -25,6 +25,8 @@ struct inventory {
     bool *has_moved;          // the same; by this command, and Pacemaker does not know yet
     uint64_t reported;        // hosts whose listener has told its capacity
     uint64_t measured;        // ... and its load
+    // By host: VMs that it runs and that no volume lists, such as one that was moved while it ran.
+    struct paths unlisted[NODES_MAX];
 };
 
 // `cib` may be unread, and must outlive the result. NULL with a sentence in `why`.

@@ -33,7 +33,7 @@ void local_vm_register(const struct vm *vm)
     (void)!symlinkat(vm->directory, vm->here, VM_RUN_LINK);
 }
 
-static bool read_directory(const char *folder, char directory[PATH_MAX])
+bool local_vm_read_directory(const char *folder, char directory[PATH_MAX])
 {
     TEXT(link, PATH_MAX);
     text_add(&link, "%s/" VM_RUN_LINK, folder);
@@ -63,7 +63,7 @@ void local_vms_list(struct paths *folders)
 bool local_vm_is_named(const char *folder, const char *name)
 {
     char directory[PATH_MAX];
-    if (read_directory(folder, directory))
+    if (local_vm_read_directory(folder, directory))
         return strcmp(directory, name) == 0 || strcmp(basename(directory), name) == 0;
     const char *own = basename(folder), *inode = strrchr(own, '-');
     return inode != NULL && strlen(name) == (size_t)(inode - own) &&
@@ -86,7 +86,7 @@ bool local_vm_load(const char *folder, struct vm *vm, struct text *why)
     CLEANUP_PATHS struct paths directories = {.count = 0};
     char directory[PATH_MAX];
     TEXT(ignored, 1);
-    if (read_directory(folder, directory))
+    if (local_vm_read_directory(folder, directory))
         paths_add(&directories, directory);
     else
         vm_names_list(NULL, &directories, &ignored);

@@ -19,6 +19,8 @@ uint64_t local_now_ms(void);
 void local_vm_register(const struct vm *vm);
 // Adds the folder of each VM that runs here.
 void local_vms_list(struct paths *folders);
+// Where the VM was when it started. False if that was not recorded. Does not touch the volume.
+bool local_vm_read_directory(const char *folder, char directory[PATH_MAX]);
 // Whether the folder is that of the VM with this name or absolute path.
 bool local_vm_is_named(const char *folder, const char *name);
 // Loads its description from the volume. False with one sentence in `why`.

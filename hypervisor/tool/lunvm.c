@@ -34,6 +34,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_list_command,
     &tool_show_command,
     &tool_addresses_command,
+    &tool_users_command,
     &tool_metrics_command,
     &tool_hosts_command,
 
@@ -90,9 +91,10 @@ static const char *const released_options[] = {
 static const struct cli_program program = {
     .root = {.name = "lunvm",
              .summary = "Run virtual machines on KVM from a lunfs volume",
-             .notes = "NAME and NEW are VMs: the name of a directory in vms/ on a volume, or the "
-                      "path of any directory on a volume.\n"
-                      "Exit status: 0 success, 1 failure, 2 usage error.",
+             .notes =
+                 "NAME and NEW are VMs: the name or the path of a directory on a volume. A new "
+                 "name is created in vms/.\n"
+                 "Exit status: 0 success, 1 failure, 2 usage error.",
              .subcommands = subcommands},
     .usage_exit_code = TOOL_EXIT_USAGE,
     .released_options = released_options,

@@ -4,17 +4,22 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/escape.h"
+#include "base/host/descriptors.h"
+#include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
+#include "fs/protocol/file_identity.h"
 #include "hypervisor/files/new_file.h"
 #include "hypervisor/storage/backup_chain.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/snapshot.h"
 #include "hypervisor/vm/vm_names.h"
+#include "hypervisor/vm/vm_uses.h"
 
 // Closes `file`.
 static bool write_to(int file, const struct vm *vm, const struct tool_options *options,
@@ -53,23 +58,22 @@ static int write_file(const char *path, const struct vm *vm, const struct tool_o
     return why.length > 0 ? tool_fail("%s", why.bytes) : refuse_output(path, error);
 }
 
+// -1 if there is no such snapshot, and 0 if its birth time is unknown.
 static int64_t birth_ns(const struct vm *vm, const char *snapshot)
 {
-    char path[VM_PATH_BYTES];
-    struct statx found;
-    if (!snapshot_is_name(snapshot))
-        return 0;
-    snapshot_path(vm, snapshot, "", path);
-    if (statx(AT_FDCWD, path, 0, STATX_BTIME, &found) != 0)
-        return 0;
-    return found.stx_btime.tv_sec * INT64_C(1000000000) + found.stx_btime.tv_nsec;
+    struct file_identity found;
+    CLEANUP_CLOSE int folder =
+        snapshot_is_name(snapshot) ? snapshot_open(vm, snapshot, "", O_PATH | O_DIRECTORY) : -1;
+    if (folder < 0 || file_identity_read(folder, &found) != 0)
+        return -1;
+    return found.born.tv_sec * INT64_C(1000000000) + found.born.tv_nsec;
 }
 
 // Such a backup is valid, and wanted after a revert, but more often the names were swapped.
 static void warn_of_later_base(const struct vm *vm, const struct tool_options *options)
 {
     int64_t made_ns = options->since != NULL ? birth_ns(vm, options->second) : 0;
-    if (made_ns != 0 && birth_ns(vm, options->since) >= made_ns)
+    if (made_ns > 0 && birth_ns(vm, options->since) >= made_ns)
         escape_fprintf(stderr,
                        "lunvm: warning: snapshot %s is not older than %s; a restore with this "
                        "backup gives the state of %s\n",
@@ -81,6 +85,13 @@ static int write_out(struct vm *vm, const struct tool_options *options)
     const char *output = cli_value(options->call, "output");
     TEXT(why, VM_PATH_BYTES + 300);
     warn_of_later_base(vm, options);
+    if (birth_ns(vm, options->second) == 0)
+        escape_fprintf(
+            stderr,
+            "lunvm: warning: the creation time of snapshot %s is unknown, so this backup "
+            "may be taken for one of an earlier snapshot of that name; complete the "
+            "upgrade with 'lunfs restart'\n",
+            options->second);
     if (output != NULL && strcmp(output, "-") != 0)
         return write_file(output, vm, options);
     if (cli_has(options->call, "json"))
@@ -96,6 +107,15 @@ static int run_backup(const struct cli_call *call)
     return tool_on_vm(call, write_out);
 }
 
+// An increment replaces the files of the copy, from which another VM may have been given a disk.
+static bool check_copy_unshared(const char *directory, struct text *why)
+{
+    static struct vm copy;
+    TEXT(ignored, 1);
+    return mount_type_is_foreign(directory) || !vm_find(&copy, directory, &ignored) ||
+           vm_uses_check_unshared(&copy, why);
+}
+
 static int run_unpack(const struct cli_call *call)
 {
     struct tool_options options;
@@ -105,9 +125,11 @@ static int run_unpack(const struct cli_call *call)
     if (status >= 0)
         return status;
     const char *path = cli_value(call, "input");
-    bool is_done = backup_input_open(&input, path != NULL ? path : "-", &why) &&
-                   backup_unpack(&input, options.target,
-                                 cli_has(call, "in-place") ? BACKUP_IN_PLACE : BACKUP_ATOMIC);
+    bool is_done = backup_input_open(&input, path != NULL ? path : "-", &why);
+    input.ignores_birth = cli_has(call, "ignore-time");
+    is_done = is_done && (*input.since == '\0' || check_copy_unshared(options.target, &why)) &&
+              backup_unpack(&input, options.target,
+                            cli_has(call, "in-place") ? BACKUP_IN_PLACE : BACKUP_ATOMIC);
     backup_input_close(&input);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
@@ -122,6 +144,14 @@ static int name_length(const char *snapshot)
 static void report_chain(const struct backup_chain *chain, const char *what)
 {
     const char *newest = chain->inputs[chain->count - 1].snapshot;
+    for (size_t i = 0; i + 1 < chain->count; i++) {
+        const char *base = chain->inputs[i].snapshot;
+        if (file_identity_text_lacks_birth(base))
+            escape_fprintf(stderr,
+                           "lunvm: warning: an older release has recorded no time for snapshot "
+                           "%.*s, so only its name and inode number tie it to the next backup\n",
+                           name_length(base), base);
+    }
     tool_say("%s snapshot %.*s: a full backup and %zu increment%s", what, name_length(newest),
              newest, chain->count - 1, plural_s(chain->count - 1));
 }
@@ -132,7 +162,8 @@ static int run_verify(const struct cli_call *call)
     TEXT(why, 2 * PATH_MAX + 500);
     if (cli_has(call, "json"))
         tool_outcome_keep();
-    bool is_good = backup_chain_open(&chain, call->operands, (size_t)call->operand_count, &why) &&
+    bool is_good = backup_chain_open(&chain, call->operands, (size_t)call->operand_count,
+                                     cli_has(call, "ignore-time"), &why) &&
                    backup_chain_verify(&chain);
     if (is_good)
         report_chain(&chain, "verified");
@@ -164,17 +195,18 @@ int tool_restore_backup(const struct cli_call *call)
     if (cli_has(call, "json"))
         tool_outcome_keep();
     for (int i = 0; i < call->given_count; i++) {
-        if (strcmp(call->given[i].option->name, "json") != 0)
-            return tool_refuse("--%s applies to a saved VM, not to a backup",
-                               call->given[i].option->name);
+        const char *name = call->given[i].option->name;
+        if (strcmp(name, "json") != 0 && strcmp(name, "ignore-time") != 0)
+            return tool_refuse("--%s applies to a saved VM, not to a backup", name);
     }
     if (stat(call->operands[0], &named) == 0 && S_ISREG(named.st_mode))
         return tool_refuse("%s is a file; give the name of the new VM before the backups",
                            call->operands[0]);
-    bool is_done =
-        backup_chain_open(&chain, call->operands + 1, (size_t)call->operand_count - 1, &why) &&
-        vm_name_resolve(call->operands[0], ".", directory, &why) && check_is_new(directory, &why) &&
-        machine_directory_make(directory, restore_into, &chain, &why);
+    bool is_done = backup_chain_open(&chain, call->operands + 1, (size_t)call->operand_count - 1,
+                                     cli_has(call, "ignore-time"), &why) &&
+                   vm_name_resolve(call->operands[0], ".", directory, &why) &&
+                   check_is_new(directory, &why) &&
+                   machine_directory_make(directory, restore_into, &chain, &why);
     if (is_done) {
         command_event_note_vm(directory);
         report_chain(&chain, "restored");
@@ -194,6 +226,14 @@ static const struct cli_option backup_options[] = {
      .letters = "o",
      .value = "FILE",
      .help = "Write to a new file, which appears only when the backup is complete"},
+    {0},
+};
+
+const struct cli_option tool_chain_options[] = {
+    {.name = "ignore-time",
+     .help = "Join backups although one of them has no time for the snapshot that they share",
+     .details = "Older releases recorded none on Linux before 6.6. Use it only if you know that "
+                "both backups mean the same snapshot, and not two with the same name."},
     {0},
 };
 
@@ -222,7 +262,7 @@ const struct cli_command tool_unpack_command = {
     .notes = "Unpack a backup made with --since into the VM that holds the earlier one. It is "
              "applied completely or not at all.",
     .examples = "lunvm unpack web < mon && lunvm unpack web < tue\n",
-    .options = {unpack_options, tool_outcome_options},
+    .options = {unpack_options, tool_chain_options, tool_outcome_options},
     .run = run_unpack,
 };
 
@@ -232,6 +272,6 @@ const struct cli_command tool_verify_command = {
     .summary = "Check a full backup and its increments without restoring them",
     .notes = "The files may be given in any order; - is standard input. Needs no lunfs volume.",
     .examples = "lunvm verify /backup/web.*\n",
-    .options = {tool_outcome_options},
+    .options = {tool_chain_options, tool_outcome_options},
     .run = run_verify,
 };

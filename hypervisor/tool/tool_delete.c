@@ -15,8 +15,8 @@
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
-#include "hypervisor/vm/vm_names.h"
 #include "hypervisor/vm/vm_remains.h"
+#include "hypervisor/vm/vm_uses.h"
 
 enum { WHY_BYTES = PATH_MAX + 600 };
 
@@ -89,12 +89,14 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     TEXT(why, WHY_BYTES);
-    if (!vm_names_check_unshared(vm, &why) ||
+    bool asks = should_ask(vm, options);
+    if ((asks && !vm_uses_check_unshared(vm, &why)) ||
         (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why)))
         return tool_fail("%s", why.bytes);
-    if (should_ask(vm, options) && !is_confirmed(vm))
+    if (asks && !is_confirmed(vm))
         return tool_fail("%s was not deleted", vm->name);
-    if (!vm_take(vm, &why) || !disk_exports_prove_idle(vm, &why))
+    if (!vm_take(vm, &why) || !vm_uses_check_unshared(vm, &why) ||
+        !disk_exports_prove_idle(vm, &why))
         return tool_fail("%s", why.bytes);
     const char *written = disk_find_written(vm);
     if (written != NULL)
@@ -116,7 +118,9 @@ static int run_delete(const struct cli_call *call)
         return status;
     if (!vm_remains_exist(options.target))
         return tool_on_target(&options, delete_vm);
-    return vm_remains_remove(options.target, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    bool is_done = vm_uses_check_none(&(struct vm_uses_query){.path = options.target}, &why) &&
+                   vm_remains_remove(options.target, &why);
+    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }
 
 // --- command line --------------------------------------------------------------------------------

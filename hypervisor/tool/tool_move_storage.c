@@ -22,6 +22,7 @@
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_parts.h"
+#include "hypervisor/vm/vm_uses.h"
 
 enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
 
@@ -130,9 +131,11 @@ static int move_disk(struct moving *moving, unsigned index)
             "%s; repeat the command to continue, or add --abandon to discard the partial copy",
             why.bytes);
     mirror_clear(&mirror);
-    bool is_removed = vm_holds(moving->vm, source.bytes) && path_named_unlink(source.bytes) == 0;
-    tool_say("%s moved to %s%s", source.bytes, target.bytes,
-             is_removed ? "" : "; the old file was kept");
+    bool is_removed = vm_holds(moving->vm, source.bytes) &&
+                      vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, &why) &&
+                      path_named_unlink(source.bytes) == 0;
+    tool_say("%s moved to %s%s%s%s", source.bytes, target.bytes,
+             is_removed ? "" : "; the old file was kept", why.length > 0 ? ": " : "", why.bytes);
     return TOOL_EXIT_OK;
 }
 

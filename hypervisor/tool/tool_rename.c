@@ -11,27 +11,51 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/name_lock.h"
-#include "hypervisor/vm/vm_names.h"
+#include "hypervisor/vm/vm_uses.h"
 
 enum {
     NAME_BYTES_MAX = 240, // leaves room for .NAME.partial
     WHY_BYTES = 3 * PATH_MAX,
 };
 
-// Whether a string of the description begins with the directory's path, as JSON spells it.
-static bool names_path_in(struct json_object *description, const char *directory)
+// Whether a string of the description is a path that begins with the VM's directory.
+static bool names_own_directory(const struct vm *vm, struct json_object *value)
 {
-    TEXT(prefix, 2 * PATH_MAX);
-    struct json_object *path = json_object_new_string(directory);
-    text_add(&prefix, "%s", json_object_to_json_string_ext(path, JSON_C_TO_STRING_NOSLASHESCAPE));
-    prefix.bytes[prefix.length - 1] = '/'; // in place of the closing quote
-    json_object_put(path);
-    return strstr(json_object_to_json_string_ext(description, JSON_C_TO_STRING_NOSLASHESCAPE),
-                  prefix.bytes) != NULL;
+    if (json_object_is_type(value, json_type_string))
+        return vm_inside(vm, json_object_get_string(value)) != NULL;
+    if (json_object_is_type(value, json_type_object)) {
+        json_object_object_foreach(value, name, member)
+        {
+            (void)name;
+            if (names_own_directory(vm, member))
+                return true;
+        }
+    }
+    size_t count =
+        json_object_is_type(value, json_type_array) ? json_object_array_length(value) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (names_own_directory(vm, json_object_array_get_idx(value, i)))
+            return true;
+    }
+    return false;
+}
+
+// Whether the file is found in the same way after the VM has moved to another folder.
+static bool stays_reachable(void *context, const struct vm_use *use)
+{
+    const struct vm *vm = context;
+    const char *name = vm_inside(vm, use->file);
+    if (use->kind != VM_USE_PARENT)
+        return name == NULL || (strncmp(name, "../", 3) != 0 && strstr(name, "/../") == NULL);
+    bool has_own_image = false;
+    for (unsigned i = 0; i < vm->disk_count; i++)
+        has_own_image |= disk_is_image(vm->disks[i]) && vm_inside(vm, vm->disks[i]) != NULL;
+    return name != NULL || !has_own_image;
 }
 
 static bool is_same_directory(int one, int other)
@@ -56,7 +80,7 @@ static const char *explain(int error)
     return error == EEXIST ? "it already exists" : path_beneath_error_text(-error);
 }
 
-static bool move_directory(const struct vm *vm, const char *target, struct text *why)
+static bool move_directory(struct vm *vm, const char *target, struct text *why)
 {
     char from_name[NAME_MAX + 1], to_name[NAME_MAX + 1] = "";
     CLEANUP_CLOSE int from = path_named_parent(vm->directory, from_name);
@@ -66,9 +90,9 @@ static bool move_directory(const struct vm *vm, const char *target, struct text 
         problem = explain(-to);
     else if (to_name[0] == '.' || strlen(to_name) > NAME_BYTES_MAX)
         problem = "a name has at most 240 bytes, and does not begin with a dot";
-    else if (!is_same_directory(from, to) &&
-             strstr(json_object_to_json_string(vm->json), "..\\/") != NULL)
-        problem = "vm.json names a file with '..', which would be another file there";
+    else if (!is_same_directory(from, to) && !vm_uses_list(vm, stays_reachable, vm))
+        problem = "vm.json names a file with '..', or a disk has its parent in another directory; "
+                  "from there that would be another file";
     else if (renameat2(from, from_name, to, to_name, RENAME_NOREPLACE) != 0 ||
              !sync_directory(to) || !sync_directory(from))
         problem = explain(errno);
@@ -82,8 +106,8 @@ static bool move_directory(const struct vm *vm, const char *target, struct text 
 static bool prepare(struct vm *vm, struct text *why)
 {
     return vm_take(vm, why) && (vm_is_saved(vm) || disk_exports_prove_idle(vm, why)) &&
-           vm_names_check_unshared(vm, why) &&
-           (!names_path_in(vm->json, vm->directory) || vm_save(vm, vm->directory, why));
+           vm_uses_check_unshared(vm, why) &&
+           (!names_own_directory(vm, vm->json) || vm_save(vm, vm->directory, why));
 }
 
 // The register of MAC addresses has the old path. If this fails, the next start repairs it.

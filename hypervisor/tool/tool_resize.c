@@ -19,6 +19,7 @@
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_parts.h"
+#include "hypervisor/vm/vm_uses.h"
 
 static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes, struct text *why)
 {
@@ -71,6 +72,13 @@ bool tool_grow_file(const char *file, const char *size, struct text *why)
     return parse_new_size(file, false, size, &bytes, why) && resize_resting(file, bytes, why);
 }
 
+// A parent that is changed no longer fits its children.
+static bool is_parent(const void *context, const struct vm_use *use)
+{
+    (void)context;
+    return use->kind == VM_USE_PARENT;
+}
+
 static bool grow(struct vm *vm, const char *wish, const char *size, struct text *why)
 {
     struct vm_runner runner;
@@ -94,6 +102,9 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     }
     text_copy(file, sizeof(file), vm->disks[index]);
     if (vm_access_check(vm, file, why) == VM_ACCESS_DENIED)
+        return false;
+    if (disk_is_image(file) &&
+        !vm_uses_check_none(&(struct vm_uses_query){.path = file, .counts = is_parent}, why))
         return false;
     if (!parse_new_size(file, S_ISBLK(found.st_mode), size, &bytes, why))
         return false;

@@ -9,12 +9,14 @@
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/screen/screen_files.h"
 #include "hypervisor/screen/screen_keys.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/viewing/screen_link.h"
+#include "hypervisor/vm/vm_uses.h"
 
 enum { WHY_BYTES = PATH_MAX + 500, DELAY_MS = 30 };
 
@@ -96,6 +98,10 @@ static int take_screenshot(struct vm *vm, const struct tool_options *options)
         return tool_refuse("--json and the image cannot share standard output; name a file");
     if (prints && isatty(STDOUT_FILENO))
         return tool_refuse("standard output is a terminal; redirect it, or name a file");
+    CLEANUP_FREE char *replaced = prints ? NULL : realpath(path, NULL);
+    if (replaced != NULL && !mount_type_is_foreign(replaced) &&
+        !vm_uses_check_none(&(struct vm_uses_query){.path = replaced}, &why))
+        return tool_fail("%s", why.bytes);
     CLEANUP_CLOSE int image = memfd_create("screenshot", MFD_CLOEXEC);
     if (image < 0)
         return tool_fail("cannot create the image: %s", strerror(errno));

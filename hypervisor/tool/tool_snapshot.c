@@ -128,7 +128,7 @@ static int continue_snapshot(struct vm *vm, const struct tool_options *options)
 static int revert(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
-    if (!vm_take(vm, &why) || !snapshot_find(vm, options->second, &why))
+    if (!vm_take(vm, &why) || !snapshot_check_revert(vm, options->second, &why))
         return tool_fail("%s", why.bytes);
     saved_state_release_detached(vm);
     if (!snapshot_revert(vm, options->second, &why))

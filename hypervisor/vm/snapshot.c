@@ -16,6 +16,7 @@
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_uses.h"
 
 bool snapshot_is_name(const char *name)
 {
@@ -100,7 +101,10 @@ static bool fail(const struct vm *vm, struct text *why)
 
 static bool ask_lunfs(const struct vm *vm, const char *action, const char *name, struct text *why)
 {
-    const char *const arguments[] = {"lunfs", "snapshot", action, vm->directory, name, NULL};
+    // We have asked the VMs of all volumes already.
+    const char *option = strcmp(action, "create") != 0 ? "--ignore-vms" : NULL;
+    const char *const arguments[] = {"lunfs", "snapshot", action, vm->directory,
+                                     name,    option,     NULL};
     return program_run_quietly(arguments, why);
 }
 
@@ -136,7 +140,32 @@ bool snapshot_create(const struct vm *vm, const char *name, struct text *why)
 
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)
 {
-    return snapshot_find(vm, name, why) && ask_lunfs(vm, "delete", name, why);
+    char path[VM_PATH_BYTES];
+    if (!snapshot_find(vm, name, why))
+        return false;
+    snapshot_path(vm, name, "", path);
+    return vm_uses_check_none(&(struct vm_uses_query){.path = path}, why) &&
+           ask_lunfs(vm, "delete", name, why);
+}
+
+struct reverting {
+    const struct vm *vm;
+    const char *name;
+};
+
+static bool is_replaced(const void *context, const struct vm_use *use)
+{
+    const struct reverting *reverting = context;
+    CLEANUP_CLOSE int copy = snapshot_open(reverting->vm, reverting->name, use->below, O_PATH);
+    return copy != -ENOENT;
+}
+
+bool snapshot_check_revert(const struct vm *vm, const char *name, struct text *why)
+{
+    const struct reverting reverting = {vm, name};
+    const struct vm_uses_query query = {
+        .path = vm->directory, .except = vm, .counts = is_replaced, .context = &reverting};
+    return snapshot_find(vm, name, why) && vm_uses_check_none(&query, why);
 }
 
 // Emptied rather than removed, because an incremental backup removes no file.

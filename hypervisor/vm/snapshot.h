@@ -29,3 +29,5 @@ bool snapshot_create(const struct vm *vm, const char *name, struct text *why);
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why);
 // The machine has been taken. It is loaded anew, and is saved no more.
 bool snapshot_revert(struct vm *vm, const char *name, struct text *why);
+// The snapshot exists, and no other VM uses a file that a revert to it would replace.
+bool snapshot_check_revert(const struct vm *vm, const char *name, struct text *why);

@@ -13,8 +13,9 @@
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_remains.h"
+#include "hypervisor/vm/vm_search.h"
 
-#define MACHINES "/vms"
+#define MACHINES "/" VM_FOLDER
 
 static const char *const folders[] = {MACHINES, ""}; // of a volume
 enum { FOLDERS = sizeof(folders) / sizeof(folders[0]) };
@@ -44,18 +45,6 @@ static bool is_denied(const char *folder, const char *name)
     TEXT(path, 2 * PATH_MAX);
     text_add(&path, "%s/%s/" VM_DESCRIPTION, folder, name);
     return access(path.bytes, F_OK) != 0 && errno == EACCES;
-}
-
-// A private directory in vms/ is listed as a VM that cannot be read. Elsewhere it may be anything,
-// such as lost+found.
-static void add_if_denied(struct paths *machines, const char *folder, const char *name)
-{
-    char real[PATH_MAX];
-    TEXT(path, 2 * PATH_MAX);
-    text_add(&path, "%s/%s", folder, name);
-    if (is_denied(folder, name) && realpath(folder, real) != NULL &&
-        strcmp(strrchr(real, '/'), MACHINES) == 0)
-        paths_add(machines, path.bytes);
 }
 
 static bool find_volumes(struct paths *volumes, struct text *why)
@@ -133,37 +122,40 @@ void vm_names_list_replicas(const char *folder, struct paths *replicas)
 
 // --- all of them ---------------------------------------------------------------------------------
 
-static bool list_folder(const char *folder, struct paths *machines, struct text *why)
-{
-    struct dirent **entries;
-    bool is_whole = true;
-    int count = scandir(folder, &entries, NULL, alphasort);
-    if (count < 0)
-        return fail(why, folder);
-    for (int i = 0; i < count; i++) {
-        if (is_whole && entries[i]->d_name[0] != '.') {
-            size_t before = machines->count;
-            is_whole = add_if_machine(machines, folder, entries[i]->d_name, why);
-            if (machines->count == before)
-                add_if_denied(machines, folder, entries[i]->d_name);
-        }
-        free(entries[i]);
-    }
-    free(entries);
-    return is_whole;
-}
-
 bool vm_names_list(const char *folder, struct paths *machines, struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     if (folder != NULL)
-        return list_folder(folder, machines, why);
+        return mount_type_is_foreign(folder) ? vm_search_entries(folder, machines, why)
+                                             : vm_search(folder, machines, why);
     bool is_whole = find_volumes(&volumes, why);
-    for (size_t i = 0; i < volumes.count * FOLDERS && is_whole; i++) {
-        TEXT(path, PATH_MAX);
-        text_add(&path, "%s%s", volumes.each[i / FOLDERS], folders[i % FOLDERS]);
-        if (access(path.bytes, F_OK) == 0 || errno != ENOENT)
-            is_whole = list_folder(path.bytes, machines, why);
+    for (size_t i = 0; i < volumes.count && is_whole; i++)
+        is_whole = vm_search(volumes.each[i], machines, why);
+    return is_whole;
+}
+
+static bool find_in_usual_places(const struct paths *volumes, const char *name,
+                                 struct paths *machines, struct text *why)
+{
+    bool is_whole = true;
+    for (size_t i = 0; i < volumes->count * FOLDERS && is_whole; i++) {
+        TEXT(folder, PATH_MAX);
+        text_add(&folder, "%s%s", volumes->each[i / FOLDERS], folders[i % FOLDERS]);
+        is_whole = add_if_machine(machines, folder.bytes, name, why);
+    }
+    return is_whole;
+}
+
+bool vm_names_find_anywhere(const struct paths *volumes, const char *name, struct paths *machines,
+                            struct text *why)
+{
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    bool is_whole = true;
+    for (size_t i = 0; i < volumes->count && is_whole; i++)
+        is_whole = vm_search(volumes->each[i], &all, why);
+    for (size_t i = 0; i < all.count; i++) {
+        if (strcmp(strrchr(all.each[i], '/') + 1, name) == 0)
+            paths_add(machines, all.each[i]);
     }
     return is_whole;
 }
@@ -238,12 +230,7 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
         text_add(&out, "%s", name);
         return check_no_replica(name, why);
     }
-    bool is_sure = find_volumes(&volumes, why);
-    for (size_t i = 0; i < volumes.count * FOLDERS && is_sure; i++) {
-        TEXT(folder, PATH_MAX);
-        text_add(&folder, "%s%s", volumes.each[i / FOLDERS], folders[i % FOLDERS]);
-        is_sure = add_if_machine(&found, folder.bytes, name, why);
-    }
+    bool is_sure = find_volumes(&volumes, why) && find_in_usual_places(&volumes, name, &found, why);
     for (size_t i = 0; i < volumes.count * FOLDERS && is_sure && found.count == 0; i++) {
         TEXT(path, 2 * PATH_MAX);
         text_add(&path, "%s%s/%s", volumes.each[i / FOLDERS], folders[i % FOLDERS], name);
@@ -255,6 +242,9 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
         return place_new(&volumes, name, near, &out, why);
     if (found.count == 0)
         find_remains(&volumes, name, &found);
+    // Last, so that a copy in some folder neither makes a name ambiguous nor takes it.
+    if (found.count == 0 && !vm_names_find_anywhere(&volumes, name, &found, why))
+        return false;
     if (found.count == 0)
         explain_not_found(&volumes, name, why);
     else if (found.count > 1)
@@ -263,38 +253,4 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
     else
         text_add(&out, "%s", found.each[0]);
     return found.count == 1;
-}
-
-// NULL if `user` names none.
-static const char *find_file_in(const struct vm *owner, const struct vm *user)
-{
-    const struct boot_options *boot = &user->machine.boot;
-    const char *files[MACHINE_DISKS_MAX + 4] = {boot->kernel, boot->initrd, boot->firmware,
-                                                user->machine.cdrom.file};
-    memcpy(files + 4, user->disks, user->disk_count * sizeof(files[0]));
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
-        char real[PATH_MAX];
-        if (files[i] != NULL && realpath(files[i], real) != NULL && vm_inside(owner, real) != NULL)
-            return files[i];
-    }
-    return NULL;
-}
-
-bool vm_names_check_unshared(const struct vm *vm, struct text *why)
-{
-    static struct vm other;
-    CLEANUP_PATHS struct paths directories = {.count = 0};
-    TEXT(ignored, 1);
-    const char *file = NULL;
-    vm_names_list(NULL, &directories, &ignored);
-    for (size_t i = 0; i < directories.count && file == NULL; i++) {
-        if (!vm_load(&other, directories.each[i], &ignored))
-            continue;
-        file = strcmp(other.directory, vm->directory) != 0 ? find_file_in(vm, &other) : NULL;
-        if (file != NULL)
-            text_add(why, "%s: the VM %s uses a file of %s; detach or move it first", file,
-                     other.name, vm->name);
-        vm_unload(&other);
-    }
-    return file == NULL;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Machines by their names. Those of a volume are its directories vms/NAME, and those at its top;
-// others are reached by their paths alone. There is no list but the directories themselves.
+// Machines by their names. A name is looked for in vms/ and at the top of each volume, and then in
+// all other directories (vm_search.h).
 #pragma once
 
 #include <limits.h>
@@ -9,7 +9,6 @@
 #include "base/host/paths.h"
 
 struct text;
-struct vm;
 
 // The directory that `name` stands for: itself if it is a path, or names a machine in the working
 // directory; else that machine of any volume that is mounted here. If there is none, and `near` is
@@ -19,11 +18,11 @@ struct vm;
 bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX],
                      struct text *why);
 
-// Adds the directories of the machines in `folder`, by name; NULL: of all volumes. False with a
-// sentence in `why`: some may be missing.
+// Adds the directories of the machines in `folder`, on a volume at any depth; NULL: of all volumes.
+// False with a sentence in `why`: some may be missing.
 bool vm_names_list(const char *folder, struct paths *machines, struct text *why);
-// The same for the replicas of VMs at another site, which that list leaves out.
+// Adds those of `volumes` that are called `name`, wherever they are. The same result.
+bool vm_names_find_anywhere(const struct paths *volumes, const char *name, struct paths *machines,
+                            struct text *why);
+// The replicas of VMs at another site in `folder`, or in vms/ and at the top of all volumes.
 void vm_names_list_replicas(const char *folder, struct paths *replicas);
-
-// False with a sentence in `why` if another VM of any volume names a file in this VM's directory.
-bool vm_names_check_unshared(const struct vm *vm, struct text *why);

@@ -132,10 +132,13 @@ struct json_object *states_list(const struct replicated *replicated)
     return collect(&replicated->snapshots, add_state, replicated->why);
 }
 
+// States come and go every minute, which is too often to look at the disks of all VMs.
 static bool run_snapshot(const char *action, const char *path, const char *name, struct text *why)
 {
-    return child_run((const char *const[]){CHILD_SELF, "snapshot", action, "--", path, name, NULL},
-                     why);
+    const char *const plain[] = {CHILD_SELF, "snapshot", action, "--", path, name, NULL};
+    const char *const deletion[] = {CHILD_SELF, "snapshot", action, "--ignore-vms",
+                                    "--",       path,       name,   NULL};
+    return child_run(strcmp(action, "delete") == 0 ? deletion : plain, why);
 }
 
 bool states_run(const struct replicated *replicated, const char *action, const char *name)

@@ -10,3 +10,12 @@ bool tool_snapshot_vm_check(const struct tool_directory *directory,
                             const struct tool_directory *staged, struct text *why);
 // Whether the directory has a vm.json with a NIC, whose MAC address a plain copy would share.
 bool tool_snapshot_vm_has_nic(const struct tool_directory *directory);
+
+// These ask lunvm, if it is installed, about the VMs of this volume (rule 75).
+
+// No VM uses a file in the snapshot.
+bool tool_snapshot_vm_check_unused(const struct tool_directory *snapshot, struct text *why);
+// If the snapshot is of a VM: no other VM uses a file that the revert would replace. A revert of
+// another directory is meant for whichever VMs have their disks there.
+bool tool_snapshot_vm_check_revert(const struct tool_directory *directory,
+                                   const struct tool_directory *snapshot, struct text *why);

@@ -112,6 +112,12 @@ static int enter(struct maintenance *work)
                          host_name(work), staying > 0 ? staying : found,
                          plural(staying, " is", "s are"), plural(staying, "it", "them"),
                          host_name(work));
+    const struct paths *unlisted = &work->inventory->unlisted[work->host];
+    if (unlisted->count > 0)
+        return tool_fail("%s takes no new VMs, but still runs the VM that was started as %s, "
+                         "which is hidden or no longer there. Migrate or stop it by its path, and "
+                         "repeat this command",
+                         host_name(work), unlisted->each[0]);
     if (!set_standby(work, true, &why))
         return tool_fail("%s", why.bytes);
     if (!work->options.json)

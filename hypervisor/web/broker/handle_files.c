@@ -10,6 +10,8 @@
 #include "base/cli/json.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_uses.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/members.h"
@@ -17,7 +19,6 @@
 #include "hypervisor/web/broker/handlers.h"
 #include "hypervisor/web/broker/places.h"
 #include "hypervisor/web/broker/query_cache.h"
-#include "hypervisor/web/broker/state.h"
 
 // --- listing -------------------------------------------------------------------------------------
 
@@ -101,64 +102,34 @@ void handle_directory_create(struct request *request)
 
 // --- deleting ------------------------------------------------------------------------------------
 
-static bool mentions(struct json_object *value, const char *name)
-{
-    CLEANUP_MEMBERS struct json_object *string = json_object_new_string(name);
-    CLEANUP_FREE char *all = members_to_text(value);
-    CLEANUP_FREE char *quoted = members_to_text(string);
-    return strstr(all, quoted + 1) != NULL; // at the end of a path too
-}
-
-// In a VM's directory, only a detached disk, an ejected CD or a backup may go.
+// In a VM's directory, only a detached disk, an ejected CD or a backup may go, and only if the
+// description can tell that.
 static bool check_not_of_vm(struct request *request, int folder, const char *name, const char *path)
 {
-    if (faccessat(folder, "vm.json", F_OK, 0) != 0)
+    static struct vm vm;
+    char directory[PATH_MAX];
+    TEXT(ignored, 1);
+    if (faccessat(folder, VM_DESCRIPTION, F_OK, 0) != 0)
         return true;
-    CLEANUP_MEMBERS struct json_object *description = state_read_json(folder, "vm.json");
-    return ((places_is_image_name(name) || places_is_backup_name(name)) && description != NULL &&
-            !mentions(description, name)) ||
-           request_refuse(request, 409, "%s belongs to a VM; detach it, or delete the VM", path);
-}
-
-// Looks at the VMs that are entries of `volume`/`folder`.
-static bool check_not_named_in(struct request *request, const char *volume, const char *folder,
-                               const char *path)
-{
-    TEXT(place, PATH_MAX);
-    text_add(&place, "%s/%s", volume, folder);
-    DIR *directory = opendir(place.bytes);
-    bool is_free = true;
-    if (directory == NULL)
-        return errno == ENOENT || errno == ENOTDIR ||
-               request_refuse_errno(request, place.bytes, errno);
-    for (const struct dirent *entry; is_free && (entry = readdir(directory)) != NULL;) {
-        if (entry->d_name[0] == '.')
-            continue;
-        CLEANUP_CLOSE int vm =
-            openat(dirfd(directory), entry->d_name, O_PATH | O_DIRECTORY | O_CLOEXEC);
-        CLEANUP_MEMBERS struct json_object *description =
-            vm >= 0 ? state_read_json(vm, "vm.json") : NULL;
-        if (description != NULL && mentions(description, path))
-            is_free =
-                request_refuse(request, 409, "%s belongs to the VM %s; eject or detach it first",
-                               path, entry->d_name);
-    }
-    closedir(directory);
-    return is_free;
+    text_copy(directory, strlen(path) - strlen(name), path);
+    if ((!places_is_image_name(name) && !places_is_backup_name(name)) ||
+        !vm_load(&vm, directory, &ignored))
+        return request_refuse(request, 409, "%s belongs to a VM; detach it, or delete the VM",
+                              path);
+    vm_unload(&vm);
+    return true;
 }
 
 // A stopped VM holds no file open, but would not start without its CD, disk or kernel.
-static bool check_not_named(struct request *request, const char *path)
+static bool check_unused(struct request *request, const char *path)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
-    TEXT(ignored, 1);
-    places_usable_volumes(&volumes, &ignored);
-    for (size_t i = 0; i < volumes.count; i++) {
-        if (!check_not_named_in(request, volumes.each[i], "vms", path) ||
-            !check_not_named_in(request, volumes.each[i], "", path))
-            return false;
-    }
-    return true;
+    TEXT(why, 2 * PATH_MAX);
+    if (!places_usable_volumes(&volumes, &why))
+        return request_refuse(request, 503, "cannot tell whether a VM uses %s: %s", path,
+                              why.bytes);
+    return vm_uses_check_none(&(struct vm_uses_query){.path = path, .volumes = &volumes}, &why) ||
+           request_refuse(request, 409, "%s", why.bytes);
 }
 
 static bool check_not_held(struct request *request, const char *path)
@@ -193,8 +164,9 @@ static bool delete_entry(struct request *request, const char *path)
         return request_refuse_errno(request, path, errno);
     if (!S_ISDIR(status.st_mode) && !check_not_of_vm(request, folder, name, path))
         return false;
-    if (S_ISREG(status.st_mode) &&
-        (!check_not_held(request, path) || !check_not_named(request, path)))
+    if (S_ISREG(status.st_mode) && !check_not_held(request, path))
+        return false;
+    if (!S_ISDIR(status.st_mode) && !check_unused(request, path))
         return false;
     return unlinkat(folder, name, S_ISDIR(status.st_mode) ? AT_REMOVEDIR : 0) == 0 ||
            request_refuse_errno(request, path, errno);

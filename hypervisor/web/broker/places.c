@@ -11,6 +11,7 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
+#include "hypervisor/vm/vm_names.h"
 
 // --- volumes -------------------------------------------------------------------------------------
 
@@ -177,6 +178,7 @@ static bool exists(const char *volume, const char *folder, const char *name, con
 bool places_find_vm(struct request *request, const char *name, char directory[PATH_MAX])
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
+    CLEANUP_PATHS struct paths elsewhere = {.count = 0};
     char path[PATH_MAX];
     unsigned count = 0;
     TEXT(why, PATH_MAX + MOUNT_REASON_BYTES);
@@ -187,6 +189,10 @@ bool places_find_vm(struct request *request, const char *name, char directory[PA
     for (size_t i = 0; i < volumes.count && name[0] != '.'; i++)
         count += exists(volumes.each[i], "/vms", name, ".", path) +
                  exists(volumes.each[i], "", name, "vm.json", path);
+    if (count == 0 && !vm_names_find_anywhere(&volumes, name, &elsewhere, &why))
+        return request_refuse(request, 503, "%s", why.bytes);
+    for (size_t i = 0; i < elsewhere.count; i++, count++)
+        text_copy(path, sizeof(path), elsewhere.each[i]);
     if (count > 1)
         return request_refuse(request, 400, "several VMs are called '%s'; give the directory",
                               name);

@@ -87,7 +87,8 @@ async function testFiles(admin: Client): Promise<void> {
     });
 
     await testCase("the files of a VM are not deleted or replaced", async () => {
-        for (const name of ["vm.json", "disk0.raw"]) await admin.refuses(409, /belongs to a VM/, "DELETE", withPath("/files", `${mount}/vms/mover/${name}`));
+        await admin.refuses(409, /belongs to a VM/, "DELETE", withPath("/files", `${mount}/vms/mover/vm.json`));
+        await admin.refuses(409, /belongs to a VM|the VM mover uses|in use/, "DELETE", withPath("/files", `${mount}/vms/mover/disk0.raw`));
         await operator.refuses(400, /must end in/, "PUT", content(`${folder}/vm.json`), Buffer.from("{}"));
         await operator.fails(/exists/, "POST", "/files/clone", { path: `${mount}/cd.iso`, target: `${mount}/vms/final/disk0.raw` });
         await operator.expect(201, "PUT", content(`${mount}/shared.raw`), Buffer.alloc(MIB));
@@ -95,8 +96,8 @@ async function testFiles(admin: Client): Promise<void> {
         await operator.run("POST", "/vms/user/start", { host: "n2" });
         await admin.refuses(409, /in use on n2/, "DELETE", withPath("/files", `${mount}/shared.raw`));
         await operator.run("POST", "/vms/user/stop", { force: true });
-        await admin.refuses(409, /belongs to the VM user/, "DELETE", withPath("/files", `${mount}/shared.raw`));
-        await admin.refuses(409, /belongs to the VM final/, "DELETE", withPath("/files", `${mount}/cd.iso`));
+        await admin.refuses(409, /the VM user uses this file as a disk/, "DELETE", withPath("/files", `${mount}/shared.raw`));
+        await admin.refuses(409, /the VM final uses this file as its CD/, "DELETE", withPath("/files", `${mount}/cd.iso`));
     });
 
     await testCase("of two clones with one name, through two nodes, one is made", async () => {

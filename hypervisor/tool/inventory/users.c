@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm users: the VMs that use a file, for administrators and for `lunfs snapshot`.
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/cli/json.h"
+#include "base/cli/table.h"
+#include "base/host/mount_type.h"
+#include "base/text.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_uses.h"
+
+static bool add_row(void *rows, const struct vm_use *use)
+{
+    struct json_object *row = json_object_new_object();
+    cli_json_add_text(row, "vm", strrchr(use->vm, '/') + 1);
+    cli_json_add_text(row, "directory", use->vm);
+    cli_json_add_text(row, "use", vm_use_kind_name(use->kind));
+    cli_json_add_text(row, "file", use->file);
+    cli_json_add_text(row, "below", use->below);
+    json_object_array_add(rows, row);
+    return true;
+}
+
+static void print_rows(struct json_object *rows)
+{
+    static const char *const columns[] = {"directory", "use", "file"};
+    struct cli_table table;
+    cli_table_init(&table, "VM\tUSE\tFILE");
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        for (size_t k = 0; k < sizeof(columns) / sizeof(columns[0]); k++)
+            cli_table_add(&table, "%s",
+                          json_object_get_string(json_object_object_get(row, columns[k])));
+    }
+    cli_table_finish(&table, stdout);
+}
+
+// Another volume may be suspended, so it is not touched.
+static void find_volume(const char *path, struct paths *volumes)
+{
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    struct statx file, root;
+    mount_type_list_volumes(&all);
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_SYMLINK_NOFOLLOW, 0, &file) != 0)
+        return;
+    for (size_t i = 0; i < all.count; i++) {
+        if (statx(AT_FDCWD, all.each[i], AT_STATX_DONT_SYNC, 0, &root) == 0 &&
+            root.stx_dev_major == file.stx_dev_major && root.stx_dev_minor == file.stx_dev_minor)
+            paths_add(volumes, all.each[i]);
+    }
+}
+
+static int run_users(const struct cli_call *call)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    struct vm_uses_query query = {.path = call->operands[0]};
+    struct stat found;
+    TEXT(why, 3 * PATH_MAX);
+    if (lstat(query.path, &found) != 0)
+        return tool_fail("%s: %s", query.path, strerror(errno));
+    if (cli_has(call, "same-volume")) {
+        find_volume(query.path, &volume);
+        query.volumes = &volume;
+    }
+    struct json_object *rows = json_object_new_array();
+    bool is_whole = vm_uses_find(&query, add_row, rows, &why);
+    if (is_whole && cli_has(call, "json"))
+        cli_json_print(rows);
+    else if (is_whole && json_object_array_length(rows) == 0)
+        tool_say("No VM uses %s.", query.path);
+    else if (is_whole)
+        print_rows(rows);
+    json_object_put(rows);
+    return is_whole ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+}
+
+const struct cli_command tool_users_command = {
+    .name = "users",
+    .operands = "PATH",
+    .summary = "List the VMs that use a file, or any file in a directory",
+    .notes = "Includes stopped VMs, and the parents of differencing disks.",
+    .examples = "lunvm users /vm/templates/base.vhdx\n",
+    .options = {CLI_OPTIONS({.name = "same-volume",
+                             .help = "Look only at the VMs of the volume that has PATH"}),
+                cli_json_options},
+    .run = run_users,
+};

@@ -3,23 +3,27 @@
 // finds it, whatever it is called there; then the daemon, or this tool for a volume that nobody has
 // mounted, lets the volume have it.
 #include <errno.h>
+#include <fcntl.h>
 #include <json-c/json.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/block/block_device_file.h"
+#include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_store.h"
 #include "fs/probe/lun_find.h"
+#include "fs/probe/volume_file.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/client/tool_change.h"
 #include "fs/tool/client/tool_lun.h"
 
-enum { LOOK_EVERY_MS = 200 };
+enum { LOOK_EVERY_MS = 200, RELEASE_LOOKS_MAX = 75 };
 #define MUST_GROW "the volume does not fill its last LUN; run 'lunfs grow' first"
 
 // --- list ------------------------------------------------------------------------------------
@@ -85,6 +89,11 @@ static int take_lun(struct tool_change *change, struct geometry *geometry, struc
     if (change->device->size_bytes / BLOCK_BYTES > geometry->block_count) {
         text_add(why, MUST_GROW);
         return -EBUSY;
+    }
+    uint32_t used = geometry_used_lun_count(geometry);
+    if (used < geometry->further_lun_count && geometry->moving_lun == 0) {
+        device->lun->label = volume_file_label(geometry, used);
+        tool_lun_give_back(device->lun); // if an interrupted addition has left that label on it
     }
     int result = tool_lun_prepare(device->lun, geometry->format_id, device->is_forced, why);
     if (result != 0)
@@ -180,21 +189,72 @@ static int blame(const struct tool_target *target, const struct tool_lun *lun,
                      tool_text(state, "ended_by"));
 }
 
+// Whether an addition was interrupted after the superblock had named this LUN. Sets its label.
+static bool is_half_added(struct json_object *state, struct tool_lun *lun)
+{
+    unsigned count = tool_count(state, "devices");
+    for (unsigned i = 0; i < count; i++) {
+        if (tool_flag(tool_element(state, "devices", i), "leaves"))
+            return false;
+    }
+    struct json_object *last = count > 0 ? tool_element(state, "devices", count - 1) : NULL;
+    lun->label.lun_id = strtoull(tool_text(last, "id"), NULL, 16);
+    return tool_flag(last, "joins") && !tool_flag(state, "adding") &&
+           tool_lun_has_label(lun->path, &lun->label);
+}
+
+static bool is_held(const char *path)
+{
+    CLEANUP_CLOSE int device = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);
+    return device < 0 && errno == EBUSY;
+}
+
+static bool is_named(const struct tool_target *target, const struct tool_lun *lun)
+{
+    struct json_object *state = tool_target_ask(target, "device-list", NULL);
+    bool is_there = state == NULL;
+    for (unsigned i = 0; i < tool_count(state, "devices"); i++)
+        is_there |= strtoull(tool_text(tool_element(state, "devices", i), "id"), NULL, 16) ==
+                    lun->label.lun_id;
+    json_object_put(state);
+    return is_there;
+}
+
+// It begins again under another id. With the old one, this node would remove the reservation keys
+// of nodes that still have the LUN open. Its label goes only if no node has completed the addition.
+static bool take_back(const struct tool_target *target, struct tool_lun *lun)
+{
+    const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
+    struct json_object *answer = tool_target_ask(target, "device-cancel", NULL);
+    json_object_put(answer);
+    for (int i = 0; answer != NULL && i < RELEASE_LOOKS_MAX; i++) {
+        if (!is_named(target, lun) && !is_held(lun->path)) {
+            tool_lun_give_back(lun);
+            break;
+        }
+        nanosleep(&pause, NULL);
+    }
+    return answer != NULL;
+}
+
 static int add_to_mount(const struct cli_call *call, const struct tool_target *target,
                         struct tool_lun *lun)
 {
     uint8_t format_id[16];
     int exit_code = TOOL_EXIT_FAILURE;
     TEXT(why, 1024);
+    if (!tool_device_format_id(target, format_id))
+        return TOOL_EXIT_FAILURE;
+    memcpy(lun->label.format_id, format_id, sizeof(format_id));
     struct json_object *state = tool_target_ask(target, "device-list", NULL);
     if (state == NULL)
         return TOOL_EXIT_FAILURE;
-    bool must_grow = tool_flag(state, "must_grow");
+    bool is_repeated = is_half_added(state, lun), must_grow = tool_flag(state, "must_grow");
     json_object_put(state);
-    if (must_grow)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: " MUST_GROW, target->name);
-    if (!tool_device_format_id(target, format_id))
+    if (is_repeated && !take_back(target, lun))
         return TOOL_EXIT_FAILURE;
+    if (must_grow && !is_repeated)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: " MUST_GROW, target->name);
     if (tool_lun_prepare(lun, format_id, cli_has(call, "force"), &why) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
     struct json_object *answer = tool_device_begin(target, lun, NULL);

@@ -106,3 +106,16 @@ void tool_lun_give_back(struct tool_lun *lun)
     lun_label_wipe(lun->device, NULL, &lun->label);
     block_device_close(lun->device);
 }
+
+bool tool_lun_has_label(const char *path, const struct lun_label *wanted)
+{
+    struct block_device *device;
+    struct lun_label label;
+    if (block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
+                               &device) != 0)
+        return false;
+    bool has = lun_label_read(device, NULL, &label) == 0 && label.lun_id == wanted->lun_id &&
+               memcmp(label.format_id, wanted->format_id, sizeof(label.format_id)) == 0;
+    block_device_close(device);
+    return has;
+}

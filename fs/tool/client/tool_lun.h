@@ -37,3 +37,4 @@ struct json_object *tool_device_begin(const struct tool_target *target, const st
 // lunfs device remove.
 int tool_device_remove(const struct cli_call *call, const struct tool_target *target,
                        const char *path, const char *onto);
+bool tool_lun_has_label(const char *path, const struct lun_label *wanted);

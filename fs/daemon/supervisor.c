@@ -644,7 +644,9 @@ int supervisor_run(const struct supervisor_config *config)
     struct supervisor supervisor = {
         .config = config,
         .log = config->log,
-        .standby = {.map = &supervisor.map, .channel = config->inherited.channel},
+        .standby = {.map = &supervisor.map,
+                    .channel = config->inherited.channel,
+                    .keeps_names = config->options->keep_names},
         .parent = config->parent_descriptor,
         .link = -1,
         .client = config->inherited.client,

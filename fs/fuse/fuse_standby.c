@@ -253,7 +253,8 @@ void fuse_standby_invalidate(const struct fuse_standby *standby)
     struct invalidation work = {standby, fuse_state_count(&state->file_count, FUSE_STATE_FILES), 0};
     pthread_t threads[INVALIDATION_THREADS_MAX];
     unsigned thread_count = 0;
-    notify(standby->channel, NOTIFY_INC_EPOCH, NULL, 0);
+    if (standby->keeps_names)
+        notify(standby->channel, NOTIFY_INC_EPOCH, NULL, 0);
     for (uint32_t seen = 0; seen < work.count; seen = atomic_load(&work.next)) {
         if (thread_count > 0)
             nanosleep(&(struct timespec){.tv_nsec = INVALIDATION_BLOCKED_NS}, NULL);

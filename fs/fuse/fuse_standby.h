@@ -19,6 +19,7 @@ struct fuse_state_map;
 struct fuse_standby {
     const struct fuse_state_map *map;
     int channel;            // /dev/fuse
+    bool keeps_names;       // the mount has keep-names
     bool is_failing;        // answer EIO
     bool is_worker_leaving; // it serves no more, but may still commit what it has acknowledged
     // A thread of the dead worker is still there. It may wait in the kernel for a page that is
@@ -37,7 +38,8 @@ bool fuse_standby_read(const struct fuse_standby *standby, uint64_t now_ms);
 // Answers what must not wait any longer. Call it a few times a second.
 void fuse_standby_patrol(const struct fuse_standby *standby, uint64_t now_ms);
 
-// Tells the kernel to drop all cached names, and the pages and attributes of all open files. Blocks
+// Tells the kernel to drop the pages and attributes of all open files, and with keep-names all
+// names. Otherwise it caches none, and dropping them would detach mounts inside the volume. Blocks
 // while a request for one of these pages is unanswered, so it needs a process of its own. Such a
 // file keeps the pages behind that one, and does not delay the other files.
 void fuse_standby_invalidate(const struct fuse_standby *standby);

@@ -147,6 +147,26 @@ static void add_lock_counters(struct status_source *source, struct json_object *
     json_object_object_add(result, "locks", counters);
 }
 
+enum { UNRESTORED_FILES_MAX = 100 };
+
+static void add_unrestored_file(void *rows, uint64_t inode, bool is_lost)
+{
+    if (json_object_array_length(rows) == UNRESTORED_FILES_MAX)
+        return;
+    struct json_object *row = json_object_new_object();
+    status_add_number(row, "inode", inode);
+    status_add_flag(row, "lost", is_lost);
+    json_object_array_add(rows, row);
+}
+
+static void add_unrestored_files(const struct status_source *source, struct json_object *result)
+{
+    struct json_object *rows = json_object_new_array();
+    if (source->fuse != NULL)
+        fuse_server_visit_unrestored(source->fuse, add_unrestored_file, rows);
+    json_object_object_add(result, "unrestored_files", rows);
+}
+
 static int handle_info(struct status_source *source, struct json_object *arguments,
                        struct json_object *result, const char **why)
 {
@@ -172,6 +192,7 @@ static int handle_info(struct status_source *source, struct json_object *argumen
     status_add_flag(result, "has_volatile_cache", volume->device->has_volatile_cache);
     add_counters(source, result);
     add_lock_counters(source, result);
+    add_unrestored_files(source, result);
     return 0;
 }
 

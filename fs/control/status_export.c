@@ -162,6 +162,16 @@ static void add_row(void *context, const struct export_status *status)
     json_object_array_add(context, row);
 }
 
+static void add_unrestored(void *rows, const struct export_options *options, bool is_lost,
+                           const char *why)
+{
+    struct json_object *row = json_object_new_object();
+    status_export_add_options(row, options);
+    status_add_flag(row, "lost", is_lost);
+    status_add_text(row, "reason", why);
+    json_object_array_add(rows, row);
+}
+
 int status_export_list(struct exports *exports, struct json_object *arguments,
                        struct json_object *result, const char **why)
 {
@@ -169,6 +179,9 @@ int status_export_list(struct exports *exports, struct json_object *arguments,
     (void)arguments, (void)why;
     exports_visit(exports, add_row, rows);
     json_object_object_add(result, "exports", rows);
+    rows = json_object_new_array();
+    exports_visit_unrestored(exports, add_unrestored, rows);
+    json_object_object_add(result, "unrestored", rows);
     add_io_control(result, exports_io_control(exports));
     return 0;
 }

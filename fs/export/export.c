@@ -11,7 +11,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/error.h"
+#include "base/event_log.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/export/export_block.h"
@@ -472,6 +474,10 @@ static int create(struct exports *exports, const struct export_options *options,
     if (result == 0)
         result =
             (export_is_block(options) ? start_block : start_server)(export, resumed != NULL, why);
+    if (result == 0 && resumed == NULL) // it has replaced that one's state
+        export_retries_forget(
+            export_retries_find(&exports->retries, options->inode,
+                                export->options.own_key != 0 ? options->path : NULL));
     if (result == 0) {
         if (exports->config.needs_io_threshold != NULL)
             exports->config.needs_io_threshold(exports->config.context);
@@ -554,12 +560,17 @@ static void restore(struct exports *exports, const struct export_options *option
     const char *why = NULL;
     int result = create(exports, options, claim, &status, &why);
     if (result == 0) {
+        export_retries_forget(
+            export_retries_find(&exports->retries, options->inode, options->path));
         log_notice(exports->volume->log, "export %s: restored for %s", export_name(options),
                    options->file);
         return;
     }
-    log_error(exports->volume->log, 0, "export %s: cannot restore the export of %s: %s",
-              export_name(options), options->file, why != NULL ? why : error_text(result));
+    why = why != NULL ? why : error_text(result);
+    if (export_retries_note(&exports->retries, options, claim, is_lost(result), why))
+        log_event(exports->volume->log, LOG_LEVEL_ERROR, 0, "export.unrestored",
+                  "export %s: cannot restore the export of %s%s: %s", export_name(options),
+                  options->file, is_lost(result) ? "" : " yet", why);
     if (is_lost(result) && export_is_block(options))
         export_block_abandon(exports, options);
     else if (is_lost(result))
@@ -627,9 +638,34 @@ static int end_claim(struct exports *exports, uint64_t inode)
     return result;
 }
 
+// Its claim ends like any other that nobody serves.
+static int delete_unrestored(struct exports *exports, struct export_unrestored *entry)
+{
+    uint64_t inode = entry->options.inode;
+    bool was_lost = entry->is_lost, has_claim = writes_to_volume(&entry->options);
+    CLEANUP_FREE struct export_options *options = memory_new(sizeof(*options));
+    *options = entry->options;
+    export_retries_forget(entry);
+    if (was_lost)
+        return 0;
+    export_state_remove(exports->run_id, export_key(options));
+    if (export_is_block(options))
+        export_block_abandon(exports, options);
+    else
+        unlink(options->path);
+    int result = has_claim ? end_claim(exports, inode) : 0;
+    return result == -ENOENT ? 0 : result;
+}
+
 int exports_delete(struct exports *exports, uint64_t inode, const char *socket)
 {
     struct export *export = NULL;
+    struct export_unrestored *unrestored;
+    while ((unrestored = export_retries_find(&exports->retries, inode, socket)) != NULL &&
+           unrestored->is_being_tried)
+        wait_queue_wait(exports->volume->scheduler, &exports->ended);
+    if (unrestored != NULL)
+        return delete_unrestored(exports, unrestored);
     if (find_at(exports, inode, socket, &export) > 1)
         return -ENOTUNIQ;
     if (export == NULL && find(exports, inode) != NULL)
@@ -740,6 +776,7 @@ static void stop(struct export *export)
 
 void exports_stop(struct exports *exports)
 {
+    export_retries_stop(&exports->retries);
     export_jobs_stop_all(exports, stop);
 }
 
@@ -764,6 +801,16 @@ void exports_visit(const struct exports *exports,
         status_of(export, &status);
         visit(context, &status);
     }
+}
+
+void exports_visit_unrestored(const struct exports *exports,
+                              void (*visit)(void *context, const struct export_options *options,
+                                            bool is_lost, const char *why),
+                              void *context)
+{
+    const struct export_unrestored *entry;
+    LIST_FOREACH (entry, &exports->retries.all, link)
+        visit(context, &entry->options, entry->is_lost, entry->why);
 }
 
 struct wait_visit {
@@ -822,12 +869,14 @@ struct exports *exports_new(const struct exports_config *config)
     exports->shut_out_post.function = on_shut_out;
     LIST_INIT(&exports->all);
     wait_queue_init(&exports->ended);
+    export_retries_init(&exports->retries, exports, restore);
     return exports;
 }
 
 void exports_free(struct exports *exports)
 {
     CHECK(LIST_EMPTY(&exports->all));
+    export_retries_deinit(&exports->retries);
     for (unsigned i = 0; i < exports->lane_count; i++)
         export_lane_free(exports->lanes[i]);
     environment_event_post_cancel(exports->volume->environment, &exports->shut_out_post);

@@ -21,6 +21,7 @@
 #include "fs/export/export_format.h"
 #include "fs/export/queue/virtio_block.h"
 #include "fs/volume/request_wait.h"
+#include "vhd/vhd.h"
 
 struct exports;
 struct range_locks;
@@ -51,6 +52,15 @@ struct exports_config {
     int block_helper;              // the socket of fs/export/ublk/ublk_helper.h; not owned
 };
 
+// The parents that an image had when it was last opened, the nearest first. Its directory or theirs
+// may be moved while it is served, and then their paths lead elsewhere.
+struct export_parents {
+    unsigned count;
+    struct {
+        uint64_t inode, generation;
+    } each[VHD_CHAIN_MAX - 1];
+};
+
 struct export_options {
     uint64_t inode; // or EXPORT_DEVICE
     enum export_format format;
@@ -78,6 +88,7 @@ struct export_options {
 
     // Not 0: the file was exported already when this export began. Chosen by the daemon.
     uint64_t own_key;
+    struct export_parents parents; // noted by the daemon
 
     // Not "": the disk is a block device with this link, and has no socket.
     char block[EXPORT_LINK_BYTES];
@@ -157,8 +168,9 @@ void exports_expect(struct exports *exports, uint64_t inode);
 // in standby; those of export_block_check_size. Waits.
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes);
 // Goes on with what an earlier process of this node served, if the claims are still ours: guests
-// that have waited come back to their sockets. What is not ours any more is gone for good, and
-// logged. Front ends that wait in `depot` (vhost_handover.h; -1: none) stay connected. Waits.
+// that have waited come back to their sockets. What is not ours any more is gone for good; the
+// rest is tried again every 2 s. Front ends that wait in `depot` (vhost_handover.h; -1: none) stay
+// connected. Waits.
 void exports_restore(struct exports *exports, int depot);
 // The volume has failed: every front end is hung up on, and what it asked for is not answered
 // (rule 36). Does not wait.
@@ -181,5 +193,10 @@ int exports_set_shares(struct exports *exports, uint64_t inode, const char *sock
 bool exports_may_write(const struct exports *exports);
 void exports_visit(const struct exports *exports,
                    void (*visit)(void *context, const struct export_status *status), void *context);
+// Each export of an earlier worker that is not served again. `is_lost`: and never will be.
+void exports_visit_unrestored(const struct exports *exports,
+                              void (*visit)(void *context, const struct export_options *options,
+                                            bool is_lost, const char *why),
+                              void *context);
 // Each request of a guest that is not answered yet.
 void exports_visit_waits(const struct exports *exports, request_wait_visit *visit, void *context);

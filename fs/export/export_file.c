@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_owners.h"
 #include "base/memory.h"
+#include "fs/export/export.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/lane.h"
 #include "fs/locks/range_locks.h"
@@ -24,6 +25,7 @@ struct image_file {
     struct open_file *open;
     uint64_t inode, folder;
     struct path_owners owners; // of this image and of those that lead to it
+    unsigned depth;            // 0: the exported image
     bool is_parent;            // `open` is ours
 };
 
@@ -274,6 +276,16 @@ static int walk(struct volume *volume, const char *path, uint64_t *folder, struc
     return path_owners_may_open(owners, permissions, false) ? 0 : -EACCES;
 }
 
+// Its owners' permissions were checked when it was first opened, as for any open file.
+static int find_known(const struct export_opener *opener, unsigned depth, struct attributes *found)
+{
+    int result = operation_get_attributes(opener->volume, opener->known->each[depth].inode, found);
+    return result == 0 && (found->generation != opener->known->each[depth].generation ||
+                           found->stat.st_nlink == 0)
+               ? -ENOENT
+               : result;
+}
+
 // A path from the root on is one of the host that made the image, not of the volume: the library
 // looks for its last name beside the child then.
 static int open_parent(struct vhd_opener *self, const struct vhd_file *from, const char *path,
@@ -284,10 +296,13 @@ static int open_parent(struct vhd_opener *self, const struct vhd_file *from, con
                                    .name = path};
     struct path_owners owners = ((const struct image_file *)from)->owners;
     struct attributes found = {0};
-    CHECK(!is_writable);
-    if (path[0] == '/' || opened.folder == 0)
+    unsigned depth = ((const struct image_file *)from)->depth;
+    bool is_known = opener->known != NULL && depth < opener->known->count;
+    CHECK(!is_writable && depth < VHD_CHAIN_MAX - 1);
+    if (!is_known && (path[0] == '/' || opened.folder == 0))
         return -ENOENT;
-    int result = walk(opener->volume, path, &opened.folder, &found, &owners);
+    int result = is_known ? find_known(opener, depth, &found)
+                          : walk(opener->volume, path, &opened.folder, &found, &owners);
     opened.inode = found.inode;
     if (result == 0)
         result = operation_open(opener->volume, opened.inode, O_RDONLY, &opened.file);
@@ -301,11 +316,17 @@ static int open_parent(struct vhd_opener *self, const struct vhd_file *from, con
     path_owners_add_image(&owners, found.stat.st_uid, found.stat.st_gid);
     image_of(*file)->owners = owners;
     image_of(*file)->is_parent = true;
+    image_of(*file)->depth = depth + 1;
+    if (opener->found != NULL) {
+        opener->found->count = depth + 1;
+        opener->found->each[depth].inode = found.inode;
+        opener->found->each[depth].generation = found.generation;
+    }
     return 0;
 }
 
 void export_opener_init(struct export_opener *opener, struct volume *volume,
                         struct range_locks *range_locks, struct io_buffers *buffers)
 {
-    *opener = (struct export_opener){{open_parent}, volume, range_locks, buffers};
+    *opener = (struct export_opener){{open_parent}, volume, range_locks, buffers, NULL, NULL};
 }

@@ -8,6 +8,7 @@
 
 #include "vhd/host/chain.h"
 
+struct export_parents;
 struct io_buffers;
 struct open_file;
 struct range_locks;
@@ -18,6 +19,8 @@ struct export_opener {
     struct volume *volume;
     struct range_locks *range_locks; // NULL: there is nobody else
     struct io_buffers *buffers;
+    const struct export_parents *known; // these are opened, whatever the paths say; may be NULL
+    struct export_parents *found;       // notes which were opened; may be NULL
 };
 
 struct export_opened {

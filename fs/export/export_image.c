@@ -180,6 +180,8 @@ int export_image_open(const struct export_image_config *config, struct export_im
     struct export_image *image = memory_new(sizeof(*image));
     struct vhd_information information;
     export_opener_init(&image->opener, config->volume, config->range_locks, config->buffers);
+    image->opener.known = config->known_parents;
+    image->opener.found = config->found_parents;
     image->disk = config->disk;
     image->scheduler = config->volume->scheduler;
     wait_queue_init(&image->turn);

@@ -27,6 +27,8 @@ struct export_image_config {
     struct export_disk *disk;  // hears what of it lanes may serve
     enum export_format format; // not raw
     struct export_opened opened;
+    const struct export_parents *known_parents; // as in struct export_opener
+    struct export_parents *found_parents;
 };
 
 // 0 with the size of the guest's disk in config->disk; or an error, with a sentence in `why`.

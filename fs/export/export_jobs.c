@@ -84,3 +84,13 @@ void export_jobs_restore_all(struct exports *exports, export_restore_job *restor
     while (exports->job_count > 0)
         wait_for_change(exports);
 }
+
+bool export_jobs_try_restore(struct exports *exports, export_restore_job *restore,
+                             const struct export_options *options, const struct disk_claim *claim)
+{
+    if (exports->job_count == EXPORT_JOBS_MAX)
+        return false;
+    start(&(struct job){
+        .exports = exports, .restore = restore, .options = *options, .claim = *claim});
+    return true;
+}

@@ -3,6 +3,8 @@
 // needs lock messages, reads and flushes, which concurrent ones overlap or share (rule 72).
 #pragma once
 
+#include <stdbool.h>
+
 struct disk_claim;
 struct export;
 struct export_options;
@@ -19,3 +21,6 @@ typedef void export_restore_job(struct exports *exports, const struct export_opt
 void export_jobs_stop_all(struct exports *exports, export_stop_job *stop);
 // Calls `restore` for each export that an earlier worker saved, and returns after the last. Waits.
 void export_jobs_restore_all(struct exports *exports, export_restore_job *restore);
+// Begins one such call. False if too many are under way. Does not wait.
+bool export_jobs_try_restore(struct exports *exports, export_restore_job *restore,
+                             const struct export_options *options, const struct disk_claim *claim);

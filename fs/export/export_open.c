@@ -8,7 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/error.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/export/export_device.h"
 #include "fs/export/export_image.h"
@@ -73,7 +75,9 @@ int export_claim(struct export *export, bool resumes, const char **why)
     return result;
 }
 
-int export_open_image(struct export *export, enum export_image_use use, const char **why)
+static int open_chain(struct export *export, enum export_image_use use,
+                      const struct export_parents *known, struct export_parents *found,
+                      const char **why)
 {
     struct exports *exports = export->exports;
     const struct export_options *options = &export->options;
@@ -89,7 +93,10 @@ int export_open_image(struct export *export, enum export_image_use use, const ch
                    .folder = options->folder,
                    .name = options->file,
                    .is_writable = !options->is_read_only},
+        .known_parents = known,
+        .found_parents = found,
     };
+    found->count = 0;
     text_init(&sentence, exports->why, sizeof(exports->why));
     int result = use == EXPORT_IMAGE_SERVED
                      ? export_image_open(&config, &export->served.core.image, &sentence)
@@ -99,6 +106,23 @@ int export_open_image(struct export *export, enum export_image_use use, const ch
     else if (result < 0 && sentence.length > 0)
         *why = exports->why;
     return result;
+}
+
+// The image may have been given another parent while it was another node's.
+int export_open_image(struct export *export, enum export_image_use use, const char **why)
+{
+    struct export_parents *parents = &export->options.parents;
+    CLEANUP_FREE struct export_parents *found = memory_new(sizeof(*found));
+    const char *ignored;
+    int result = parents->count > 0 ? open_chain(export, use, parents, found, &ignored) : -ENOENT;
+    if (result != 0)
+        result = open_chain(export, use, NULL, found, why);
+    if (result != 0 || use != EXPORT_IMAGE_SERVED ||
+        (found->count == parents->count &&
+         memcmp(found->each, parents->each, found->count * sizeof(found->each[0])) == 0))
+        return result;
+    *parents = *found;
+    return export_state_save(export->exports->run_id, &export->options, &export->claim);
 }
 
 int export_close_image(struct export *export)

@@ -9,6 +9,7 @@
 #include "fs/export/export_core.h"
 #include "fs/export/export_image.h"
 #include "fs/export/export_shares.h"
+#include "fs/export/export_unrestored.h"
 #include "fs/operations/operation.h"
 
 struct vhost_handover;
@@ -59,6 +60,7 @@ struct exports {
     LIST_HEAD(, export) all;
     struct export_shares shares;
     struct wait_queue ended;
+    struct export_retries retries;
     unsigned job_count; // export_jobs.h
     struct environment_post shut_out_post;
     atomic_bool is_shut_out;

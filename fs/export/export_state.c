@@ -19,7 +19,7 @@
 #include "fs/protocol/run_lock.h"
 #include "fs/protocol/status_json.h"
 
-enum { STATE_BYTES_MAX = 16384 };
+enum { STATE_BYTES_MAX = 32768 };
 
 #define STATE_SUFFIX    ".export"
 #define RECEIPTS_SUFFIX ".receipts"
@@ -49,6 +49,17 @@ static void add_block(struct json_object *state, const struct export_options *op
     status_add_number(state, "writer_pid", (uint64_t)options->writer.pid);
     status_add_number(state, "writer_start", options->writer.start_ticks);
     status_add_number(state, "writer_uses_locks", options->writer_uses_locks);
+}
+
+// An inode and its generation for each.
+static void add_parents(struct json_object *state, const struct export_parents *parents)
+{
+    struct json_object *numbers = json_object_new_array();
+    for (unsigned i = 0; i < parents->count; i++) {
+        json_object_array_add(numbers, json_object_new_uint64(parents->each[i].inode));
+        json_object_array_add(numbers, json_object_new_uint64(parents->each[i].generation));
+    }
+    json_object_object_add(state, "parents", numbers);
 }
 
 // In one write, padded to the old length: a worker that is killed here leaves the old state or the
@@ -81,6 +92,8 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
     status_add_number(state, "inode_generation", options->inode_generation);
     if (options->own_key != 0)
         status_add_number(state, "own_key", options->own_key);
+    if (options->parents.count > 0)
+        add_parents(state, &options->parents);
     const char *text = json_object_to_json_string_ext(state, JSON_C_TO_STRING_PLAIN);
     int result = overwrite(path, text);
     json_object_put(state);
@@ -147,6 +160,18 @@ static void take_block(struct json_object *state, struct export_options *options
     options->writer_uses_locks = status_export_take_number(state, "writer_uses_locks") != 0;
 }
 
+static void take_parents(struct json_object *state, struct export_parents *parents)
+{
+    struct json_object *numbers = json_object_object_get(state, "parents");
+    size_t count =
+        json_object_is_type(numbers, json_type_array) ? json_object_array_length(numbers) / 2 : 0;
+    for (size_t i = 0; i < count && i < VHD_CHAIN_MAX - 1; i++, parents->count++) {
+        parents->each[i].inode = json_object_get_uint64(json_object_array_get_idx(numbers, 2 * i));
+        parents->each[i].generation =
+            json_object_get_uint64(json_object_array_get_idx(numbers, 2 * i + 1));
+    }
+}
+
 static bool load(const char *path, struct export_options *options, struct disk_claim *claim)
 {
     char text[STATE_BYTES_MAX];
@@ -161,8 +186,10 @@ static bool load(const char *path, struct export_options *options, struct disk_c
                    status_export_take_options(state, options, &why) && take_claim(state, claim);
     if (is_good && options->block[0] != '\0')
         take_block(state, options);
-    if (is_good)
+    if (is_good) {
         options->own_key = status_export_take_number(state, "own_key");
+        take_parents(state, &options->parents);
+    }
     json_object_put(state);
     return is_good;
 }

@@ -15,6 +15,7 @@
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
 #include "fs/locks/cluster_lock.h"
@@ -427,7 +428,7 @@ int copy_on_write_end(struct open_inode *open, struct inode *inode)
 {
     open_inode_drain(open);
     int result = end_pending(open, inode);
-    if (result == 0)
+    if (result == 0 && (!intent_flag_is_foreign(open, inode) || SABOTAGE(resume_spares_freed)))
         result = file_blocks_remove_aside(inode);
     if (result == 0 && open != NULL)
         open->has_aside = false;

@@ -12,6 +12,7 @@
 #include "base/sabotage.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/inode_table_private.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/live_inode.h"
 #include "fs/files/look_ahead.h"
 #include "fs/files/open_inode.h"
@@ -181,6 +182,8 @@ static void flush_or_discard(struct open_inode *open)
     int result = inode_load(&inode, volume, open->number);
     if (result == 0) {
         result = open_inode_flush(open, &inode);
+        if (result == 0)
+            intent_flag_end(open, &inode);
         inode_unload(&inode);
     }
     if (result == 0 || volume_check(volume) != 0)
@@ -214,6 +217,7 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
         flush_or_discard(open);
         open->has_aside = false; // whoever writes next finds them
     }
+    open->has_written = false;
     if (keep == RIGHT_NONE)
         open->ahead_first = open->ahead_end = 0; // others may allocate there
     open->has_late_time = atomic_load(&open->pass.modified_ns) != 0;

@@ -22,6 +22,7 @@
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/reaper.h"
 #include "fs/files/receipts.h"
 #include "fs/files/write_offers.h"
@@ -39,6 +40,7 @@ enum {
 
 // Longer than between two flushes of times, for which each node needs the file alone for a moment.
 static const uint64_t rivals_ns = 20000000000;
+static const uint64_t holder_poll_ns = 1000000;
 
 // --- life --------------------------------------------------------------------------------------
 
@@ -150,7 +152,11 @@ static int settle_loaded(struct open_inode *open, struct inode *inode, bool chan
     int result = open_inode_flush(open, inode);
     if (result == 0)
         result = trim_ahead(open, inode);
-    return result == 0 && open->has_aside ? copy_on_write_end(open, inode) : result;
+    if (result == 0 && open->has_aside)
+        result = copy_on_write_end(open, inode);
+    if (result == 0)
+        intent_flag_end(open, inode);
+    return result;
 }
 
 // A time of access alone does not take the inode away from another node, but once a day.
@@ -160,14 +166,21 @@ static bool has_due_access(const struct open_inode *open, const struct cluster_l
            (open->volume->options.strict_atime || cluster_lock_is_cached(lock, LOCK_EXCLUSIVE));
 }
 
+static bool has_own_flag(const struct open_inode *open, const struct cluster_lock *lock)
+{
+    return open->has_written && open->receipt_round > 0 &&
+           cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
+}
+
 // The last handle was closed.
 static int settle(struct open_inode *open)
 {
     struct inode inode;
     struct volume *volume = open->volume;
     struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_inode(open->number));
-    bool changes = volume->journal != NULL && (open_inode_is_dirty(open) || open->ahead_end != 0 ||
-                                               open->has_aside || has_due_access(open, lock));
+    bool changes = volume->journal != NULL &&
+                   (open_inode_is_dirty(open) || open->ahead_end != 0 || open->has_aside ||
+                    has_own_flag(open, lock) || has_due_access(open, lock));
     enum lock_mode mode = changes ? LOCK_EXCLUSIVE : LOCK_SHARED;
     int result = changes ? freeze_enter(volume->freeze) : 0;
     bool has_entered = changes && result == 0;
@@ -183,6 +196,10 @@ static int settle(struct open_inode *open)
     }
     if (has_entered)
         freeze_leave(volume->freeze);
+    // An operation that has the lock uses the open inode without a reference. The lock waits for
+    // it, but not once the volume has failed.
+    while (volume_check(volume) != 0 && cluster_lock_is_held(lock, LOCK_EXCLUSIVE))
+        environment_sleep(volume->environment, holder_poll_ns);
     cluster_lock_put(lock);
     return result;
 }
@@ -492,6 +509,7 @@ void open_inode_grow(struct open_inode *open, const struct inode *inode, uint64_
         return;
     open->has_size = true;
     open->size = size;
+    receipts_note_size(open);
     pass_grow(&open->pass, size);
     inode_table_note_dirty(open->table);
 }
@@ -553,6 +571,7 @@ void open_inode_discard(struct open_inode *open, int error)
     if (open->receipts != NULL)
         receipts_clear(open->receipts);
     open->receipt_round++;
+    open->recorded_size = open->tail_size = 0;
     open->has_size = false;
     if (error != 0)
         open->write_error = error;

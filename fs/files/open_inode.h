@@ -71,11 +71,14 @@ struct open_inode {
     uint64_t mark_ticket;     // of the last holder's mark (fs/operations/holder_mark.h)
     bool has_unknown_changes; // from before: this node may have changed it and not synced
 
-    // Of a machine's disk (fs/files/receipts.h), else NULL. Lanes are not shown `written` then.
+    // Of a file that is written (fs/files/receipts.h), or NULL. Lanes are not shown `written` then.
     struct receipts *receipts;
     bool lacks_receipts;    // for some of `written`
     uint64_t receipt_round; // how often they were cleared
     uint64_t owed_ticket;   // as `ticket`, but of those that receipts cannot repeat
+    uint64_t recorded_size; // the newest size that has a record; 0: none
+    uint64_t tail_size;     // at which the last, partial block got a record of its own; 0: none
+    bool has_written;       // since this node got LOCK_INODE: the intent flag is its own
     struct spare_batch spare_batch;
 
     struct block_ranges block_ranges; // of writes under way in the core

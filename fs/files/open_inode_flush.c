@@ -230,6 +230,7 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
             first_writes_drop_receipts(write_offers_of(open), open->receipts, receipt_count);
         open->receipt_round++;
         open->lacks_receipts = false;
+        open->recorded_size = open->tail_size = 0;
     }
     for (size_t i = 0; i < hidden.count && result == 0; i++)
         result = show_lanes(open, inode, hidden.ranges[i]);

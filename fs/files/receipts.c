@@ -8,6 +8,7 @@
 #include "base/sabotage.h"
 #include "fs/data/data_io.h"
 #include "fs/files/file_map.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
 #include "fs/files/write_offers.h"
@@ -29,12 +30,51 @@ bool receipts_note(struct open_inode *open, const struct extent *run, const void
     return first_writes_add_receipt(write_offers_of(open), open->receipts, &receipt);
 }
 
+// An export commits a new size at once, and has no flag that would protect the record.
+void receipts_note_size(struct open_inode *open)
+{
+    const struct receipt receipt = {.file_block = open->size,
+                                    .volume_block = atomic_load(&open->pass.modified_ns),
+                                    .flags = RECEIPT_SIZE};
+    bool is_added = open->receipts != NULL && open->owner_lock == NULL &&
+                    first_writes_add_receipt(write_offers_of(open), open->receipts, &receipt);
+    open->recorded_size = is_added ? open->size : 0;
+}
+
 // --- the next worker -----------------------------------------------------------------------------
 
-// What lies behind the size was never answered: growth waits for its commit.
-static bool is_in_file(struct inode *inode, const struct receipt *receipt)
+static bool is_settled(const struct receipts *receipts, uint32_t index)
 {
-    uint64_t size_blocks = (inode_size(inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    return index < receipts->settled_count || (receipts->all[index].flags & RECEIPT_SETTLED) != 0;
+}
+
+// Sizes only rise between two flushes. Without the flag another node has written the file since,
+// perhaps where the appended bytes were.
+static int restore_size(struct open_inode *open, struct inode *inode)
+{
+    const struct receipts *receipts = open->receipts;
+    const struct receipt *last = NULL;
+    for (uint32_t i = 0; i < receipts->count; i++) {
+        if ((receipts->all[i].flags & RECEIPT_SIZE) != 0 && is_settled(receipts, i) &&
+            receipts->all[i].file_block > open_inode_size(open, inode))
+            last = &receipts->all[i];
+    }
+    if (last == NULL || SABOTAGE(resume_size_forgotten))
+        return 0;
+    if (!intent_flag_is_set(inode) || last->file_block > FORMAT_FILE_BYTES_MAX)
+        return -ESTALE;
+    open->has_size = true;
+    open->size = last->file_block;
+    pass_grow(&open->pass, open->size);
+    atomic_store(&open->pass.modified_ns, last->volume_block);
+    return 0;
+}
+
+// What lies behind the size was never answered.
+static bool is_in_file(const struct open_inode *open, struct inode *inode,
+                       const struct receipt *receipt)
+{
+    uint64_t size_blocks = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
     return receipt->block_count > 0 && receipt->block_count <= RECEIPT_BLOCKS_MAX &&
            receipt->file_block < size_blocks &&
            receipt->block_count <= size_blocks - receipt->file_block &&
@@ -116,7 +156,7 @@ static int is_replaced(struct open_inode *open, struct inode *inode, uint32_t in
         return 0;
     for (uint32_t i = index + 1; i < receipts->count; i++) {
         const struct receipt *later = &receipts->all[i];
-        if (later->file_block != receipt->file_block || !is_in_file(inode, later))
+        if (later->file_block != receipt->file_block || !is_in_file(open, inode, later))
             continue;
         int result = check_written(open, inode, later);
         if (result != -ESTALE)
@@ -128,7 +168,7 @@ static int is_replaced(struct open_inode *open, struct inode *inode, uint32_t in
 static int restore(struct open_inode *open, struct inode *inode, uint32_t index)
 {
     const struct receipt *receipt = &open->receipts->all[index];
-    if (!is_in_file(inode, receipt))
+    if (!is_in_file(open, inode, receipt))
         return 0;
     int result = is_replaced(open, inode, index);
     if (result != 0)
@@ -142,10 +182,10 @@ int receipts_restore(struct open_inode *open, struct inode *inode)
 {
     const struct receipts *receipts = open->receipts;
     uint32_t count = atomic_load(&receipts->count);
-    int result = 0;
     if (count > 0 &&
         (receipts->version == 0 || receipts->version > RECEIPTS_VERSION || count > RECEIPTS_MAX))
         return -EPROTO;
+    int result = restore_size(open, inode);
     for (uint32_t i = 0; i < count && result == 0; i++)
         result = restore(open, inode, SABOTAGE(receipt_copy_older_wins) ? i : count - 1 - i);
     return result;
@@ -162,7 +202,7 @@ int receipts_check_acknowledged(struct open_inode *open, struct inode *inode)
     const struct receipts *receipts = open->receipts;
     int result = 0;
     for (uint32_t i = 0; i < receipts->count && result == 0; i++) {
-        if (i < receipts->settled_count || (receipts->all[i].flags & RECEIPT_SETTLED) != 0)
+        if (is_settled(receipts, i))
             result = check_written(open, inode, &receipts->all[i]);
         if (result == -ESTALE && is_replaced(open, inode, i) == 1)
             result = 0;

@@ -11,6 +11,10 @@
 //   - they do not change meanwhile: I/O threads may not write them, and the metadata thread flushes
 //   first;
 //   - the checksum tells if the LUN has lost the data, so what stood there before never shows (I3).
+//
+// A file that grows has a record of each new size too. Its last block is the one exception to the
+// second point: an append adds a record of the block's next contents before it writes them, so that
+// one of the two checksums matches.
 #pragma once
 
 #include <stdbool.h>
@@ -26,9 +30,13 @@ struct open_inode;
 bool receipts_note(struct open_inode *open, const struct extent *run, const void *data,
                    unsigned flags);
 
+// The file has grown to `open->size`. Without a record, the next worker would not know.
+void receipts_note_size(struct open_inode *open);
+
 // Makes written what `open->receipts`, those of an earlier worker, prove. LOCK_INODE is held
 // EXCLUSIVE, and the claim is that worker's. May be cut off and repeated. 0; -EPROTO: they are of
-// a later lunfsd; an error of the volume, with the receipts kept. Waits.
+// a later lunfsd; -ESTALE: another node has written the file that they make longer; an error of the
+// volume, with the receipts kept. Waits.
 int receipts_redeem(struct open_inode *open, struct inode *inode);
 // The same without the flush that ends them.
 int receipts_restore(struct open_inode *open, struct inode *inode);

@@ -179,7 +179,7 @@ static void wind_down(void *argument)
         fuse_handles_note_current_pages(server);
     }
     // Only after the release: this commit may wait for a stalled LUN.
-    while (server->is_committing)
+    while (server->is_committing || server->is_maturing || server->is_retaking)
         wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
     // After an abort, or for the next worker; the kernel releases every handle before it unmounts.
     for (size_t i = 0; (handle = LIST_FIRST(&server->handles)) != NULL; i++) {
@@ -226,6 +226,7 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     server->volume = volume;
     server->state = config->state->state;
     server->held_locks = fuse_held_locks_new(server->state);
+    TAILQ_INIT(&server->young_handles);
     server->sweep_timer.fire = fuse_handles_sweep_timer;
     pthread_mutex_init(&server->readers_mutex, NULL);
     sem_init(&server->readers_stopped, 0, 0);

@@ -114,3 +114,8 @@ bool fuse_server_visit_files_step(const struct fuse_server *server, uint32_t ste
 
 // Core thread: each request that is not answered yet, but for those that are long by nature.
 void fuse_server_visit_waits(struct fuse_server *server, request_wait_visit *visit, void *context);
+// Each descriptor that this worker could not continue and that is still open. `is_lost`: else it
+// waits for a lock.
+void fuse_server_visit_unrestored(const struct fuse_server *server,
+                                  void (*visit)(void *context, uint64_t inode, bool is_lost),
+                                  void *context);

@@ -76,7 +76,13 @@ static int end_truncation(struct fuse_request *request, struct attributes *now)
 static int run_set_attributes(struct fuse_request *request)
 {
     struct attributes *out = &request->out.attributes;
-    int result = operation_set_attributes(request->server->volume, fuse_request_inode(request),
+    int result =
+        (request->in.set.fields & SET_SIZE) == 0
+            ? 0
+            : operation_mark_truncation(request->server->volume, fuse_request_inode(request),
+                                        &request->server->state->views);
+    if (result == 0)
+        result = operation_set_attributes(request->server->volume, fuse_request_inode(request),
                                           &request->in.set.wanted, request->in.set.fields, out);
     if (result == 0 && (request->in.set.fields & SET_SIZE) != 0)
         result = end_truncation(request, out);

@@ -47,7 +47,8 @@ static int prepare_target(struct fuse_request *request)
         return -EBADF;
     if (find_source(request->server, request->in.clone.source) == NULL)
         return -EINVAL;
-    return fuse_request_drop_privileges(request);
+    int result = fuse_handle_prepare_change(request->server, request->handle);
+    return result != 0 ? result : fuse_request_drop_privileges(request);
 }
 
 // An ioctl changes nothing that the kernel knows of.

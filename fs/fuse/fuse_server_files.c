@@ -33,16 +33,24 @@ static uint32_t open_flags_of(const struct fuse_request *request)
 
 // The inode number may have got another file between the kernel's permission check and now. Once
 // the file is open it can no longer be freed, so what is found then stays true.
-static int check_opened(struct fuse_request *request, struct open_file *file)
+//
+// A store into a mapping cannot wait for a mark, so a descriptor that can be mapped marks the file
+// now. Others do it at their first change, which `lunfs allocate` and touch(1) never make.
+static int check_opened(struct fuse_request *request, struct open_file *file,
+                        struct holder_mark *mark)
 {
+    const struct view_history *views = &request->server->state->views;
+    int access = request->in.make.flags & O_ACCMODE;
     struct attributes *now = &request->out.attributes;
     int result =
         operation_get_attributes(request->server->volume, fuse_request_inode(request), now);
     result = fuse_node_check(request->server, request->node, result, now);
-    struct holder_mark mark;
-    if (result == 0 && (request->in.make.flags & O_ACCMODE) != O_RDONLY)
-        result = operation_mark_holder(request->server->volume, file,
-                                       &request->server->state->views, HOLDER_OPENER, &mark);
+    if (result == 0 && access != O_RDONLY)
+        result = operation_mark_holder(request->server->volume, file, views,
+                                       access == O_RDWR ? HOLDER_OPENER : HOLDER_READER, mark);
+    if (result == 0 && (request->in.make.flags & O_TRUNC) != 0)
+        result =
+            operation_mark_truncation(request->server->volume, fuse_request_inode(request), views);
     // Before the data is touched: a crash must not leave it changed and as powerful as before.
     if (result == 0 && (request->in.make.flags & O_TRUNC) != 0)
         result = fuse_request_drop_privileges(request);
@@ -56,22 +64,33 @@ static int check_opened(struct fuse_request *request, struct open_file *file)
     return result;
 }
 
+static int note_fresh(struct fuse_request *request)
+{
+    int result = fuse_handle_note_fresh(request->server, request->handle);
+    if (result == 0)
+        return 0;
+    fuse_handle_release(request->server, request->handle);
+    request->handle = NULL;
+    return result;
+}
+
 static int run_open(struct fuse_request *request)
 {
     struct open_file *file;
+    struct holder_mark mark = {0};
     int flags = request->in.make.flags;
     if (fuse_handles_are_exhausted(request->server))
         return -ENFILE;
     int result = operation_open(request->server->volume, fuse_request_inode(request),
                                 flags & ~O_TRUNC, &file);
     if (result == 0)
-        result = check_opened(request, file);
+        result = check_opened(request, file, &mark);
     if (result != 0)
         return result;
     request->handle = fuse_handle_new(request, file, flags);
-    if ((flags & O_TRUNC) != 0)
-        fuse_handle_acknowledge_change(request->server, request->handle);
-    return 0;
+    if (mark.is_known)
+        request->handle->record->resume.seen = mark;
+    return (flags & O_TRUNC) != 0 ? note_fresh(request) : 0;
 }
 
 static int create_file(struct fuse_request *request, struct open_file **file)
@@ -95,7 +114,8 @@ static int run_create(struct fuse_request *request)
     if (result != 0)
         return result;
     request->handle = fuse_handle_new(request, file, flags);
-    return 0;
+    request->handle->record->resume.seen.is_known = 1; // a new file has no mark
+    return note_fresh(request);
 }
 
 // The kernel has not heard of the handle and will not send a RELEASE.
@@ -206,7 +226,7 @@ static int run_write_pages(struct fuse_request *request)
         request->may_be_old_page ? fuse_handle_check_old_pages(server, request->handle) : 0;
     if (result != 0)
         return result;
-    request->changes_file = true;
+    request->changes_file = request->is_page_write = true;
     return take_written(request, operation_write_pages(server->volume, request->handle->file,
                                                        request->in.data.offset, request->buffer,
                                                        request->in.data.length));
@@ -245,7 +265,9 @@ static ssize_t write_once(struct fuse_request *request)
     if (progress != NULL)
         progress->append_offset = progress->append_mtime_ns = 0;
     request->changes_file = true;
-    fuse_handle_prepare_write(request->server, request->handle);
+    int result = fuse_handle_prepare_write(request->server, request->handle);
+    if (result != 0)
+        return result;
     return operation_write(request->server->volume, request->handle->file, request->in.data.offset,
                            request->buffer, request->in.data.length);
 }
@@ -285,6 +307,8 @@ static int run_copy(struct fuse_request *request)
         return -ERROR_DESCRIPTOR_LOST;
     request->changes_file = true;
     int result = fuse_request_drop_privileges(request);
+    if (result == 0)
+        result = fuse_handle_prepare_write(request->server, to);
     if (result != 0)
         return result;
     ssize_t copied =
@@ -301,6 +325,8 @@ static int run_copy(struct fuse_request *request)
 static int run_allocate(struct fuse_request *request)
 {
     int result = fuse_request_drop_privileges(request);
+    if (result == 0 && (request->in.range.mode & ~FALLOC_FL_KEEP_SIZE) != 0)
+        result = fuse_handle_prepare_change(request->server, request->handle);
     if (result != 0)
         return result;
     request->changes_file = true;

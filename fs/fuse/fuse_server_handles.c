@@ -2,11 +2,9 @@
 // Open files of the mount, and their records in the state that outlives the worker.
 //
 // A change that is acknowledged through a descriptor must survive the worker, or the descriptor
-// must not (rule 55):
-//
-//   it has held a lock (a VM's disk)   each change is committed, or has a write-intent record,
-//                                      before it is answered
-//   any other descriptor               the record says has_volatile_changes until the next commit
+// must not (rule 55). So each change is committed, or has a write-intent record, before it is
+// answered. There are two exceptions, for which the record says has_volatile_changes until the next
+// commit: a young descriptor (fuse_server_young.c), and the pages of a mapping without a lock.
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
@@ -73,7 +71,9 @@ static size_t sweep_bucket(struct fuse_server *server, uint32_t bucket)
     size_t count = 0;
     LIST_FOREACH (handle, &server->handle_buckets[bucket], bucket_link) {
         fuse_handle_note_commit(server, handle);
-        server->sweep_saw_writer |= is_writable(handle);
+        server->sweep_saw_writer |= is_writable(handle) || handle->awaits_locks;
+        if (handle->awaits_locks)
+            fuse_server_retake_locks(server);
         count++;
     }
     return count;
@@ -121,22 +121,73 @@ static void attach_receipts(struct fuse_server *server, struct fuse_handle *hand
     server->uses_receipt_table[index] = false;
 }
 
-void fuse_handle_prepare_write(struct fuse_server *server, struct fuse_handle *handle)
+int fuse_handle_prepare_change(struct fuse_server *server, struct fuse_handle *handle)
 {
-    if (atomic_load(&handle->settles_changes) && !handle->has_tried_receipts)
-        attach_receipts(server, handle);
+    struct holder_mark mark;
+    if (atomic_load(&handle->has_marked))
+        return 0;
+    int result = operation_mark_holder(server->volume, handle->file, &server->state->views,
+                                       HOLDER_WRITER, &mark);
+    if (result != 0)
+        return result;
+    handle->record->resume.seen = mark;
+    atomic_store(&handle->has_marked, true);
+    return 0;
 }
 
-int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handle *handle)
+// The table of another descriptor serves this one too, as long as that is open.
+int fuse_handle_prepare_write(struct fuse_server *server, struct fuse_handle *handle)
 {
-    _Atomic uint32_t *flag = &handle->record->resume.has_volatile_changes;
+    int result = fuse_handle_prepare_change(server, handle);
+    if (result == 0 && atomic_load(&handle->settles_changes) && !handle->has_tried_receipts &&
+        !operation_has_receipts(handle->file))
+        attach_receipts(server, handle);
+    return result;
+}
+
+static int settle(struct fuse_server *server, struct fuse_handle *handle)
+{
+    uint64_t volatile_count = handle->volatile_count;
+    int result = operation_settle_file(server->volume, handle->file);
+    if (result == 0 && handle->volatile_count == volatile_count &&
+        !operation_has_lost_writes(handle->file))
+        atomic_store(&handle->record->resume.has_volatile_changes, 0);
+    return result;
+}
+
+// A store into a mapping is acknowledged by msync(2), and not by its writeback.
+int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handle *handle,
+                                   bool is_page_write)
+{
     if (!server->config.outlives_worker)
         return 0;
-    if (!atomic_load(&handle->settles_changes)) {
-        atomic_store(flag, !operation_is_committed(server->volume, handle->file));
+    if (atomic_load(&handle->settles_changes) && (!is_page_write || handle->took_locks))
+        return settle(server, handle);
+    handle->volatile_count++;
+    atomic_store(&handle->record->resume.has_volatile_changes,
+                 !operation_is_committed(server->volume, handle->file));
+    return 0;
+}
+
+int fuse_handle_begin_settling(struct fuse_server *server, struct fuse_handle *handle)
+{
+    fuse_handle_end_youth(server, handle);
+    atomic_store(&handle->settles_changes, true);
+    return settle(server, handle);
+}
+
+// A program that asks for direct I/O keeps its file open, as a hypervisor or a database does.
+int fuse_handle_note_fresh(struct fuse_server *server, struct fuse_handle *handle)
+{
+    if (!is_writable(handle))
         return 0;
-    }
-    return operation_settle_file(server->volume, handle->file);
+    atomic_store(&handle->has_marked, true);
+    if (!server->config.outlives_worker)
+        return 0;
+    if ((handle->flags & O_DIRECT) != 0)
+        return fuse_handle_begin_settling(server, handle);
+    fuse_handle_begin_youth(server, handle);
+    return fuse_handle_acknowledge_change(server, handle, false);
 }
 
 // After a restart. From here on the pages are invalidated before any change, as all others are.
@@ -183,14 +234,10 @@ int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle
     if (result != 0)
         return result;
     handle->record->resume.seen = mark;
-    if (!server->config.outlives_worker || !is_writable(handle) ||
-        atomic_exchange(&handle->settles_changes, true) ||
-        handle->record->resume.has_volatile_changes == 0)
-        return 0;
-    result = operation_settle_file(server->volume, handle->file);
-    if (result == 0 && !operation_has_lost_writes(handle->file))
-        atomic_store(&handle->record->resume.has_volatile_changes, 0);
-    return result;
+    if (kind == HOLDER_WRITER)
+        atomic_store(&handle->has_marked, true);
+    bool is_unsettled = handle->young_until_ns != 0 || handle->record->resume.has_volatile_changes;
+    return is_unsettled ? fuse_handle_begin_settling(server, handle) : 0;
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -208,6 +255,7 @@ struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
     handle->is_lost = file == NULL;
     handle->pass = file != NULL ? open_file_pass(file) : NULL;
     handle->flags = flags;
+    handle->settles_changes = server->config.outlives_worker && is_writable(handle);
     // Writable descriptors bypass the page cache (docs/internals/caching.md). So does strictatime,
     // because a read from the cache would not reach the daemon to update the access time.
     handle->is_cached = server->keeps_pages && !is_writable(handle) && (flags & O_DIRECT) == 0 &&
@@ -281,6 +329,9 @@ static int close_file(struct fuse_server *server, struct fuse_handle *handle)
 
 static void unlist(struct fuse_server *server, struct fuse_handle *handle)
 {
+    while (server->maturing_handle == handle)
+        wait_queue_wait(server->volume->scheduler, &server->idle_waiters);
+    fuse_handle_end_youth(server, handle);
     LIST_REMOVE(handle, link);
     LIST_REMOVE(handle, bucket_link);
     atomic_fetch_sub_explicit(&server->handle_count, 1, memory_order_relaxed);

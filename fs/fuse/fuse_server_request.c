@@ -202,8 +202,27 @@ static void request_free(struct fuse_request *request)
         wait_queue_wake_all(server->volume->scheduler, &server->idle_waiters);
 }
 
+// A close does not wait for the reader, only for an attempt that is under way.
+static int wait_for_locks(struct fuse_request *request)
+{
+    const struct fuse_server *server = request->server;
+    const struct fuse_handle *handle = request->handle;
+    bool is_cleanup = request->type->is_cleanup;
+    while (server->retaking_inode == handle->inode || (handle->awaits_locks && !is_cleanup)) {
+        if (server->is_stopping && !is_cleanup)
+            return -ENOTCONN;
+        if (request->is_killed)
+            return -EINTR;
+        wait_at_gate(request);
+    }
+    return 0;
+}
+
 static int run_request(struct fuse_request *request)
 {
+    int waited = request->handle != NULL ? wait_for_locks(request) : 0;
+    if (waited != 0)
+        return waited;
     if (!request->type->is_cleanup && request->handle != NULL && request->handle->is_lost)
         return -ERROR_DESCRIPTOR_LOST;
     uint64_t mark = operation_reclaim_mark(request->server->volume);
@@ -212,7 +231,8 @@ static int run_request(struct fuse_request *request)
     if (is_full && !request->runs_once && fuse_request_reclaim(request, mark))
         result = request->type->run(request);
     if (result == 0 && request->changes_file)
-        result = fuse_handle_acknowledge_change(request->server, request->handle);
+        result = fuse_handle_acknowledge_change(request->server, request->handle,
+                                                request->is_page_write);
     return result;
 }
 

@@ -65,6 +65,7 @@ struct fuse_handle {
     bool is_cached;       // the kernel keeps what it reads through it
     bool reads_anew;      // ... but not what it has from before
     bool took_locks;      // core: locks may have to be dropped at its release
+    bool was_lost_before; // by an earlier worker
     _Atomic bool is_lost; // it answers EIO; always so without a file
     // The kernel may write back pages of an earlier incarnation that others have changed since.
     _Atomic bool may_have_old_pages;
@@ -72,6 +73,11 @@ struct fuse_handle {
     bool has_missed_recall;      // a change came after this worker's last invalidation
     bool has_receipts, has_tried_receipts; // core: the record's table is attached to the file
     _Atomic bool settles_changes;          // each change outlives the worker before it is answered
+    _Atomic bool has_marked;               // other nodes can tell that it changes the file
+    _Atomic bool awaits_locks;             // it continues once a reader has released its lock
+    uint64_t volatile_count;               // how often a change was answered without that
+    uint64_t young_until_ns;               // 0: it is not young (fuse_server_young.c)
+    TAILQ_ENTRY(fuse_handle) young_link;
     // The file is set-user-id or set-group-id: a write by others than root must drop that, which
     // is the core's. As of the open, and of what this mount changed since.
     _Atomic bool has_set_id;
@@ -99,6 +105,7 @@ struct fuse_request {
     struct coroutine *coroutine; // that serves it
     struct fuse_slot *slot;      // its copy for the next worker; NULL: there will be none
     bool changes_file;           // through `handle`
+    bool is_page_write;          // the kernel writes back a mapping
     bool may_be_old_page;        // the kernel may have queued it before it dropped the old pages
     bool is_at_gate;
     bool was_patrolled; // it has been here for a while
@@ -267,6 +274,12 @@ struct fuse_server {
     struct lock_waiters *lock_waiters;
     bool needs_commit, is_committing; // fuse_server_commit.c
     uint64_t next_commit_ns;
+    TAILQ_HEAD(, fuse_handle) young_handles; // the oldest first
+    struct fuse_handle *maturing_handle;     // is not released meanwhile
+    bool is_maturing;
+    bool has_unrestored;
+    bool is_retaking;        // fuse_server_retake.c
+    uint64_t retaking_inode; // its locks must not change meanwhile; 0: none
 
     // Loans (fuse_server_recall.c). Lists: last in, first out.
     bool keeps_pages;   // data may be lent; from the start on
@@ -410,11 +423,27 @@ struct fuse_handle *fuse_handle_from_record(struct fuse_server *server,
                                             struct open_file *file);
 // Whether an open must be refused.
 bool fuse_handles_are_exhausted(const struct fuse_server *server);
-// Before the core writes through the handle.
-void fuse_handle_prepare_write(struct fuse_server *server, struct fuse_handle *handle);
+// For a handle that has created or emptied its file: 0, or the error to answer.
+int fuse_handle_note_fresh(struct fuse_server *server, struct fuse_handle *handle);
+void fuse_handle_begin_youth(struct fuse_server *server, struct fuse_handle *handle);
+void fuse_handle_end_youth(struct fuse_server *server, struct fuse_handle *handle);
+// Its changes so far, and each later one, outlive the worker. 0 or an error of the volume.
+int fuse_handle_begin_settling(struct fuse_server *server, struct fuse_handle *handle);
+// Before the core changes the file's contents through the handle, and before it writes through it:
+// 0, or the error to answer.
+int fuse_handle_prepare_change(struct fuse_server *server, struct fuse_handle *handle);
+int fuse_handle_prepare_write(struct fuse_server *server, struct fuse_handle *handle);
+// Takes each recorded lock of the inode, without waiting for a holder. False if one is in the way.
+bool fuse_server_retake_inode_locks(struct fuse_server *server, uint64_t inode);
+// The descriptor answers EIO from now on. Its locks go, and the log says why.
+void fuse_server_lose_record(struct fuse_server *server, struct fuse_file_record *record,
+                             const char *why);
+// Tries again to take the locks of the handles that await them. Does not wait.
+void fuse_server_retake_locks(struct fuse_server *server);
 // Before a change through it is answered, and before a lock that it was granted is: 0, or the
 // error to answer.
-int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handle *handle);
+int fuse_handle_acknowledge_change(struct fuse_server *server, struct fuse_handle *handle,
+                                   bool is_page_write);
 int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle,
                           const struct range_lock *lock);
 // Before pages that may be old are written back through it: 0, or the error to answer.

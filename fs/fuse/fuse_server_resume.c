@@ -34,40 +34,10 @@ struct group {
 
 // --- locks ---------------------------------------------------------------------------------------
 
-struct retaking {
-    struct range_lock_request request; // first
-    struct scheduler *scheduler;
-    struct wait_queue answered;
-    bool is_done;
-    int result;
-};
-
-static void on_answer(struct range_lock_request *request, int result)
-{
-    struct retaking *retaking = (struct retaking *)request;
-    retaking->is_done = true;
-    retaking->result = result;
-    wait_queue_wake_all(retaking->scheduler, &retaking->answered);
-}
-
-static bool retake_lock(void *context, const struct range_lock *lock)
-{
-    struct fuse_server *server = context;
-    struct range_locks *locks = server->config.range_locks;
-    struct retaking retaking = {.request = {.lock = *lock, .done = on_answer},
-                                .scheduler = server->volume->scheduler};
-    wait_queue_init(&retaking.answered);
-    locks->operations->lock(locks, &retaking.request);
-    while (!retaking.is_done)
-        wait_queue_wait(retaking.scheduler, &retaking.answered);
-    return retaking.result == 0;
-}
-
 static bool retake_locks(void *context)
 {
     struct group *group = context;
-    return fuse_held_locks_visit(group->server->held_locks, group->records[0]->resume.inode,
-                                 retake_lock, group->server);
+    return fuse_server_retake_inode_locks(group->server, group->records[0]->resume.inode);
 }
 
 static bool note_lock(void *context, const struct range_lock *lock)
@@ -98,24 +68,13 @@ static void describe(struct fuse_server *server, struct fuse_file_record *record
     }
 }
 
-static void lose(struct fuse_server *server, struct fuse_file_record *record, const char *why)
-{
-    struct range_locks *locks = server->config.range_locks;
-    atomic_store(&record->state, FUSE_FILE_LOST);
-    record->receipt_table = 0;
-    fuse_held_locks_remove_handle(server->held_locks, record->resume.inode, record->id);
-    locks->operations->release_handle(locks, record->resume.inode, record->id);
-    log_error(server->volume->log, ERROR_DESCRIPTOR_LOST,
-              "inode %llu: an open descriptor returns EIO from now on: %s",
-              (unsigned long long)record->resume.inode, why);
-}
-
 static void adopt(struct fuse_server *server, struct fuse_file_record *record,
                   const struct resume_file *file)
 {
     struct attributes now;
     struct fuse_handle *handle = fuse_handle_from_record(server, record, file->file);
     record->attempts = 0;
+    server->has_unrestored |= file->file == NULL || file->awaits_locks;
     if (file->file == NULL)
         return;
     if (file->receipts != NULL) {
@@ -123,8 +82,11 @@ static void adopt(struct fuse_server *server, struct fuse_file_record *record,
         handle->has_tried_receipts = true;
         handle->has_receipts = server->volume->journal != NULL;
     }
-    handle->settles_changes =
-        (file->has_locks || file->receipts != NULL) && (handle->flags & O_ACCMODE) != O_RDONLY;
+    handle->awaits_locks = file->awaits_locks;
+    if (file->awaits_locks && file->has_locks)
+        log_notice(server->volume->log,
+                   "inode %llu: an open descriptor waits until a reader has released its lock",
+                   (unsigned long long)handle->inode);
     fuse_server_note_locks(server, handle, file->has_locks);
     handle->may_have_old_pages = !file->has_locks;
     handle->old_pages_ctime_ns = record->left_ctime_ns;
@@ -144,6 +106,7 @@ static void resume_group(struct resumption *resumption, struct group *group)
                                          .count = group->count,
                                          .history = &server->state->views,
                                          .has_old_member = resumption->has_old_member,
+                                         .can_await_locks = true,
                                          .retake_locks = retake_locks,
                                          .context = group,
                                      });
@@ -157,7 +120,8 @@ static void resume_group(struct resumption *resumption, struct group *group)
     for (size_t i = 0; i < group->count && is_decided; i++) {
         if (group->files[i].file != NULL)
             continue;
-        lose(server, group->records[i], group->files[i].why_lost);
+        group->records[i]->receipt_table = 0;
+        fuse_server_lose_record(server, group->records[i], group->files[i].why_lost);
         resumption->lost_count++;
     }
     for (size_t i = 0; i < group->count; i++)
@@ -202,7 +166,7 @@ static void list_records(struct resumption *resumption)
             resumption->records[resumption->count++] = record;
         } else if (record->state == FUSE_FILE_LOST) {
             record->receipt_table = 0;
-            fuse_handle_from_record(server, record, NULL);
+            fuse_handle_from_record(server, record, NULL)->was_lost_before = true;
         }
     }
     qsort(resumption->records, resumption->count, sizeof(struct fuse_file_record *), compare_inode);

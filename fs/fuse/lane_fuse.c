@@ -16,7 +16,8 @@ enum { SHORT_TRANSFER_BYTES = 64 << 10 };
 
 static bool has_pass(const struct fuse_handle *handle)
 {
-    return handle->pass != NULL && !atomic_load_explicit(&handle->is_lost, memory_order_relaxed);
+    return handle->pass != NULL && !atomic_load(&handle->awaits_locks) &&
+           !atomic_load_explicit(&handle->is_lost, memory_order_relaxed);
 }
 
 // An I/O that failed because this incarnation was fenced is repeated by the next one: the core
@@ -169,11 +170,11 @@ bool fuse_lane_is_plain_write(const struct fuse_handle *handle, int flags, uid_t
 static bool is_plain(fuse_req_t fuse, const struct fuse_file_info *info)
 {
     const struct fuse_handle *handle = fuse_handle_of(fuse, info);
-    return !(info->writepage && handle->may_have_old_pages) &&
+    return (info->writepage ? !handle->may_have_old_pages : handle->has_marked) &&
            fuse_lane_is_plain_write(handle, info->flags, fuse_req_ctx(fuse)->uid);
 }
 
-// Write-intent records protect only a descriptor that has held a lock (rule 55).
+// A young descriptor has no write-intent records (rule 55).
 static bool write_on_lane(struct lane *lane, struct fuse_handle *handle, uint64_t offset,
                           const char *data, size_t length, ssize_t *result)
 {

@@ -20,7 +20,7 @@ static bool is_direct(const struct fuse_handle *handle, const struct ring_header
 {
     if (headers->in.opcode == FUSE_READ)
         return headers->read.lock_owner != 0;
-    return (headers->write.write_flags & FUSE_WRITE_CACHE) == 0 &&
+    return (headers->write.write_flags & FUSE_WRITE_CACHE) == 0 && handle->has_marked &&
            fuse_lane_is_plain_write(handle, (int)headers->write.flags, headers->in.uid);
 }
 

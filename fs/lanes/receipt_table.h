@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 enum {
-    RECEIPTS_VERSION = 2, // version 1 has no flags and no empty records
+    RECEIPTS_VERSION = 3, // version 1 has no flags and no empty records, version 2 no sizes
     RECEIPTS_MAX = 4096,
     RECEIPT_BLOCKS_MAX = 512, // of one record
 };
@@ -17,6 +17,8 @@ enum {
 enum {
     RECEIPT_SETTLED = 1, // may have been acknowledged, whatever `settled_count` says
     RECEIPT_COPY = 2,    // spare blocks that replace shared ones
+    // No blocks: `file_block` is the file's size in bytes, and `volume_block` its mtime in ns.
+    RECEIPT_SIZE = 4,
 };
 
 struct receipt {

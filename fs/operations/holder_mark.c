@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/sabotage.h"
+#include "fs/files/inode_table.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/freeze.h"
@@ -13,12 +15,12 @@
 
 struct holder_mark_disk {
     le64_t incarnation;
-    le64_t view; // the epoch above the 16 bits of writer_count
+    le64_t view; // writer_count in 16 bits, the epoch in 32, and the intent flag
 };
 _Static_assert(sizeof(struct holder_mark_disk) == 16, "the size of claim_export");
 
 enum { WRITER_BITS = 16 };
-static const uint64_t epoch_mask = UINT64_MAX >> WRITER_BITS;
+static const uint64_t epoch_mask = UINT32_MAX;
 
 // --- views ---------------------------------------------------------------------------------------
 
@@ -71,6 +73,13 @@ static bool is_from_current_view(const struct view_history *history, const struc
            entry->epoch == mark->epoch;
 }
 
+// Readers of older releases write marks too, but do not count.
+bool holder_mark_shows_writer(const struct holder_mark *seen, const struct holder_mark *now)
+{
+    return now->claim_generation != seen->claim_generation ||
+           now->writer_count / 2 != seen->writer_count / 2;
+}
+
 bool holder_mark_shows_rival(const struct view_history *history, const struct holder_mark *seen,
                              const struct holder_mark *now, enum holder_kind kind)
 {
@@ -78,10 +87,7 @@ bool holder_mark_shows_rival(const struct view_history *history, const struct ho
         return true;
     if (kind == HOLDER_WRITER && (seen->claim_node_id != 0 || now->claim_node_id != 0))
         return true;
-    if (memcmp(seen, now, offsetof(struct holder_mark, claim_generation)) == 0 ||
-        is_from_shared_view(history, now))
-        return false;
-    return kind != HOLDER_READER || now->writer_count / 2 != seen->writer_count / 2;
+    return holder_mark_shows_writer(seen, now) && !is_from_shared_view(history, now);
 }
 
 // --- the inode -----------------------------------------------------------------------------------
@@ -94,10 +100,11 @@ static void decode(const struct inode *inode, struct holder_mark *mark)
     memcpy(&disk, claim.export_id, sizeof(disk));
     *mark = (struct holder_mark){
         .incarnation = le64_get(disk.incarnation),
-        .epoch = le64_get(disk.view) >> WRITER_BITS,
+        .epoch = le64_get(disk.view) >> WRITER_BITS & epoch_mask,
         .writer_count = (uint16_t)le64_get(disk.view),
         .claim_generation = claim.generation,
         .claim_node_id = claim.node_id,
+        .is_known = 1,
     };
 }
 
@@ -116,10 +123,10 @@ int operation_read_holder_mark(struct volume *volume, uint64_t number, struct ho
 static bool needs_mark(const struct view_history *history, const struct holder_mark *mark,
                        enum holder_kind kind)
 {
-    if (mark->claim_node_id != 0 || (kind == HOLDER_OPENER && mark->incarnation == 0))
+    if (mark->claim_node_id != 0 || kind == HOLDER_READER ||
+        (kind == HOLDER_OPENER && mark->incarnation == 0))
         return false;
-    return !is_from_current_view(history, mark) ||
-           (kind != HOLDER_READER && mark->writer_count % 2 == 0);
+    return !is_from_current_view(history, mark) || mark->writer_count % 2 == 0;
 }
 
 struct marking {
@@ -136,40 +143,58 @@ static int change_mark(struct transaction *t, void *context)
 }
 
 static int write_mark(struct inode *inode, const struct view_history *history,
-                      const struct holder_mark *old, enum holder_kind kind)
+                      const struct holder_mark *old)
 {
     struct volume *volume = inode->volume;
     const struct view_history_entry *self = find(history, volume->incarnation);
-    uint16_t writers = (uint16_t)(old->writer_count / 2 * 2 + (kind == HOLDER_READER ? 0 : 3));
+    uint16_t writers = (uint16_t)(old->writer_count / 2 * 2 + 3);
     struct holder_mark_disk disk = {
         .incarnation = le64_make(volume->incarnation),
         .view = le64_make((self != NULL ? self->epoch : 0) << WRITER_BITS | writers),
     };
     struct marking marking = {inode, {.generation = old->claim_generation}};
     struct transaction t;
+    const struct open_inode *open = open_inode_find(volume, inode->number);
     memcpy(marking.claim.export_id, &disk, sizeof(disk));
+    // A node that is away has lost the file with this mark, and needs its blocks no more.
+    intent_flag_encode(&marking.claim,
+                       intent_flag_is_set(inode) && !intent_flag_is_foreign(open, inode));
     transaction_init(&t, volume, inode->number);
     allocator_allow_margin(&t.space); // a full volume still grants locks
     transaction_add_credits(&t, 1);
     return transaction_run(&t, change_mark, &marking);
 }
 
-static int renew(struct open_inode *open, const struct view_history *history, enum holder_kind kind,
+static int renew(struct volume *volume, uint64_t number, unsigned lock_flags,
+                 const struct view_history *history, enum holder_kind kind,
                  struct holder_mark *mark)
 {
     struct inode inode;
     LOCK_SET(set);
-    int result = live_inode_acquire(&inode, &set, open->volume, open->number, LOCK_EXCLUSIVE);
+    set.flags = lock_flags;
+    int result = live_inode_acquire(&inode, &set, volume, number, LOCK_EXCLUSIVE);
     if (result != 0)
         return result;
+    struct open_inode *open = open_inode_find(volume, number);
     decode(&inode, mark);
-    if (needs_mark(history, mark, kind)) {
-        result = write_mark(&inode, history, mark, kind);
-        open->mark_ticket = open->ticket;
+    if (inode_is_regular(&inode) && needs_mark(history, mark, kind)) {
+        result = write_mark(&inode, history, mark);
+        if (open != NULL)
+            open->mark_ticket = open->ticket;
     }
     decode(&inode, mark);
     live_inode_release(&inode, &set);
     return result;
+}
+
+// The kernel writes back no page during a truncation, so an invalidation must not be waited for.
+int operation_mark_truncation(struct volume *volume, uint64_t inode,
+                              const struct view_history *history)
+{
+    struct holder_mark mark;
+    int result = transaction_check_writable(volume);
+    return result != 0 ? result
+                       : renew(volume, inode, LOCK_FOR_KERNEL_WRITE, history, HOLDER_WRITER, &mark);
 }
 
 int operation_mark_holder(struct volume *volume, struct open_file *file,
@@ -178,11 +203,11 @@ int operation_mark_holder(struct volume *volume, struct open_file *file,
 {
     struct open_inode *open = file->inode;
     int result = operation_read_holder_mark(volume, open->number, mark);
-    if (result != 0 || volume->journal == NULL)
+    if (result != 0 || volume->journal == NULL || kind == HOLDER_READER)
         return result;
     bool may_write = kind == HOLDER_WRITER || !freeze_is_under_way(volume->freeze);
     if (may_write && needs_mark(history, mark, kind))
-        result = renew(open, history, kind, mark);
+        result = renew(volume, open->number, 0, history, kind, mark);
     if (result != 0 || SABOTAGE(resume_mark_uncommitted))
         return result;
     // Also when the mark was current: another request may have written it and still be waiting.

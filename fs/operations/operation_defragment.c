@@ -8,6 +8,7 @@
 #include "fs/files/file_defragment.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"
 #include "fs/structures/extent_map.h"
@@ -17,6 +18,8 @@ static int check_file(struct inode *inode, const struct open_inode *open)
 {
     if (!inode_is_regular(inode))
         return -EINVAL;
+    if (intent_flag_is_foreign(open, inode))
+        return -ETXTBSY;
     return open_inode_is_shut_out(open, inode) ? -EBUSY : file_size_settle(inode);
 }
 

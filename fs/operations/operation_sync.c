@@ -56,19 +56,20 @@ static void note_settled(struct open_inode *open, struct moment then)
 // Whether the next worker would find all that is in memory only.
 static bool has_receipts_for_all(const struct open_inode *open)
 {
-    return open->receipts != NULL && !open->lacks_receipts && !open->has_size;
+    return open->receipts != NULL && !open->lacks_receipts &&
+           (!open->has_size || open->size == open->recorded_size);
 }
 
 // Lanes were let into nothing but what transactions have done.
 static int settle_by_receipts(struct volume *volume, struct open_inode *open)
 {
-    uint64_t ticket = open->owed_ticket, round = open->receipt_round;
+    uint64_t ticket = open->owed_ticket, round = open->receipt_round, size = open->size;
     uint32_t count = atomic_load(&open->receipts->count);
     int result = journal_commit_ticket(volume->journal, ticket);
     if (result == 0 && open->receipts != NULL && open->receipt_round == round &&
         open->receipts->settled_count < count)
         atomic_store(&open->receipts->settled_count, count);
-    if (result == 0 && open->owed_ticket == ticket && !open->has_size)
+    if (result == 0 && open->owed_ticket == ticket && (!open->has_size || open->size == size))
         atomic_store(&open->pass.is_unsettled, false);
     return result;
 }

@@ -25,8 +25,10 @@
 #include "fs/files/file_map.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/receipts.h"
 #include "fs/files/spare_blocks.h"
 #include "fs/files/write_offers.h"
 #include "fs/lanes/first_writes.h"
@@ -61,6 +63,7 @@ struct writing {
     bool is_part;                // of blocks: lanes are kept out
     bool is_growing;             // the file
     bool defers_copy;            // of shared blocks, if it comes to one
+    bool extends_tail;           // appends to a last block that has a record of its own
     bool is_unlocked;            // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;
@@ -323,10 +326,23 @@ static uint8_t *bytes_of(const struct writing *w, const struct extent *run)
     return bytes + (run->file_block - w->first_block) * BLOCK_BYTES;
 }
 
+// The block's present record stops matching when the append lands (fs/files/receipts.h).
+static int announce_tail(struct writing *w)
+{
+    struct extent tail = w->runs[0];
+    tail.block_count = 1;
+    if (SABOTAGE(resume_tail_unrecorded) || w->open->receipts == NULL ||
+        receipts_note(w->open, &tail, w->bounce, 0))
+        return 0;
+    return open_inode_flush_so_far(w->open, &w->inode);
+}
+
 static int transfer(struct writing *w)
 {
     struct data_piece pieces[RUNS_MAX];
     int result = needs_bounce(w) ? fill_bounce(w) : 0;
+    if (result == 0 && w->extends_tail)
+        result = announce_tail(w);
     if (result != 0)
         return result;
     for (unsigned i = 0; i < w->run_count; i++) {
@@ -391,13 +407,33 @@ static void note_mtime(const struct writing *w, uint64_t mtime_ns)
         progress->append_mtime_ns = mtime_ns;
 }
 
+// A partial last block gets a record of its own, so that the next append can change it.
+static void note_first_write(struct writing *w, struct extent run)
+{
+    struct open_inode *open = w->open;
+    struct extent tail = run;
+    bool has_tail = open->receipts != NULL && w->is_growing && end_of(w) % BLOCK_BYTES != 0 &&
+                    run.file_block + run.block_count == w->end_block;
+    run.block_count -= has_tail;
+    if (run.block_count > 0)
+        open_inode_add_written(open, &run, bytes_of(w, &run));
+    if (!has_tail)
+        return;
+    tail.file_block += run.block_count;
+    tail.volume_block += run.block_count;
+    tail.block_count = 1;
+    open_inode_add_written(open, &tail, bytes_of(w, &tail));
+    open->tail_size = end_of(w);
+}
+
 static void note_written(struct writing *w)
 {
     struct open_inode *open = w->open;
+    if (w->extends_tail && open->tail_size != 0)
+        open->tail_size = end_of(w);
     for (unsigned i = 0; i < w->run_count; i++) {
-        const struct extent *run = &w->runs[i];
-        if (run->state == EXTENT_UNWRITTEN_RUN)
-            open_inode_add_written(open, run, bytes_of(w, run));
+        if (w->runs[i].state == EXTENT_UNWRITTEN_RUN)
+            note_first_write(w, w->runs[i]);
     }
     open_inode_note_write(open);
     note_mtime(w, atomic_load(&open->pass.modified_ns));
@@ -499,7 +535,10 @@ static int end_receipts(struct writing *w)
     bool has_receipt = written_ranges_find(&w->open->written, first, &range) &&
                        range.file_block < w->end_block && !SABOTAGE(receipt_overwritten);
     bool is_due = first_writes_are_due(write_offers_of(w->open), w->open->receipts);
-    return has_receipt || is_due ? open_inode_flush_so_far(w->open, &w->inode) : 0;
+    w->extends_tail = has_receipt && !is_due && w->offset == w->size &&
+                      w->size == w->open->tail_size && w->size % BLOCK_BYTES != 0;
+    return (has_receipt && !w->extends_tail) || is_due ? open_inode_flush_so_far(w->open, &w->inode)
+                                                       : 0;
 }
 
 // A write that an I/O thread could have done is likely to be followed by others near it.
@@ -511,6 +550,14 @@ static int offer_neighbours(struct writing *w)
     return write_offers_make(w->open, &w->inode, w->first_block, w->end_block);
 }
 
+static bool leaves_records(const struct writing *w, bool is_shared)
+{
+    bool leaves = w->is_growing || (is_shared && w->defers_copy);
+    for (unsigned i = 0; !leaves && i < w->run_count; i++)
+        leaves = w->runs[i].state == EXTENT_UNWRITTEN_RUN;
+    return leaves;
+}
+
 static int write_range(struct writing *w)
 {
     bool is_shared = false;
@@ -519,6 +566,8 @@ static int write_range(struct writing *w)
         result = zero_old_tail(w);
     if (result == 0)
         result = map_blocks(w, &is_shared);
+    if (result == 0 && leaves_records(w, is_shared))
+        result = intent_flag_raise(w->open, &w->inode);
     if (result == 0 && !is_shared)
         result = offer_neighbours(w);
     if (result != 0)
@@ -603,6 +652,7 @@ static int write_inline(struct writing *w)
 
 static int write_locked(struct writing *w)
 {
+    w->open->has_written = true;
     int result = file_size_settle(&w->inode);
     if (result == 0)
         result = file_can_be_inline(&w->inode, end_of(w));

@@ -36,6 +36,11 @@ bool operation_has_lost_writes(const struct open_file *file)
     return file->inode->write_error != 0;
 }
 
+bool operation_has_receipts(const struct open_file *file)
+{
+    return file->inode->receipts != NULL;
+}
+
 bool operation_has_lent_pages(struct volume *volume, struct open_file *file)
 {
     struct cluster_lock *lock =
@@ -61,6 +66,7 @@ static int attach_locked(struct open_inode *open, struct inode *inode, struct re
         return -EEXIST;
     open_inode_drain(open);
     open->receipts = receipts;
+    open->has_written |= receipts->count > 0;
     open->lacks_receipts = !written_ranges_is_empty(&open->written);
     int result = redeem(open, inode);
     if (result == 0)
@@ -130,6 +136,14 @@ static void reopen(struct volume *volume, struct resume_file *file)
         open_file_set_flags(file->file, record->flags);
 }
 
+// Two programs that write one file without locks are most likely two runs of one VM. Appends of
+// several nodes do not disturb each other, and their records are checked by themselves.
+static bool is_exclusive_writer(const struct resume_file *file)
+{
+    return is_writable(file) && (file->record->flags & O_APPEND) == 0 &&
+           file->record->seen.is_known;
+}
+
 static const char *judge(const struct resume_inode *inode, const struct resume_file *file,
                          const struct holder_mark *now)
 {
@@ -138,14 +152,14 @@ static const char *judge(const struct resume_inode *inode, const struct resume_f
         return file->has_locks || file->receipts != NULL ? file->why_lost : NULL;
     if (is_writable(file) && now->claim_generation != seen->claim_generation)
         return "the file has become the disk of another VM";
-    if (!file->has_locks || SABOTAGE(resume_ignores_rivals))
+    if ((!file->has_locks && !is_exclusive_writer(file)) || SABOTAGE(resume_ignores_rivals))
         return NULL;
-    if (inode->has_old_member || inode->history->has_old_member)
+    if (file->has_locks && (inode->has_old_member || inode->history->has_old_member))
         return "a node of an earlier release may have locked the file in between";
     enum holder_kind kind =
         file->has_exclusive_lock || is_writable(file) ? HOLDER_WRITER : HOLDER_READER;
     return holder_mark_shows_rival(inode->history, seen, now, kind)
-               ? "another node locked the file or opened it for writing in between"
+               ? "another node wrote or locked the file, or opened it for writing, in between"
                : NULL;
 }
 
@@ -164,17 +178,25 @@ static const char *look_for_rivals(struct volume *volume, const struct resume_in
 // The mark is checked twice. The first check avoids retaking locks that would block a VM which now
 // runs elsewhere. The second one is decisive: a rival writes the mark before its lock or open is
 // acknowledged, so one that is still missing from it comes after the retaken locks.
+//
+// A lock that is in the way and has left no mark is a reader's, for which a writer can wait.
 static const char *regain(struct volume *volume, const struct resume_inode *inode)
 {
+    bool has_writer = false, has_locks = true;
     struct holder_mark now;
     const char *why = look_for_rivals(volume, inode, &now);
-    if (why == NULL && !inode->retake_locks(inode->context))
+    for (size_t i = 0; i < inode->count; i++)
+        has_writer |= is_writable(&inode->files[i]);
+    if (why == NULL)
+        has_locks = inode->retake_locks(inode->context);
+    if (!has_locks && !(has_writer && inode->can_await_locks))
         why = "another node holds one of its locks";
     if (why == NULL)
         why = look_for_rivals(volume, inode, &now);
     for (size_t i = 0; i < inode->count && why == NULL; i++) {
         struct resume_file *file = &inode->files[i];
-        if (file->has_locks)
+        file->awaits_locks = !has_locks && (file->has_locks || is_writable(file));
+        if (file->why_lost == NULL)
             file->record->seen = now;
         if (file->receipts == NULL || (volume->journal == NULL && file->receipts->count == 0))
             continue;

@@ -6,7 +6,7 @@
 //   - it is the same file (the inode's generation);
 //   - every change acknowledged through it survived: it was committed, or write-intent records
 //     (fs/files/receipts.h) bring it back;
-//   - all locks on the file were retaken, and no rival held it in between (holder_mark.h).
+//   - no other node wrote or locked it in between (holder_mark.h), and all its locks were retaken.
 // Otherwise the descriptor is lost and returns EIO until it is closed.
 #pragma once
 
@@ -22,7 +22,7 @@ struct receipts;
 
 struct resume_record {
     uint64_t inode, generation;
-    struct holder_mark seen; // at the last lock; before the first one, claim_generation alone
+    struct holder_mark seen; // at the open, the first change or the last lock
     int32_t flags;           // of open(2)
     // A change was acknowledged that exists only in the worker's memory.
     _Atomic uint32_t has_volatile_changes;
@@ -39,6 +39,8 @@ static inline uint64_t resume_time_ns(struct timespec time)
 bool operation_is_committed(struct volume *volume, struct open_file *file);
 // Whether acknowledged writes were discarded, and no fsync has reported that yet.
 bool operation_has_lost_writes(const struct open_file *file);
+// Whether a table of write-intent records is attached to the file, through any descriptor.
+bool operation_has_receipts(const struct open_file *file);
 // Whether the kernel's cached pages of the file are covered by a lock of this incarnation.
 bool operation_has_lent_pages(struct volume *volume, struct open_file *file);
 
@@ -61,6 +63,7 @@ struct resume_file {
     // Results. `receipts` is attached if the file continues.
     struct open_file *file; // NULL: lost
     const char *why_lost;   // a constant; the caller may set it beforehand
+    bool awaits_locks;      // it may be used only once the caller has retaken the inode's locks
 };
 
 // All descriptors of one inode.
@@ -69,6 +72,7 @@ struct resume_inode {
     size_t count;
     const struct view_history *history; // as the previous incarnation left it
     bool has_old_member;                // the view of now has a node that writes no marks
+    bool can_await_locks;
     // Takes all recorded locks of the inode again, without waiting for their holders. Waits.
     bool (*retake_locks)(void *context);
     void *context;

@@ -54,7 +54,7 @@ static int run_allocate(const struct cli_call *call)
     if (!parse_size(call, 0, &bytes))
         return TOOL_EXIT_USAGE;
     bool is_new = access(name, F_OK) != 0;
-    if (!tool_file_open(name, O_RDWR | O_CREAT, &file))
+    if (!tool_file_open(name, O_WRONLY | O_CREAT, &file))
         return TOOL_EXIT_FAILURE;
     int exit_code = parse_size(call, (uint64_t)file.found.st_size, &bytes)
                         ? allocate(&file, is_new, bytes, cli_has(call, "zeroed"))

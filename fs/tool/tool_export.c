@@ -456,6 +456,12 @@ static int list(struct request *request)
     tool_export_names_update(json_object_object_get(result, "exports"));
     for (unsigned i = 0; i < tool_count(result, "exports"); i++)
         print_export(tool_element(result, "exports", i));
+    for (unsigned i = 0; i < tool_count(result, "unrestored"); i++) {
+        struct json_object *row = tool_element(result, "unrestored", i);
+        escape_printf("%s: %s: %s\n", tool_text(row, "file"),
+                      tool_flag(row, "lost") ? "lost in a rejoin" : "not restored yet",
+                      tool_text(row, "reason"));
+    }
     print_io_control(json_object_object_get(result, "io_control"));
     json_object_put(result);
     return TOOL_EXIT_OK;

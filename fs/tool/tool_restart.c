@@ -2,6 +2,7 @@
 // lunfs restart: asks the mount's supervisor to replace the daemon, and waits until the new one
 // serves the mount.
 #include <errno.h>
+#include <json-c/json.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +16,39 @@
 #include "fs/tool/client/tool.h"
 
 enum { SILENCE_MS = 3000 };
+
+// With --force the administrator has accepted that descriptors are lost.
+static bool check_files(const struct tool_target *target, bool is_forced)
+{
+    struct json_object *info = tool_target_ask(target, "info", NULL);
+    unsigned count = tool_count(info, "unrestored_files");
+    for (unsigned i = 0; i < count; i++) {
+        struct json_object *row = tool_element(info, "unrestored_files", i);
+        tool_fail(0, "%s: an open descriptor of inode %llu %s", target->name,
+                  tool_number(row, "inode"),
+                  tool_flag(row, "lost") ? "returns EIO from now on (see LUNFS-1430 in the log)"
+                                         : "waits until a reader has released its lock");
+    }
+    bool is_good = info != NULL && (count == 0 || is_forced);
+    json_object_put(info);
+    return is_good;
+}
+
+// The daemon answers once it has tried each of them.
+static bool check_exports(const struct tool_target *target)
+{
+    struct json_object *list = tool_target_ask(target, "export-list", NULL);
+    unsigned count = tool_count(list, "unrestored");
+    for (unsigned i = 0; i < count; i++) {
+        struct json_object *row = tool_element(list, "unrestored", i);
+        tool_fail(0, "%s: its export %s: %s", tool_text(row, "file"),
+                  tool_flag(row, "lost") ? "is lost" : "is not restored, and is tried again",
+                  tool_text(row, "reason"));
+    }
+    bool is_good = list != NULL && count == 0;
+    json_object_put(list);
+    return is_good;
+}
 
 static int ask(const struct cli_call *call, const struct tool_target *target)
 {
@@ -45,6 +79,11 @@ static int ask(const struct cli_call *call, const struct tool_target *target)
     answer[strcspn(answer, "\n")] = '\0';
     if (strcmp(answer, SUPERVISOR_RESTARTED) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: restart failed: %s", target->name, answer);
+    bool has_files = check_files(target, cli_has(call, "force"));
+    if (!check_exports(target) || !has_files)
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: the daemon was restarted, but not everything continues",
+                         target->name);
     return tool_report(call, tool_result_flag("restarted", true), "%s: the daemon was restarted",
                        target->name);
 }
@@ -72,7 +111,8 @@ const struct cli_command tool_restart_command = {
     .name = "restart",
     .operands = "MOUNT",
     .summary = "Replace the daemon with the installed one while VMs run",
-    .notes = "After an upgrade, run this on one node at a time.",
+    .notes = "After an upgrade, run this on one node at a time. It fails if an export or an open "
+             "file does not continue.",
     .examples = "lunfs restart /vm\n",
     .options = {restart_options, cli_json_options},
     .run = run_restart,

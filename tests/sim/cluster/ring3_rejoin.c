@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Processes that keep a file open while their node's worker dies and rejoins (rules 54 and 55),
 // beside the clients and under all faults. Each node has one that competes for the lock of a shared
-// image or writes beside its holder, and one that writes a file of its own without a lock. They do
-// with their descriptors what fs/fuse/fuse_server_handles.c does. A descriptor that continues in a
-// new life must
+// image or writes beside its holder, and one that writes and appends to a file of its own without a
+// lock. They do with their descriptors what fs/fuse/fuse_server_handles.c does. Meanwhile another
+// node reads, clones and defragments each file (rule 76). A descriptor that continues in a new life
+// must
 //
 //   - find every write that was acknowledged through it;
 //   - not have had another holder of its lock in between;
 //
-// and one with a lock must continue if no other process has touched the image.
+// and one that is not young must continue if no other process has written or locked the image.
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -31,9 +32,11 @@
 
 // The block behind these is for writers without the lock.
 enum { BLOCKS = 24, FILE_BYTES = (BLOCKS + 1) * BLOCK_BYTES };
+enum { APPEND_BYTES_MAX = 2 * BLOCK_BYTES, APPENDED_BYTES_MAX = 40 * BLOCK_BYTES };
 
 struct image {
     uint64_t inode, generation;
+    uint64_t snapshot;            // the inode of its clone
     uint64_t holder_count;        // how often a process was told that it has the lock
     uint64_t touch_count, number; // begun and ended requests of all processes; the last write
     unsigned busy_count;          // requests under way
@@ -47,10 +50,10 @@ struct process {
     struct range_locks *range_locks; // of the life that it asks
     struct ring3_machine *machine;
     struct image *image;
-    bool locks, meddles;
+    bool locks, meddles, maintains;
     // What outlives a worker.
     uint64_t up_since_ns;
-    bool is_open, has_receipts;
+    bool is_open, is_young, has_receipts;
     struct resume_record record;
     struct receipts receipts;
     struct view_history views;
@@ -59,6 +62,7 @@ struct process {
     uint64_t holder_count, touch_count; // of the image, at its last answer
     bool was_alone;
     uint64_t last_block;
+    uint64_t appended, salt; // bytes behind FILE_BYTES; what makes them differ from earlier ones
     uint64_t acknowledged[BLOCKS], asked[BLOCKS]; // 0: not written through this descriptor
 };
 
@@ -157,6 +161,15 @@ static void close_file(struct process *process, struct ring3_life *life)
     process->is_open = false;
 }
 
+// What earlier descriptors appended goes.
+static int cut_back(struct process *process, struct volume *volume)
+{
+    struct attributes sized = {.stat = {.st_size = FILE_BYTES}};
+    process->appended = 0;
+    process->salt = draw(process, UINT8_MAX);
+    return operation_set_attributes(volume, process->image->inode, &sized, SET_SIZE, &sized);
+}
+
 static void open_file(struct process *process, struct ring3_life *life)
 {
     struct image *image = process->image;
@@ -167,10 +180,12 @@ static void open_file(struct process *process, struct ring3_life *life)
     process->record = (struct resume_record){
         .inode = image->inode, .generation = image->generation, .flags = O_RDWR};
     process->has_receipts = false;
+    process->is_young = !process->locks && draw(process, 2) == 0;
     memset(process->acknowledged, 0, sizeof(process->acknowledged));
     process->range_locks = life->range_locks;
     process->is_open =
         take_lock(process) &&
+        (process->locks || process->is_young || cut_back(process, life->volume) == 0) &&
         (!process->locks || operation_mark_holder(life->volume, file, &process->views,
                                                   HOLDER_WRITER, &process->record.seen) == 0) &&
         ring3_life_may_answer(life);
@@ -191,21 +206,73 @@ static void meddle(struct process *process, struct volume *volume)
     operation_release(volume, file);
 }
 
+// Each of these leaves the contents as they are. The clone gives this node the lock, with which the
+// reader then finds the spare blocks.
+static void maintain(struct process *process, struct volume *volume)
+{
+    CLEANUP_FREE void *block = block_buffer_new(BLOCK_BYTES);
+    const struct image *image = process->image;
+    struct open_file *file;
+    uint64_t offset = 0;
+    if (draw(process, 3) == 0) {
+        operation_defragment(volume, image->inode, &offset);
+        return;
+    }
+    if (operation_open(volume, image->snapshot, O_RDWR, &file) != 0)
+        return;
+    operation_clone(volume, image->inode, file);
+    operation_release(volume, file);
+    if (operation_open(volume, image->inode, O_RDONLY, &file) != 0)
+        return;
+    operation_read(volume, file, 0, block, BLOCK_BYTES);
+    operation_release(volume, file);
+}
+
 // --- writing -------------------------------------------------------------------------------------
 
-static int write_block(struct process *process, struct volume *volume, uint64_t block)
+static int write_at(struct process *process, struct volume *volume, uint64_t offset,
+                    const void *data, size_t length)
 {
     struct open_file *file = process->handle->open;
-    CLEANUP_FREE uint64_t *words = block_buffer_new(3 * BLOCK_BYTES);
-    if (process->locks && !process->has_receipts) {
+    if (!process->is_young && !process->has_receipts) {
         receipts_clear(&process->receipts);
         process->has_receipts = true;
         int result = operation_attach_receipts(volume, file, &process->receipts);
         if (result != 0)
             return result;
     }
+    return (int)operation_write(volume, file, offset, data, length);
+}
+
+static int write_block(struct process *process, struct volume *volume, uint64_t block)
+{
+    CLEANUP_FREE uint64_t *words = block_buffer_new(3 * BLOCK_BYTES);
     words[0] = process->asked[block];
-    return (int)operation_write(volume, file, block * BLOCK_BYTES, words, BLOCK_BYTES);
+    return write_at(process, volume, block * BLOCK_BYTES, words, BLOCK_BYTES);
+}
+
+static uint8_t appended_byte(const struct process *process, uint64_t index)
+{
+    return (uint8_t)(1 + (index + process->salt) % (UINT8_MAX - 4));
+}
+
+// One that was not acknowledged is repeated at the same place, as the next worker does.
+static void append(struct process *process, struct ring3_life *life)
+{
+    CLEANUP_FREE uint8_t *bytes = block_buffer_new(APPEND_BYTES_MAX);
+    size_t length = 1 + draw(process, draw(process, 4) == 0 ? APPEND_BYTES_MAX : BLOCK_BYTES / 4);
+    for (size_t i = 0; i < length; i++)
+        bytes[i] = appended_byte(process, process->appended + i);
+    int written = write_at(process, life->volume, FILE_BYTES + process->appended, bytes, length);
+    if (written > 0 && operation_settle_file(life->volume, process->handle->open) == 0 &&
+        ring3_life_may_answer(life))
+        process->appended += (uint64_t)written;
+}
+
+static bool appends(const struct process *process)
+{
+    return !process->locks && !process->is_young &&
+           process->appended + APPEND_BYTES_MAX <= APPENDED_BYTES_MAX;
 }
 
 static void change(struct process *process, struct ring3_life *life)
@@ -221,11 +288,11 @@ static void change(struct process *process, struct ring3_life *life)
         punches ? operation_allocate(life->volume, file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                                      block * BLOCK_BYTES, BLOCK_BYTES)
                 : write_block(process, life->volume, block);
-    if (result >= 0 && process->locks)
+    if (result >= 0 && !process->is_young)
         result = operation_settle_file(life->volume, file);
     if (result < 0 || !ring3_life_may_answer(life))
         return;
-    if (!process->locks)
+    if (process->is_young)
         process->record.has_volatile_changes = !operation_is_committed(life->volume, file);
     if (!punches)
         process->acknowledged[block] = process->asked[block];
@@ -235,8 +302,11 @@ static void change(struct process *process, struct ring3_life *life)
 
 static void verify(struct process *process, struct ring3_life *life)
 {
-    CLEANUP_FREE uint64_t *words = block_buffer_new(FILE_BYTES + 2 * BLOCK_BYTES);
-    ssize_t got = operation_read(life->volume, process->handle->open, 0, words, FILE_BYTES);
+    CLEANUP_FREE uint64_t *words =
+        block_buffer_new(FILE_BYTES + APPENDED_BYTES_MAX + 2 * BLOCK_BYTES);
+    uint64_t appended = process->is_young ? 0 : process->appended;
+    ssize_t got =
+        operation_read(life->volume, process->handle->open, 0, words, FILE_BYTES + appended);
     if (got < 0 || !ring3_life_may_answer(life))
         return;
     process->machine->ring3->result.resumed_files++;
@@ -247,6 +317,13 @@ static void verify(struct process *process, struct ring3_life *life)
         if (process->acknowledged[block] != 0 &&
             (found < process->acknowledged[block] || found > process->asked[block]))
             fail(process, "continues without a write that was acknowledged");
+    }
+    for (uint64_t i = 0; i < appended; i++) {
+        if ((uint64_t)got <= FILE_BYTES + i ||
+            ((const uint8_t *)words)[FILE_BYTES + i] != appended_byte(process, i)) {
+            fail(process, "continues without an append that was acknowledged");
+            break;
+        }
     }
 }
 
@@ -273,9 +350,11 @@ static void resume(struct process *process, struct ring3_life *life)
     if (!ring3_life_may_answer(life) || life->volume->failure != 0)
         return;
     process->is_open = false;
-    if (process->locks && process->was_alone && !life->had_errors &&
+    if (!process->is_young && process->was_alone && !life->had_errors &&
         process->touch_count + 1 == process->image->touch_count)
-        fail(process, "is lost although nothing happened to its file");
+        ring3_fail(process->machine->ring3,
+                   "the descriptor on n%u is lost although nothing happened to its file: %s",
+                   process->machine->node_id, file.why_lost);
 }
 
 // --- a process -----------------------------------------------------------------------------------
@@ -283,6 +362,10 @@ static void resume(struct process *process, struct ring3_life *life)
 static void act(struct process *process, struct ring3_life *life, bool ends)
 {
     struct image *image = process->image;
+    if (process->maintains) {
+        maintain(process, life->volume);
+        return;
+    }
     bool was_alone = process->was_alone && process->touch_count == image->touch_count;
     image->touch_count++;
     image->busy_count++;
@@ -292,8 +375,10 @@ static void act(struct process *process, struct ring3_life *life, bool ends)
         resume(process, life);
     else if (process->handle == NULL)
         open_file(process, life);
-    else if (ends || draw(process, process->locks ? 16 : 3) == 0)
+    else if (ends || draw(process, process->is_young ? 3 : 16) == 0)
         close_file(process, life);
+    else if (appends(process) && draw(process, 4) != 0)
+        append(process, life);
     else
         change(process, life);
     image->busy_count--;
@@ -301,11 +386,13 @@ static void act(struct process *process, struct ring3_life *life, bool ends)
     process->was_alone = image->busy_count == 0 && (was_alone || ring3_life_may_answer(life));
 }
 
-// One without a lock hurries until all that it has written counts as committed, and then waits for
+// A young one hurries until all that it has written counts as committed, and then waits for
 // its worker to die.
 static uint64_t pause_ms(const struct process *process)
 {
-    if (process->locks)
+    if (process->maintains)
+        return 800;
+    if (!process->is_young)
         return process->is_open && draw(process, 8) != 0 ? 40 : 600;
     bool is_at_stake = process->is_open && process->acknowledged[process->last_block] != 0 &&
                        process->record.has_volatile_changes == 0;
@@ -351,15 +438,20 @@ static struct image *make_image(struct volume *volume, unsigned number)
     CHECK(operation_set_attributes(volume, made.inode, &sized, SET_SIZE, &sized) == 0);
     image->inode = made.inode;
     image->generation = made.generation;
+    snprintf(name, sizeof(name), "open%u.snapshot", number);
+    CHECK(operation_create(volume, volume->geometry.root_inode, name, S_IFREG | 0600, 0,
+                           &(struct credentials){.uid = 0}, -1, &made, NULL) == 0);
+    image->snapshot = made.inode;
     return image;
 }
 
-static void start(struct ring3_machine *machine, struct image *image, bool locks)
+static void start(struct ring3_machine *machine, struct image *image, bool locks, bool maintains)
 {
     struct process *process = memory_new(sizeof(*process));
     process->machine = machine;
     process->image = image;
     process->locks = locks;
+    process->maintains = maintains;
     process->meddles = image->user_count > 0 && draw(process, 2) == 0;
     image->user_count++;
     machine->ring3->clients_at_work++;
@@ -377,5 +469,7 @@ void ring3_rejoin_start(struct ring3 *ring3, struct volume *volume)
     }
     CHECK(operation_sync_volume(volume) == 0);
     for (unsigned i = 0; i < 2 * count; i++)
-        start(&ring3->machines[i % count], images[i], i < count);
+        start(&ring3->machines[i % count], images[i], i < count, false);
+    for (unsigned i = 0; i < 2 * count; i++)
+        start(&ring3->machines[(i + 1) % count], images[i], false, true);
 }

@@ -558,6 +558,31 @@ int operation_mark_holder(struct volume *volume, struct open_file *file,
     return 0;
 }
 
+int operation_mark_truncation(struct volume *volume, uint64_t inode,
+                              const struct view_history *history)
+{
+    (void)volume, (void)inode, (void)history;
+    return 0;
+}
+
+int operation_read_holder_mark(struct volume *volume, uint64_t inode, struct holder_mark *mark)
+{
+    (void)volume, (void)inode;
+    *mark = (struct holder_mark){0};
+    return 0;
+}
+
+bool holder_mark_shows_writer(const struct holder_mark *seen, const struct holder_mark *now)
+{
+    return seen->writer_count != now->writer_count;
+}
+
+bool operation_has_receipts(const struct open_file *file)
+{
+    (void)file;
+    return false;
+}
+
 bool operation_is_committed(struct volume *volume, struct open_file *file)
 {
     (void)volume;

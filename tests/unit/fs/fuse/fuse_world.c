@@ -185,6 +185,7 @@ void fuse_client_write_as_nobody(void)
     char bytes[512] = {0};
     struct stat found;
     int fd = open("lun", O_RDWR);
+    EXPECT(pwrite(fd, bytes, 512, 0) == 512); // the core marks the file
     EXPECT(fchmod(fd, 04666) == 0);
     EXPECT(pwrite(fd, bytes, 512, 0) == 512); // root may
     EXPECT(fstat(fd, &found) == 0 && (found.st_mode & S_ISUID) != 0);

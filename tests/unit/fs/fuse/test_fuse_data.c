@@ -19,6 +19,7 @@ static void read_and_write_lun(void)
     EXPECT(pread(fd, block, 4096, LUN_BYTES) == 0);
     EXPECT(pread(fd, block, 4096, LUN_BYTES + 4096) == 0);
     memset(block, 'w', sizeof(block));
+    EXPECT(pwrite(fd, block, 4096, 65536) == 4096); // the core marks the file first (rule 54)
     EXPECT(pwrite(fd, block, 8192, 65536) == 8192);
     EXPECT(pread(fd, block, 1, 65535) == 1 && block[0] == fuse_client_lun_byte(65535));
     EXPECT(pread(fd, block, 1, 65536) == 1 && block[0] == 'w');
@@ -29,9 +30,9 @@ static void test_lane_serves_mapped_data(void **state)
 {
     (void)state;
     fuse_world_run(read_and_write_lun, NULL);
-    // I5: nothing of it went through the core.
+    // I5: nothing else went through the core.
     assert_int_equal(world.counters.core_reads, 0);
-    assert_int_equal(world.counters.core_writes, 0);
+    assert_int_equal(world.counters.core_writes, 1);
     assert_true(world.counters.lane_reads >= 8);
     assert_true(world.counters.lane_writes >= 1);
     assert_int_equal(world.counters.lane_errors, 0);
@@ -47,7 +48,7 @@ static void test_lane_notes_what_it_writes(void **state)
     write_log_begin(&writes, 0, LUN_BYTES);
     world.fake.volume.writes = &writes;
     fuse_world_run(read_and_write_lun, NULL);
-    assert_int_equal(world.counters.core_writes, 0);
+    assert_int_equal(world.counters.core_writes, 1);
     assert_true(write_log_take(&writes, &offset, &length));
     assert_int_equal(length, 8192);
     assert_true(write_log_is_empty(&writes));
@@ -98,7 +99,7 @@ static void test_write_drops_set_id(void **state)
 {
     (void)state;
     fuse_world_run(fuse_client_write_as_nobody, NULL);
-    assert_int_equal(world.counters.core_writes, 1);
+    assert_int_equal(world.counters.core_writes, 2);
     assert_int_equal(world.counters.lane_writes, 2);
 }
 

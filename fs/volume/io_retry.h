@@ -7,9 +7,8 @@
 //   medium error, bad request    never: another try gets the same answer
 //   ENOSPC (a full thin pool)    until the timeout; an impatient write until the pool has been full
 //                                for 30 s
-//   any other, of a read         until the timeout; if the heartbeat shows that its LUN works,
-//   three
-//                                times
+//   any other, of a read         until the timeout; three times if the heartbeat shows that its
+//                                LUN works
 //   any other, of a write        until the timeout: some targets report a full pool in this way
 #pragma once
 
@@ -50,14 +49,14 @@ bool io_retry_judge(struct io_retry *retry, const struct block_request *request,
 
 // Whether an attempt that failed with `error` (negative) could succeed later. Any thread.
 // Final are the codes of blk_status_to_errno() that dm-multipath does not retry on another path
-// either, but for ENOSPC; and those of a request that the kernel refuses to build.
+// either, but for ENOSPC and EREMOTEIO, which is also NVMe's "Namespace Not Ready"; and those of a
+// request that the kernel refuses to build.
 static inline bool io_error_is_transient(int error)
 {
     switch (-error) {
     case EBADE:
     case ENODATA:
     case EILSEQ:
-    case EREMOTEIO:
     case EOPNOTSUPP:
     case EINVAL:
     case EFAULT:

@@ -35,6 +35,7 @@
 #include "fs/daemon/worker.h"
 #include "fs/fuse/fuse_state.h"
 #include "fs/guard/guard.h"
+#include "fs/probe/fence_outlook.h"
 #include "fs/probe/volume_probe.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/log_daemon.h"
@@ -186,24 +187,13 @@ static int check(struct invocation *invocation)
     return MOUNT_EXIT_OK;
 }
 
-static bool has_safe_fence(const struct invocation *invocation, int descriptor)
-{
-    const struct mount_options *options = &invocation->options;
-    struct reservation_commands commands = reservation_device_commands(descriptor);
-    struct reservation_report report;
-    if (options->is_local || options->no_recovery || options->fence[0] != '\0' ||
-        invocation->timeouts.is_bounded || options->allow_unbounded)
-        return true;
-    return invocation->is_lun && options->reservations != RESERVATIONS_OFF &&
-           reservation_read(&commands, &report) == 0;
-}
-
 // How long others must wait for our last writes, and we for theirs (rule 10). Asking a multipath
 // device takes rights that the worker does not have.
 static bool measure_device(struct invocation *invocation, struct text *why)
 {
     struct text layers;
     int is_read_only = 0;
+    TEXT(warning, 512);
     CLEANUP_CLOSE int descriptor = open(invocation->device, O_RDONLY | O_CLOEXEC);
     if (descriptor < 0)
         text_add(why, "%s", strerror(errno));
@@ -219,8 +209,8 @@ static bool measure_device(struct invocation *invocation, struct text *why)
     if (!invocation->is_lun && invocation->options.reservations == RESERVATIONS_ON)
         text_add(why, "reservations=on needs a whole LUN: a file, partition or logical volume "
                       "cannot be reserved");
-    else if (!has_safe_fence(invocation, descriptor))
-        fail(0, "%s (%s): warning: " FENCE_NONE_IS_SAFE, invocation->device, invocation->layers);
+    else if (fence_outlook_warns(descriptor, &invocation->options, &warning))
+        fail(0, "%s (%s): warning: %s", invocation->device, invocation->layers, warning.bytes);
     return why->length == 0;
 }
 

@@ -6,14 +6,12 @@
 
 #include "base/block/device_timeouts.h"
 #include "base/cleanup.h"
+#include "fs/probe/fence_outlook.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/doctor/check.h"
 #include "fs/tool/doctor/lun_paths.h"
 
-enum {
-    GUEST_TIMEOUT_S = 30,    // of a SCSI disk in a Linux guest
-    LEASE_FENCE_S_MAX = 120, // about when a cluster manager restarts a dead host's VMs
-};
+enum { GUEST_TIMEOUT_S = 30 }; // of a SCSI disk in a Linux guest
 
 static void report_failover(const struct volume_facts *volume, const struct lun_paths *lun)
 {
@@ -108,7 +106,7 @@ static void check_lease(const struct host_facts *host, const struct volume_facts
     if (!read_timeouts(volume, &timeouts, &layers) || !timeouts.is_bounded)
         return;
     unsigned long long seconds = (volume->options.lease_ms + timeouts.io_max_ms) / 1000;
-    if (seconds <= LEASE_FENCE_S_MAX)
+    if (seconds <= FENCE_BY_LEASE_S_MAX)
         return;
     check_finding(CHECK_WARNING,
                   "if this host fails, its files stay locked for %llu s: the lease and the time "

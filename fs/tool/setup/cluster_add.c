@@ -12,7 +12,6 @@
 #include "base/crc32c.h"
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
-#include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_fstab.h"
 #include "fs/tool/setup/setup_host.h"
 
@@ -66,7 +65,6 @@ static bool extend_configuration(struct setup_host *host, const struct node_entr
     struct corosync_host *corosync = &host->corosync;
     struct node_list list = corosync->conf.list;
     const struct node_entry *known = node_list_find(&list, node->name);
-    TEXT(text, COROSYNC_CONF_BYTES_MAX);
     TEXT(why, 512);
     if (known != NULL && node_entry_equals(known, node))
         return true;
@@ -78,16 +76,8 @@ static bool extend_configuration(struct setup_host *host, const struct node_entr
             known->name, known->addresses[0]);
     if (!node_list_add(&list, node, &why))
         return setup_fail("%s", why.bytes);
-    if (!check_all_present(&corosync->conf))
-        return false;
-    if (!corosync_conf_add_node(corosync->text, &corosync->conf, &list.nodes[list.count - 1],
-                                &text))
-        return setup_fail("cannot extend " COROSYNC_CONF_PATH ": it has no nodelist or quorum "
-                          "section, or is too long");
-    text_copy(corosync->text, sizeof(corosync->text), text.bytes);
-    corosync_conf_parse(corosync->text, &corosync->conf);
-    return !setup_announce(&host->setup, "add %s to " COROSYNC_CONF_PATH, node->name) ||
-           setup_file_write(COROSYNC_CONF_PATH, text.bytes, text.length, 0644);
+    return check_all_present(&corosync->conf) &&
+           corosync_host_add_node(&host->setup, corosync, &list.nodes[list.count - 1]);
 }
 
 static void add_fingerprint(struct text *out, const struct node_list *list)

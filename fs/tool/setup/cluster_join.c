@@ -3,6 +3,7 @@
 // first change.
 #include <openssl/sha.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
@@ -12,7 +13,11 @@
 #include "fs/tool/setup/setup_mount.h"
 
 // Once another host answers, those that are running appear within this time too.
-enum { MEMBERS_SETTLE_MS = 5000 };
+enum { MEMBERS_SETTLE_MS = 5000, TOKEN_DAYS = 7, DAY_S = 86400 };
+
+#define NEW_TOKEN                                                                                  \
+    "Repeat 'lunfs cluster init' or the last 'lunfs cluster add' on a host of the cluster for a "  \
+    "new token"
 
 // The caller frees it.
 static char *read_token(const char *operand)
@@ -65,6 +70,51 @@ static bool check_same_cluster(const struct setup_host *host)
     return false;
 }
 
+// A host with too short a list could have a quorum of its own, or two_node (rule 79).
+static bool check_token_is_current(const struct setup_host *host, const struct node_list *list)
+{
+    int64_t issued_s = host->invitation.issued_s;
+    char name[FORMAT_NODE_NAME_BYTES];
+    if (issued_s != 0 && time(NULL) - issued_s > (int64_t)TOKEN_DAYS * DAY_S)
+        return setup_fail("the token is more than %d days old. " NEW_TOKEN, TOKEN_DAYS);
+    return !setup_volume_has_other_user(&host->volume, list, issued_s, name) ||
+           setup_fail(
+               "the token is out of date: it does not list %s, which uses the volume. " NEW_TOKEN,
+               name);
+}
+
+static bool extends(const struct node_list *longer, const struct node_list *list)
+{
+    for (unsigned i = 0; i < list->count; i++) {
+        const struct node_entry *same = node_list_find(longer, list->nodes[i].name);
+        if (same == NULL || same->id != list->nodes[i].id ||
+            !node_entry_equals(same, &list->nodes[i]))
+            return false;
+    }
+    return longer->count > list->count;
+}
+
+// This host has missed a `lunfs cluster add`. Its other lines are kept. A token that is out of date
+// may list a host that was removed since, and changes nothing.
+static bool add_missed_nodes(struct setup_host *host)
+{
+    struct corosync_host *corosync = &host->corosync;
+    CLEANUP_FREE struct corosync_conf *theirs = memory_new(sizeof(*theirs));
+    corosync_conf_parse(host->invitation.conf, theirs);
+    if (corosync->conf.origin != COROSYNC_OURS || !extends(&theirs->list, &corosync->conf.list) ||
+        setup_mount_is_started(&host->volume, host->invitation.directory))
+        return true;
+    if (!check_token_is_current(host, &theirs->list))
+        return false;
+    for (unsigned i = 0; i < theirs->list.count; i++) {
+        const struct node_entry *node = &theirs->list.nodes[i];
+        if (node_list_find(&corosync->conf.list, node->name) == NULL &&
+            !corosync_host_add_node(&host->setup, corosync, node))
+            return false;
+    }
+    return true;
+}
+
 static bool plan_cluster(struct setup_host *host)
 {
     const struct invitation *invitation = &host->invitation;
@@ -78,6 +128,8 @@ static bool plan_cluster(struct setup_host *host)
     if (node_list_find_self(&corosync->conf.list, &why) == NULL)
         return setup_fail("%s. To add it, run 'lunfs cluster add NAME=ADDRESS' on those hosts",
                           why.bytes);
+    if (!check_token_is_current(host, &corosync->conf.list))
+        return false;
     text_copy(corosync->text, sizeof(corosync->text), invitation->conf);
     memcpy(corosync->key, invitation->key, invitation->key_bytes);
     corosync->key_bytes = invitation->key_bytes;
@@ -114,7 +166,8 @@ static bool set_up(struct setup_host *host)
 {
     bool is_new = host->corosync.conf.origin == COROSYNC_NONE;
     return (is_new ? plan_cluster(host) : check_same_cluster(host)) && setup_host_check(host) &&
-           (!is_new || corosync_host_install(&host->setup, &host->corosync)) &&
+           (is_new ? corosync_host_install(&host->setup, &host->corosync)
+                   : add_missed_nodes(host)) &&
            corosync_host_activate(&host->setup, &host->corosync) && check_other_hosts(host) &&
            setup_host_mount(host);
 }

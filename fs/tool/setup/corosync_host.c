@@ -146,6 +146,19 @@ bool corosync_host_install(struct setup *setup, struct corosync_host *host)
             setup_file_write(COROSYNC_CONF_PATH, host->text, strlen(host->text), 0644));
 }
 
+bool corosync_host_add_node(struct setup *setup, struct corosync_host *host,
+                            const struct node_entry *node)
+{
+    TEXT(text, COROSYNC_CONF_BYTES_MAX);
+    if (!corosync_conf_add_node(host->text, &host->conf, node, &text))
+        return setup_fail("cannot extend " COROSYNC_CONF_PATH ": it has no nodelist or quorum "
+                          "section, or is too long");
+    text_copy(host->text, sizeof(host->text), text.bytes);
+    corosync_conf_parse(host->text, &host->conf);
+    return !setup_announce(setup, "add %s to " COROSYNC_CONF_PATH, node->name) ||
+           setup_file_write(COROSYNC_CONF_PATH, text.bytes, text.length, 0644);
+}
+
 // corosync stops answering before it releases its lock file, which the next one needs.
 static bool stop_without_systemd(const struct setup *setup)
 {

@@ -30,6 +30,9 @@ struct corosync_votes {
 bool corosync_host_load(struct corosync_host *host);
 // For a host with COROSYNC_NONE: backs up what is there, then writes `host->key` and `host->text`.
 bool corosync_host_install(struct setup *setup, struct corosync_host *host);
+// Adds the node to `host->text` and `host->conf`, and writes the file.
+bool corosync_host_add_node(struct setup *setup, struct corosync_host *host,
+                            const struct node_entry *node);
 // Makes corosync run with `host->text`, now and after a reboot. Does nothing for a foreign cluster.
 bool corosync_host_activate(struct setup *setup, const struct corosync_host *host);
 

@@ -77,6 +77,11 @@ static size_t decode(const char *token, uint8_t bytes[BINARY_BYTES_MAX])
 
 // --- the invitation: three terminated strings and the key, compressed ----------------------------
 
+struct time_frame {
+    le32_t magic, length;
+    le64_t issued_s;
+};
+
 // 0 if it does not fit.
 static size_t pack(const struct invitation *invitation, uint8_t *out, size_t capacity)
 {
@@ -89,7 +94,12 @@ static size_t pack(const struct invitation *invitation, uint8_t *out, size_t cap
     size_t length = ZSTD_compress_usingDict(context, out, capacity, plain, (size_t)(end - plain),
                                             dictionary, strlen(dictionary), 19);
     ZSTD_freeCCtx(context);
-    return ZSTD_isError(length) ? 0 : length;
+    struct time_frame frame = {le32_make(ZSTD_MAGIC_SKIPPABLE_START), le32_make(sizeof(le64_t)),
+                               le64_make((uint64_t)invitation->issued_s)};
+    if (ZSTD_isError(length) || capacity - length < sizeof(frame))
+        return 0;
+    memcpy(out + length, &frame, sizeof(frame));
+    return length + sizeof(frame);
 }
 
 static bool take_string(const char **at, const char *end, char *out, size_t capacity)
@@ -105,6 +115,11 @@ static bool take_string(const char **at, const char *end, char *out, size_t capa
 static bool unpack(const uint8_t *bytes, size_t length, struct invitation *invitation)
 {
     CLEANUP_FREE char *plain = memory_new(PLAIN_BYTES_MAX);
+    struct time_frame frame = {0};
+    size_t first = ZSTD_findFrameCompressedSize(bytes, length);
+    if (!ZSTD_isError(first) && length - first >= sizeof(frame))
+        memcpy(&frame, bytes + first, sizeof(frame));
+    invitation->issued_s = (int64_t)le64_get(frame.issued_s);
     ZSTD_DCtx *context = ZSTD_createDCtx();
     length = ZSTD_decompress_usingDict(context, plain, PLAIN_BYTES_MAX, bytes, length, dictionary,
                                        strlen(dictionary));

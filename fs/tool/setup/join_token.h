@@ -7,7 +7,8 @@
 // The invitation is compressed and sealed with AES-256-GCM. The sealing key is derived from the
 // random `hash_key` in the volume's superblock, which only a host that can read the LUN knows. So
 // the token alone does not reveal corosync's key, and the LUN alone does not either. The CRC only
-// tells a copying mistake from a token for another volume.
+// tells a copying mistake from a token for another volume. The time of issue is a skippable frame
+// behind the compressed one, so a host of an earlier release can use the token too.
 #pragma once
 
 #include <limits.h>
@@ -28,6 +29,7 @@ struct invitation {
     char conf[COROSYNC_CONF_BYTES_MAX];
     uint8_t key[COROSYNC_KEY_BYTES_MAX];
     size_t key_bytes;
+    int64_t issued_s; // since 1970; 0: the token is of a release that recorded no time
 };
 
 // The caller frees the token. NULL if the system has no random numbers or the cipher fails.

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/setup/setup_host.h"
 
+#include <fcntl.h>
 #include <openssl/sha.h>
 #include <string.h>
+#include <time.h>
 
+#include "base/cleanup.h"
 #include "base/text.h"
+#include "fs/probe/fence_outlook.h"
 #include "fs/protocol/mount_options.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/setup/setup_fstab.h"
@@ -31,8 +35,21 @@ int setup_host_take_options(const struct cli_call *call, struct setup_host *host
     return TOOL_EXIT_OK;
 }
 
+// The mount's own warning goes to the journal, where nobody looks on the first day.
+static void warn_of_fencing(const struct setup_host *host)
+{
+    CLEANUP_CLOSE int device = open(host->volume.device, O_RDONLY | O_CLOEXEC);
+    struct mount_options options;
+    TEXT(warning, 512);
+    mount_options_init(&options);
+    if (device >= 0 && mount_options_parse(&options, host->invitation.options, &warning) &&
+        fence_outlook_warns(device, &options, &warning))
+        tool_fail(0, "warning: %s: %s", host->volume.device, warning.bytes);
+}
+
 bool setup_host_check(const struct setup_host *host)
 {
+    warn_of_fencing(host);
     return setup_fstab_check(&host->volume, host->invitation.directory) &&
            setup_mount_check(&host->volume, host->invitation.directory);
 }
@@ -59,6 +76,7 @@ bool setup_host_invite(struct setup_host *host, bool carries_cluster)
         memcpy(invitation->key, corosync->key, corosync->key_bytes);
     else
         SHA256(corosync->key, corosync->key_bytes, invitation->key);
+    invitation->issued_s = time(NULL);
     host->token = join_token_seal(invitation, &host->volume.geometry);
     return host->token != NULL || setup_fail("cannot encrypt the join token");
 }

@@ -4,17 +4,24 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <strings.h>
 #include <sys/random.h>
+#include <time.h>
 
 #include "base/block/block_device_file.h"
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/admin/slots.h"
 #include "fs/cluster/fencing/claim.h"
 #include "fs/format/format_change.h"
+#include "fs/probe/signatures.h"
+#include "fs/probe/volume_file.h"
 #include "fs/probe/volume_probe.h"
+#include "fs/tool/client/tool.h"
 #include "fs/tool/setup/corosync_host.h"
+#include "fs/tool/setup/node_list.h"
 #include "fs/tool/setup/setup.h"
 #include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_fstab.h"
@@ -28,6 +35,7 @@ enum {
     SAMPLE_BYTES = 65536,
     EDGE_SAMPLES = 64, // 4 MiB at each end
     SPREAD_SAMPLES = 256,
+    RECENT_S = 60,
     FIRST_USER_WAIT_MS = 3000, // for a mount that was waiting for our vote to appear
 };
 
@@ -115,15 +123,52 @@ static bool run_mkfs(const struct format_request *request, const struct setup_vo
     return setup_program_run(words);
 }
 
+static void identify(const struct setup_volume *volume, struct signature_names *names)
+{
+    if (!volume->exists) {
+        signatures_identify(volume->device, names);
+        return;
+    }
+    text_copy(names->type, sizeof(names->type), "a lunfs volume");
+    text_copy(names->label, sizeof(names->label), volume->geometry.label);
+    text_copy(names->uuid, sizeof(names->uuid), volume->uuid);
+}
+
+// A device's name is easily mistyped, and means another LUN on another host.
+static bool check_doomed(const struct format_request *request, const char *device,
+                         const struct signature_names *names)
+{
+    const char *word = request->doomed;
+    TEXT(what, 512);
+    if (!request->is_forced || (names->label[0] == '\0' && names->uuid[0] == '\0'))
+        return true;
+    text_add(&what, "%s", names->type);
+    if (names->label[0] != '\0')
+        text_add(&what, ", label '%s'", names->label);
+    if (names->uuid[0] != '\0')
+        text_add(&what, ", UUID %s", names->uuid);
+    if (word == NULL)
+        return setup_fail("--force would destroy what %s holds: %s. To confirm, add --destroy with "
+                          "its label or UUID",
+                          device, what.bytes);
+    if (word[0] == '\0' || (strcmp(word, names->label) != 0 && strcasecmp(word, names->uuid) != 0))
+        return setup_fail("%s does not hold '%s', but %s. Nothing was changed", device, word,
+                          what.bytes);
+    tool_fail(0, "formatting %s destroys %s", device, what.bytes);
+    return true;
+}
+
 static bool plan_format(const struct format_request *request, struct setup_volume *volume)
 {
+    struct signature_names names;
     uint64_t random[2];
+    identify(volume, &names);
     volume->exists = false;
     if (getrandom(random, sizeof(random), 0) != sizeof(random))
         return setup_fail("cannot get random numbers: %s", strerror(errno));
     format_uuid_make(volume->geometry.uuid, random);
     name_uuid(volume);
-    return run_mkfs(request, volume, true) &&
+    return run_mkfs(request, volume, true) && check_doomed(request, volume->device, &names) &&
            (request->is_forced || is_recorded(volume) || looks_blank(volume->device) ||
             setup_fail("%s is not blank: it holds data of an unknown format. Check that it is the "
                        "right LUN; --force overwrites it",
@@ -146,10 +191,11 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
     if (volume->exists && !setup_fstab_check(volume, request->directory))
         return false;
     if (volume->exists && !request->is_forced)
-        return setup_fail("%s already holds a lunfs volume (UUID %s). If another host has set it "
-                          "up, run 'lunfs cluster join' here with that host's token. Otherwise "
-                          "--use-existing keeps its files, and --force destroys them",
-                          volume->device, volume->uuid);
+        return setup_fail(
+            "%s already holds a lunfs volume (UUID %s). If another host has set it "
+            "up, run 'lunfs cluster join' here with that host's token. Otherwise "
+            "--use-existing keeps its files, and --force --destroy UUID destroys them",
+            volume->device, volume->uuid);
     return plan_format(request, volume);
 }
 
@@ -217,6 +263,40 @@ static bool sees_heartbeats(const struct setup_volume *volume)
     int result = claim_watch_live(&config, &users);
     block_device_close(config.device);
     return result == -ERROR_CLAIM_HELD;
+}
+
+static bool lists_id(const struct node_list *list, uint32_t node_id)
+{
+    for (unsigned i = 0; i < list->count; i++) {
+        if (list->nodes[i].id == node_id)
+            return true;
+    }
+    return false;
+}
+
+// An older heartbeat may be of a host that was removed, or of a cluster that had the volume before.
+bool setup_volume_has_other_user(const struct setup_volume *volume, const struct node_list *list,
+                                 int64_t since_s, char name[FORMAT_NODE_NAME_BYTES])
+{
+    CLEANUP_FREE struct slot_survey *survey = memory_new(sizeof(*survey));
+    struct block_device *device;
+    uint64_t block;
+    TEXT(ignored, 1);
+    if (volume_file_open(volume->device, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
+                         &device, &ignored) != 0)
+        return false;
+    int result = slot_survey_read(survey, device, NULL, &volume->geometry, &block);
+    block_device_close(device);
+    int64_t after_s = since_s != 0 ? since_s : time(NULL) - RECENT_S;
+    for (uint32_t i = 0; result == 0 && i < survey->slot_count; i++) {
+        const struct heartbeat_content *user = &survey->slots[i].heartbeat;
+        if (user->node_id != 0 && !lists_id(list, user->node_id) &&
+            user->wall_ns / 1000000000 > after_s) {
+            text_copy(name, FORMAT_NODE_NAME_BYTES, user->node_name);
+            return true;
+        }
+    }
+    return false;
 }
 
 bool setup_volume_check_shared(const struct setup *setup, const struct setup_volume *volume)

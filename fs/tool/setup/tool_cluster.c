@@ -168,6 +168,11 @@ static const struct cli_option init_options[] = {
      .help = "Format DEVICE even if it holds data",
      .details = "A volume that a host has mounted, or whose UUID is in this host's /etc/fstab, is "
                 "never formatted."},
+    {.name = "destroy",
+     .value = "LABEL|UUID",
+     .help = "With --force: the label or UUID of what DEVICE holds",
+     .details = "It is required if that has a label or a UUID. Without it, the command names them "
+                "and changes nothing."},
     {0},
 };
 
@@ -190,7 +195,8 @@ static const struct cli_command join_command = {
     .operands = "TOKEN [DEVICE]",
     .summary = "Join a cluster and mount its volume",
     .notes = "TOKEN comes from 'lunfs cluster init' or 'lunfs cluster add'; - reads it from "
-             "standard input. Without DEVICE, the LUN is found by its UUID.",
+             "standard input. Without DEVICE, the LUN is found by its UUID. A token is valid for 7 "
+             "days, and until a host is added.",
     .examples = "lunfs cluster join lunfs1-...\n"
                 "lunfs cluster join - < token.txt\n",
     .options = {mount_options, common_options, cli_json_options},

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "fs/format/lun_stamp.h"
 #include "fs/probe/lun_recognise.h"
 
 typedef unsigned long long ull;
@@ -33,8 +34,10 @@ static int find(struct volume_file_finder *finder, struct block_device *device,
         why->length = length;
         result = lun_recognise(device, geometry, number, path, why);
     }
-    if (result != 0 || is_whole(path, &label))
+    if ((result != 0 && result != -ESTALE) || is_whole(path, &label))
         return result;
+    why->bytes[why->length = length] = '\0'; // the stamp may have gone with the label
+    text_copy(labels->first, sizeof(labels->first), device->name);
     memcpy(labels->damaged[labels->damaged_count].path, path, PATH_MAX);
     labels->damaged[labels->damaged_count++].label = label;
     return 0;
@@ -47,10 +50,24 @@ int lun_labels_add(struct lun_labels *labels, struct block_device *device, unsig
     return volume_file_add_luns(device, flags, &labels->finder, geometry, is_decided, why);
 }
 
-static int write_label(const char *path, const struct lun_label *label, uint64_t wall_ns)
+static int accept_stamps(const char *first, const struct lun_label *label)
 {
     struct block_device *device;
-    int result = block_device_file_open(path, BLOCK_DEVICE_ALLOW_BUFFERED, &device);
+    int result = block_device_file_open(first, BLOCK_DEVICE_ALLOW_BUFFERED, &device);
+    if (result != 0)
+        return result;
+    result = lun_stamp_accept(block_device_file_descriptor(device), label->format_id);
+    block_device_close(device);
+    return result;
+}
+
+static int write_label(const char *first, const char *path, const struct lun_label *label,
+                       uint64_t wall_ns)
+{
+    struct block_device *device;
+    int result = accept_stamps(first, label);
+    if (result == 0)
+        result = block_device_file_open(path, BLOCK_DEVICE_ALLOW_BUFFERED, &device);
     if (result != 0)
         return result;
     result = lun_label_write(device, NULL, label, wall_ns);
@@ -66,8 +83,9 @@ int lun_labels_mend(const struct lun_labels *labels, const struct fsck_options *
     for (uint32_t i = 0; i < labels->damaged_count; i++) {
         const char *path = labels->damaged[i].path;
         const struct lun_label *label = &labels->damaged[i].label;
-        int result =
-            may_write ? write_label(path, label, (uint64_t)environment_wall_ns(environment)) : 0;
+        int result = may_write ? write_label(labels->first, path, label,
+                                             (uint64_t)environment_wall_ns(environment))
+                               : 0;
         fprintf(out, "%s: LUN_LABEL: the label of LUN %016llx of the volume is damaged: %s\n", path,
                 (ull)label->lun_id,
                 result != 0 ? error_text(result)

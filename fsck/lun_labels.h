@@ -13,6 +13,7 @@
 
 struct lun_labels {
     struct volume_file_finder finder; // first
+    char first[PATH_MAX];             // the volume's first LUN
     uint32_t damaged_count;
     struct {
         char path[PATH_MAX];

@@ -380,9 +380,13 @@ static void aio_close(struct block_device *device)
     free(aio);
 }
 
+// An array may turn its write cache on at any time. The next flush then covers all earlier writes.
 static uint64_t aio_measure(struct block_device *device)
 {
-    return block_device_luns_size(&aio_of(device)->luns);
+    struct block_device_luns *luns = &aio_of(device)->luns;
+    for (uint32_t i = 0; !device->has_volatile_cache && i < luns->map.count; i++)
+        device->has_volatile_cache = block_device_gains_cache(&luns->opened[i]);
+    return block_device_luns_size(luns);
 }
 
 static const struct block_device_operations aio_operations = {

@@ -113,6 +113,17 @@ static bool queue_has_volatile_cache(dev_t device)
            strncmp(value, "write through", strlen("write through")) != 0;
 }
 
+bool block_device_gains_cache(struct block_device_opened *opened)
+{
+    struct stat status;
+    char value[ATTRIBUTE_BYTES];
+    if (opened->has_volatile_cache || opened->fd < 0 || fstat(opened->fd, &status) != 0 ||
+        !read_attribute(status.st_rdev, "queue/write_cache", value))
+        return false;
+    opened->has_volatile_cache = strncmp(value, "write back", strlen("write back")) == 0;
+    return opened->has_volatile_cache;
+}
+
 // 0: nobody knows.
 static uint64_t read_number(dev_t device, const char *attribute)
 {

@@ -47,6 +47,8 @@ int block_device_pwrite(int fd, const void *buffer, size_t length, uint64_t offs
 int block_device_sync(int fd);
 // The bytes it has now; 0 if nobody can tell.
 uint64_t block_device_size(const struct block_device_opened *opened);
+// Whether the kernel now reports a volatile cache where there was none. Updates `opened`.
+bool block_device_gains_cache(struct block_device_opened *opened);
 // Zeroes, by a block device itself. 0 or -errno.
 int block_device_zero(const struct block_device_opened *opened, uint64_t offset, uint64_t length);
 // A hint: 0 also where the device cannot do it.

@@ -2,6 +2,7 @@
 #include "base/block/reservation.h"
 
 #include <errno.h>
+#include <stddef.h>
 
 #include "base/sabotage.h"
 
@@ -13,7 +14,9 @@ struct job {
     void *context;
     uint64_t key;
     uint64_t paths[RESERVATION_PATHS_MAX];
+    bool has_key[RESERVATION_PATHS_MAX]; // after register_paths
     int path_count;
+    bool has_preempted_own;           // an earlier key of this node
     int reader;                       // index of the path that is asked first for a report
     struct reservation_report report; // the latest
 };
@@ -33,6 +36,7 @@ static int job_init(struct job *job, const struct reservation_commands *commands
     job->context = commands->context;
     job->key = key;
     job->reader = 0;
+    job->has_preempted_own = false;
     job->path_count = commands->list_paths(commands->context, job->paths);
     return job->path_count > 0 ? 0 : job->path_count == 0 ? -ENOLINK : job->path_count;
 }
@@ -88,6 +92,7 @@ static int register_paths(struct job *job, uint64_t old_key, uint64_t key, bool 
     for (int i = 0; i < job->path_count; i++) {
         int result =
             job->commands->register_key(job->context, job->paths[i], old_key, key, replaces);
+        job->has_key[i] = result == 0 && key != 0;
         if (result == 0 || (best != 0 && best != -EBADE))
             best = result;
     }
@@ -100,15 +105,75 @@ static int probe(struct job *job, uint64_t path)
     return job->commands->register_key(job->context, path, job->key, job->key, false);
 }
 
-static bool is_on_another_path(struct job *job, uint64_t path)
+// LIO lets a path write by one bit for each initiator, which it clears with any registration of
+// that initiator, such as one of an earlier login. Only a new registration sets it again. RESERVE
+// is checked as a write is, and changes nothing on a LUN that is reserved.
+static bool is_refused(struct job *job, uint64_t path)
 {
-    if (read_report(job) == 0 && count_of(job, job->key) >= 2)
-        return true;
+    return job->report.type == RESERVATION_TYPE_ALL_REGISTRANTS &&
+           job->commands->reserve(job->context, path, job->key) == -EBADE;
+}
+
+// For a host that has no member yet, so that there is no fence to undo.
+static void renew_refused_paths(struct job *job)
+{
+    if (read_report(job) != 0)
+        return;
     for (int i = 0; i < job->path_count; i++) {
-        if (job->paths[i] != path && probe(job, job->paths[i]) == 0)
-            return true;
+        uint64_t path = job->paths[i];
+        if (job->has_key[i] && is_refused(job, path) &&
+            job->commands->register_key(job->context, path, job->key, 0, false) == 0)
+            job->commands->register_key(job->context, path, 0, job->key, true);
     }
-    return false;
+}
+
+// No incarnation has the highest bit, so a LUN that knows the command answers with a conflict.
+static int rehearse_fence(struct job *job)
+{
+    int first = 0;
+    while (!job->has_key[first])
+        first++;
+    uint64_t nobody = job->key | UINT64_C(1) << 63;
+    if (job->commands->preempt(job->context, job->paths[first], job->key, nobody) != -EOPNOTSUPP)
+        return 0;
+    register_paths(job, job->key, 0, false);
+    return RESERVATION_CANNOT_PREEMPT;
+}
+
+static int register_host(struct job *job)
+{
+    int result = register_paths(job, 0, job->key, true);
+    if (result != 0)
+        return result;
+    renew_refused_paths(job);
+    return rehearse_fence(job);
+}
+
+// What showed, before a path was registered, that this host had the key.
+struct evidence {
+    int entry_count;
+    bool is_witness[RESERVATION_PATHS_MAX];
+};
+
+// `path` has just been found without the key. A path that has it now had it then too, so the two do
+// not share a registration, as the paths of one adapter do on some arrays.
+static void find_witnesses(struct job *job, uint64_t path, struct evidence *evidence)
+{
+    evidence->entry_count = count_of(job, job->key);
+    for (int i = 0; i < job->path_count; i++)
+        evidence->is_witness[i] = job->paths[i] != path && probe(job, job->paths[i]) == 0;
+}
+
+// Without a witness the entries decide. One registration may be listed once for each port of the
+// array, so there must be more of them than before.
+static bool has_kept_key(struct job *job, const struct evidence *evidence)
+{
+    for (int i = 0; i < job->path_count; i++) {
+        int answer = evidence->is_witness[i] ? probe(job, job->paths[i]) : -ENOLINK;
+        if (answer == 0 || answer == -EBADE)
+            return answer == 0;
+    }
+    return read_report(job) == 0 && count_of(job, job->key) > evidence->entry_count;
 }
 
 // Removes a registration that could not be verified; `registered` is its result. A command that
@@ -124,26 +189,44 @@ static int undo(struct job *job, uint64_t path, int registered)
 //   this host   key is listed ───────────── registers path B ── key is listed once: unregisters B
 //   a peer                     preempts it
 //
-// A preempt removes the key from all paths at once, so a second entry proves that none came in
-// between. The caller holds its writes back until that is known.
+// A preempt removes the key from all paths at once, so a second registration proves that none came
+// in between. The caller holds its writes back until that is known.
 static int register_and_verify(struct job *job, uint64_t path)
 {
-    int result = find_own_key(job);
+    struct evidence evidence;
+    int result = job->commands->report(job->context, path, &job->report);
     if (result != 0)
         return result;
+    if (count_of(job, job->key) == 0) {
+        result = find_own_key(job);
+        return result == 0 ? RESERVATION_PATH_ASTRAY : result;
+    }
+    find_witnesses(job, path, &evidence);
     result = job->commands->register_key(job->context, path, 0, job->key, true);
-    return is_on_another_path(job, path) ? result : undo(job, path, result);
+    return has_kept_key(job, &evidence) ? result : undo(job, path, result);
 }
 
 // The heartbeat is not held back. Failing the path keeps it away until multipathd's next check.
-static int add_path(struct job *job, uint64_t path)
+static int add_path(struct job *job, uint64_t path, bool has_key)
 {
     int result = job->commands->set_path_idle(job->context, path, true);
     if (result != 0)
         return result;
-    result = register_and_verify(job, path);
-    job->commands->set_path_idle(job->context, path, false);
+    if (has_key)
+        result = job->commands->register_key(job->context, path, job->key, 0, false);
+    if (result == 0 || result == -EBADE)
+        result = register_and_verify(job, path);
+    if (result != RESERVATION_PATH_ASTRAY)
+        job->commands->set_path_idle(job->context, path, false);
     return result;
+}
+
+// 0 if the path may write; -EBADE if it needs a registration, in place of one if *has_key.
+static int examine_path(struct job *job, uint64_t path, bool *has_key)
+{
+    int answer = probe(job, path);
+    *has_key = answer == 0;
+    return *has_key && is_refused(job, path) ? -EBADE : answer;
 }
 
 static bool is_key_lost(int result)
@@ -157,28 +240,35 @@ static int add_missing_paths(struct job *job)
     int result = find_own_key(job);
     if (result != 0)
         return result;
+    bool is_reserved = job->report.type != RESERVATION_TYPE_NONE;
     for (int i = 0; i < job->path_count; i++) {
-        int added = probe(job, job->paths[i]) == -EBADE ? add_path(job, job->paths[i]) : 0;
+        bool has_key;
+        uint64_t path = job->paths[i];
+        int added = examine_path(job, path, &has_key) == -EBADE ? add_path(job, path, has_key) : 0;
         if (is_key_lost(added))
             return added;
         result = result != 0 ? result : added;
     }
-    return job->report.type == RESERVATION_TYPE_NONE ? -ENOLCK : result;
+    return is_reserved ? result : -ENOLCK;
 }
 
-static int check(struct job *job, bool asks_each_path)
+static int check(struct job *job, bool asks_each_path, uint64_t other)
 {
     int result = find_own_key(job);
     if (result != 0)
         return result;
     bool probes = asks_each_path || count_of(job, job->key) < job->path_count;
     for (int i = 0; probes && i < job->path_count; i++) {
-        int answer = probe(job, job->paths[i]);
+        bool has_key;
+        int answer =
+            asks_each_path ? examine_path(job, job->paths[i], &has_key) : probe(job, job->paths[i]);
         if (answer == -EBADE)
             return RESERVATION_PATH_LACKS_KEY;
         if (asks_each_path && result == 0 && answer != -ENOLINK)
             result = answer;
     }
+    if (result == 0 && other != 0 && count_of(job, other) == 0)
+        result = -ENOENT;
     return job->report.type == RESERVATION_TYPE_NONE ? -ENOLCK : result;
 }
 
@@ -248,6 +338,7 @@ static int preempt_matching(struct job *job, uint64_t path, uint64_t mask)
         if (other == job->key || ((other ^ job->key) & mask) != 0 ||
             is_listed_earlier(&job->report, i))
             continue;
+        job->has_preempted_own |= ((other ^ job->key) & NODE_MASK) == 0;
         result = job->commands->preempt(job->context, path, job->key, other);
         if (result == -EBADE) // it has just gone, or ours has
             result = probe(job, path);
@@ -265,6 +356,8 @@ static int renew(struct job *job)
     result = -ENOLINK;
     for (int i = 0; i < job->path_count && result != 0; i++)
         result = preempt_matching(job, job->paths[i], NODE_MASK);
+    if (result == 0)
+        renew_refused_paths(job);
     return result;
 }
 
@@ -278,6 +371,10 @@ static int clear(struct job *job)
     }
     if (result == 0)
         result = preempt_matching(job, path, 0);
+    if (result == 0 && job->has_preempted_own) {
+        int added = add_missing_paths(job);
+        result = is_key_lost(added) ? added : 0;
+    }
     if (result != 0)
         return result;
     int drained = job->commands->drain(job->context, path, true);
@@ -321,6 +418,20 @@ static int drain(struct job *job, uint64_t victim)
     return result == 0 ? confirm_absent(job, victim) : result;
 }
 
+// Replacing a key with itself succeeds only for its owner.
+static int is_twin(struct job *job, uint64_t other)
+{
+    const struct reservation_commands *commands = job->commands;
+    int result = find_key(job, other);
+    for (int i = 0; result == 0 && i < job->path_count; i++) {
+        uint64_t path = job->paths[i];
+        if (commands->register_key(job->context, path, other, other, false) == 0 ||
+            (commands->has_name_of != NULL && commands->has_name_of(job->context, path, other)))
+            return 0;
+    }
+    return result == 0 ? -ENOENT : result;
+}
+
 int reservation_act(const struct reservation_commands *commands, enum reservation_action action,
                     uint64_t key, uint64_t victim)
 {
@@ -331,7 +442,7 @@ int reservation_act(const struct reservation_commands *commands, enum reservatio
         return result;
     switch (action) {
     case RESERVATION_REGISTER:
-        return register_paths(&job, 0, key, true);
+        return register_host(&job);
     case RESERVATION_CLEAR:
         return clear(&job);
     case RESERVATION_SHUT_OUT:
@@ -344,7 +455,7 @@ int reservation_act(const struct reservation_commands *commands, enum reservatio
         return drain(&job, victim);
     case RESERVATION_CHECK:
     case RESERVATION_REPAIR:
-        return check(&job, action == RESERVATION_REPAIR);
+        return check(&job, action == RESERVATION_REPAIR, victim);
     case RESERVATION_RESTORE:
         return restore(&job);
     case RESERVATION_FIND:
@@ -353,6 +464,8 @@ int reservation_act(const struct reservation_commands *commands, enum reservatio
         return reserve(&job, &path);
     case RESERVATION_ADD_PATHS:
         return add_missing_paths(&job);
+    case RESERVATION_IS_TWIN:
+        return is_twin(&job, victim);
     }
     return -EINVAL;
 }
@@ -382,6 +495,10 @@ bool reservation_merge(enum reservation_action action, int answer, int *result)
 {
     bool is_upkeep = action == RESERVATION_CHECK || action == RESERVATION_REPAIR ||
                      action == RESERVATION_RESTORE || action == RESERVATION_ADD_PATHS;
+    if (action == RESERVATION_IS_TWIN) { // on any LUN
+        *result = answer;
+        return answer == -ENOENT;
+    }
     if (is_upkeep ? urgency(answer) > urgency(*result) : answer != 0)
         *result = answer;
     if (is_upkeep)

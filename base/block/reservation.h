@@ -32,13 +32,18 @@ enum {
     RESERVATION_UNVERIFIED = -EKEYREVOKED,
     // The other keys are gone, but writes that the LUN accepted under them may still land.
     RESERVATION_UNDRAINED = -EINPROGRESS,
+    // Other paths list the key, and this one does not: it leads to another LUN.
+    RESERVATION_PATH_ASTRAY = -ENOTUNIQ,
+    // The LUN takes keys, but rejects the command that removes another host's.
+    RESERVATION_CANNOT_PREEMPT = -EPROTONOSUPPORT,
 };
 
 // Each returns 0 or a negative errno. Besides the errors listed, -EBADE means that `key` has been
 // preempted or that other software holds a reservation, and -ENOKEY that the LUN has neither `key`
 // nor a reservation. After any other error the action may or may not be done and can be repeated.
 enum reservation_action {
-    // Puts `key` on each path that answers, in place of any earlier key. One path is enough.
+    // Puts `key` on each path that answers, in place of any earlier key. One path is enough. Then
+    // rehearses a preempt, and takes the key back if that gives RESERVATION_CANNOT_PREEMPT.
     RESERVATION_REGISTER = 1,
     // Reserves the LUN, preempts all other keys and drains the LUN. RESERVATION_UNDRAINED: the LUN
     // rejects the drain. The caller must have no write in flight.
@@ -54,6 +59,7 @@ enum reservation_action {
     RESERVATION_DRAIN,
     // Changes nothing. If the LUN lists `key` less often than there are paths, it asks each path
     // and may return RESERVATION_PATH_LACKS_KEY. -ENOLCK: the key is there, but no reservation.
+    // -ENOENT: all is well, but the LUN does not list `victim`, if that is not 0.
     RESERVATION_CHECK,
     // The same, but always asks each path. For use after a write was refused.
     RESERVATION_REPAIR,
@@ -66,6 +72,9 @@ enum reservation_action {
     // Gives `key` to the paths that lack it (rule 51), on the same conditions as RESTORE. Returns
     // -ENOLCK as CHECK does, or else the error of a path that could not be registered.
     RESERVATION_ADD_PATHS,
+    // Changes nothing. 0: the LUN takes this host for the one that has registered `victim`.
+    // -ENOENT: it tells them apart, or does not list `victim`.
+    RESERVATION_IS_TWIN,
 };
 
 enum { RESERVATION_PATHS_MAX = 64, RESERVATION_KEYS_MAX = 2048 };
@@ -97,6 +106,8 @@ struct reservation_commands {
     // Returns once the writes that the LUN accepted from paths now without a key have ended.
     // `follows_preempt`: the caller has just removed those keys itself. Or -EOPNOTSUPP.
     int (*drain)(void *context, uint64_t path, bool follows_preempt);
+    // Whether `key` was registered under the initiator name that this path has too. May be NULL.
+    bool (*has_name_of)(void *context, uint64_t path, uint64_t key);
     // Stops or resumes sending this host's I/O over the path.
     int (*set_path_idle)(void *context, uint64_t path, bool is_idle);
     void *context;

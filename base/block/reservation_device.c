@@ -19,7 +19,7 @@
 #include "base/block/reservation_path.h"
 
 // A path is named by its device number.
-enum { PATH_SELF = 0, LINE_BYTES = 160 };
+enum { PATH_SELF = 0, LINE_BYTES = 160, ISCSI_NAME_BYTES = 224 };
 
 static int descriptor_of(void *context)
 {
@@ -195,6 +195,33 @@ static int drain(void *context, uint64_t path, bool follows_preempt)
     return on.protocol != NULL ? on.protocol->drain(on.descriptor, follows_preempt) : on.descriptor;
 }
 
+// The disk lies below its session in sysfs.
+static bool read_iscsi_name(dev_t disk, char name[ISCSI_NAME_BYTES])
+{
+    char link[PATH_MAX], place[PATH_MAX];
+    unsigned session;
+    sysfs_path(disk, "device", link);
+    const char *below = realpath(link, place) != NULL ? strstr(place, "/session") : NULL;
+    if (below == NULL || sscanf(below, "/session%u", &session) != 1)
+        return false;
+    snprintf(link, sizeof(link), "/sys/class/iscsi_session/session%u/initiatorname", session);
+    FILE *file = fopen(link, "re");
+    if (file == NULL)
+        return false;
+    bool is_read = fscanf(file, "%223s", name) == 1;
+    fclose(file);
+    return is_read;
+}
+
+static bool has_name_of(void *context, uint64_t path, uint64_t key)
+{
+    char name[ISCSI_NAME_BYTES];
+    CLEANUP_PATH struct open_path on = path_open(context, path);
+    return on.protocol != NULL && on.protocol->is_of_name != NULL &&
+           read_iscsi_name(number_of(on.descriptor), name) &&
+           on.protocol->is_of_name(on.descriptor, key, name);
+}
+
 // A LUN's only path gets here after a new login. Its I/O has been refused until now and cannot be
 // held back.
 static int set_path_idle(void *context, uint64_t path, bool is_idle)
@@ -213,6 +240,7 @@ struct reservation_commands reservation_device_commands(int descriptor)
         .preempt = preempt,
         .report = report,
         .drain = drain,
+        .has_name_of = has_name_of,
         .set_path_idle = set_path_idle,
         .context = (void *)(intptr_t)descriptor, // NOLINT(performance-no-int-to-ptr)
     };

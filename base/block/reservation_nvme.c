@@ -151,7 +151,7 @@ static int drain(int path, bool follows_preempt)
 
 const struct reservation_protocol *reservation_protocol_nvme(void)
 {
-    static const struct reservation_protocol protocol = {register_key, reserve, preempt, report,
-                                                         drain};
+    static const struct reservation_protocol protocol = {register_key, reserve, preempt,
+                                                         report,       drain,   NULL};
     return &protocol;
 }

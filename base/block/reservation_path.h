@@ -11,6 +11,8 @@ struct reservation_protocol {
     int (*preempt)(int path, uint64_t key, uint64_t victim);
     int (*report)(int path, struct reservation_report *report);
     int (*drain)(int path, bool follows_preempt);
+    // Whether `key` was registered under this iSCSI name. NULL: the protocol has no such names.
+    bool (*is_of_name)(int path, uint64_t key, const char *name);
 };
 
 const struct reservation_protocol *reservation_protocol_scsi(void);

@@ -6,6 +6,7 @@
 //
 //   target                   preempt             then
 //   LIO                      PREEMPT             LOGICAL UNIT RESET, SYNCHRONIZE CACHE
+//   without the abort (tgt)  PREEMPT             LOGICAL UNIT RESET, SYNCHRONIZE CACHE
 //   others, TAS=1            PREEMPT AND ABORT   LOGICAL UNIT RESET, SYNCHRONIZE CACHE
 //   others, TAS=0            PREEMPT AND ABORT   SYNCHRONIZE CACHE
 //   any, key already gone                        LOGICAL UNIT RESET, SYNCHRONIZE CACHE
@@ -21,6 +22,7 @@
 #include <errno.h>
 #include <scsi/sg.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/ioctl.h>
 
 #include "base/block/reservation_path.h"
@@ -32,7 +34,7 @@ enum {
     RESERVE_IN = 0x5e,
     RESERVE_OUT = 0x5f,
 };
-enum { IN_READ_KEYS, IN_READ_RESERVATION };
+enum { IN_READ_KEYS, IN_READ_RESERVATION, IN_READ_FULL_STATUS = 3 };
 enum { OUT_REGISTER, OUT_RESERVE, OUT_PREEMPT = 4, OUT_PREEMPT_AND_ABORT, OUT_REGISTER_IGNORING };
 enum { STATUS_CHECK_CONDITION = 0x02, STATUS_BUSY = 0x08, STATUS_CONFLICT = 0x18 };
 enum { STATUS_TASK_SET_FULL = 0x28, STATUS_TASK_ABORTED = 0x40 };
@@ -182,7 +184,43 @@ static int reserve(int path, uint64_t key)
 
 static int preempt(int path, uint64_t key, uint64_t victim)
 {
-    return reserve_out(path, is_lio(path) ? OUT_PREEMPT : OUT_PREEMPT_AND_ABORT, key, victim, 0);
+    int result =
+        is_lio(path) ? -EOPNOTSUPP : reserve_out(path, OUT_PREEMPT_AND_ABORT, key, victim, 0);
+    return result == -EOPNOTSUPP ? reserve_out(path, OUT_PREEMPT, key, victim, 0) : result;
+}
+
+// A sender with a key that no path has gets a conflict from a target that knows the command.
+static bool lacks_abort(int path)
+{
+    return is_lio(path) ||
+           reserve_out(path, OUT_PREEMPT_AND_ABORT, UINT64_MAX, UINT64_MAX, 0) == -EOPNOTSUPP;
+}
+
+// A descriptor has 24 bytes and a TransportID. That of iSCSI has the name from its byte 4 on, which
+// ",i,0x" and the session's id may follow.
+static bool is_of_name(int path, uint64_t key, const char *name)
+{
+    enum { HEADER = 24, NAME_AT = HEADER + 4, PROTOCOL_ISCSI = 5 };
+    uint8_t answer[UINT16_MAX - 7];
+    size_t name_bytes = strlen(name);
+    int length = reserve_in(path, IN_READ_FULL_STATUS, answer, sizeof(answer));
+    for (size_t at = 0, id_bytes; length > 0 && at + HEADER <= (size_t)length;
+         at += HEADER + id_bytes) {
+        const uint8_t *entry = answer + 8 + at;
+        uint64_t its_key;
+        uint32_t its_length;
+        memcpy(&its_key, entry, sizeof(its_key));
+        memcpy(&its_length, entry + 20, sizeof(its_length));
+        id_bytes = be32toh(its_length);
+        if (id_bytes > (size_t)length - at - HEADER)
+            break;
+        if (be64toh(its_key) == key && id_bytes > 4 + name_bytes &&
+            (entry[HEADER] & 0x0f) == PROTOCOL_ISCSI &&
+            strncasecmp((const char *)entry + NAME_AT, name, name_bytes) == 0 &&
+            (entry[NAME_AT + name_bytes] == '\0' || entry[NAME_AT + name_bytes] == ','))
+            return true;
+    }
+    return false;
 }
 
 static int report(int path, struct reservation_report *found)
@@ -210,7 +248,7 @@ static int drain(int path, bool follows_preempt)
 {
     int reset = SG_SCSI_RESET_DEVICE | RESET_NO_ESCALATE;
     uint8_t flush[10] = {SYNCHRONIZE_CACHE};
-    bool needs_reset = !follows_preempt || is_lio(path) || !aborts_silently(path);
+    bool needs_reset = !follows_preempt || !aborts_silently(path) || lacks_abort(path);
     if (needs_reset && ioctl(path, SG_SCSI_RESET, &reset) != 0)
         return errno == EACCES || errno == EINVAL || errno == ENOTTY ? -EOPNOTSUPP : -errno;
     int result = execute(path, flush, SG_DXFER_NONE, NULL, 0);
@@ -219,7 +257,7 @@ static int drain(int path, bool follows_preempt)
 
 const struct reservation_protocol *reservation_protocol_scsi(void)
 {
-    static const struct reservation_protocol protocol = {register_key, reserve, preempt, report,
-                                                         drain};
+    static const struct reservation_protocol protocol = {register_key, reserve, preempt,
+                                                         report,       drain,   is_of_name};
     return &protocol;
 }

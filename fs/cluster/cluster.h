@@ -44,6 +44,7 @@ struct cluster_config {
     bool is_multipath;   // some LUN is a device-mapper multipath map
     uint64_t command_ns; // how long this host lets the LUN work on one command
     struct lease_config lease;
+    const _Atomic uint32_t *measured_io_ms; // as in presence_config
     uint64_t stall_grace_ns;  // how long a member whose LUN is stalled may block other nodes
     bool keeps_fence_history; // on the LUN; else `lunfs nodes` shows only what this node has seen
     void *context;

@@ -9,6 +9,24 @@
 #include "base/text.h"
 #include "fs/cluster/cluster_state.h"
 
+// Longer than any host stays up, and short enough to add to the time.
+#define FOR_EVER_NS (UINT64_MAX / 4)
+
+// Rule 78. A host that corosync sees would be in the group if its daemon ran. Of two nodes, the one
+// that was fenced keeps its quorum, and must not turn on the survivor as soon as that stalls.
+static uint64_t patience_ns(void *context, const struct heartbeat_content *user)
+{
+    const struct cluster *cluster = context;
+    uint64_t lease_ns = (uint64_t)user->lease_ms * 1000000;
+    uint64_t stall_ns = cluster->config.lease.stall_timeout_ns;
+    if (user->node_id == 0 || user->node_id == cluster->confirmed_node_id ||
+        corosync_sees(cluster->corosync, user->node_id))
+        return 0;
+    if (!cluster->corosync_config->is_two_node || !cluster_history_has_self(cluster))
+        return lease_ns;
+    return stall_ns != 0 ? lease_ns + stall_ns : FOR_EVER_NS;
+}
+
 static struct claim_config make_config(struct cluster *cluster)
 {
     struct environment *environment = cluster->config.environment;
@@ -20,6 +38,8 @@ static struct claim_config make_config(struct cluster *cluster)
         .purpose = CLAIM_CLUSTER,
         .io_max_ns = cluster->config.lease.io_max_ns,
         .fences_by_reservation = cluster->reservation_key != 0,
+        .patience_ns = patience_ns,
+        .context = cluster,
         .lease_until_ns = &cluster->config.volume->gate->lease_until_ns,
     };
     uint64_t words[2] = {environment_random_u64(environment), environment_random_u64(environment)};

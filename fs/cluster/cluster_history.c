@@ -308,6 +308,16 @@ static bool is_listed(const struct cluster_status *status, uint32_t node_id)
     return false;
 }
 
+bool cluster_history_has_self(const struct cluster *cluster)
+{
+    const struct fence_history *known = &cluster->history.known;
+    for (uint32_t i = 0; i < known->count; i++) {
+        if (known->records[i].node_id == cluster_node_id(cluster))
+            return known->records[i].method != FENCE_RECORD_CLEARED;
+    }
+    return false;
+}
+
 void cluster_history_status(const struct cluster *cluster, struct cluster_status *status)
 {
     const struct fence_history *known = &cluster->history.known;

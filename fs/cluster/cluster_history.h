@@ -47,5 +47,7 @@ void cluster_history_drained(struct cluster *cluster, const struct membership_no
 // Corosync has reloaded its configuration as `fresh`.
 void cluster_history_reloaded(struct cluster *cluster, const struct corosync_config *fresh);
 
+// Whether others have fenced this host since it last had the volume mounted.
+bool cluster_history_has_self(const struct cluster *cluster);
 // Adds the fenced hosts that are not among the status's nodes.
 void cluster_history_status(const struct cluster *cluster, struct cluster_status *status);

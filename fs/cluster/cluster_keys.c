@@ -73,10 +73,13 @@ static void ask(struct cluster *cluster, enum reservation_action action, uint64_
         .incarnation = cluster->incarnation,
         .key = cluster->reservation_key,
         .victim_key = other_key,
+        .lun = cluster->keys.seeks_own_key ? GUARD_FIRST_LUN : 0,
         .name = "this node",
     };
     if (guard_message_send(cluster->config.guard_socket, &request) == 0)
         cluster->keys.asked = action;
+    else if (cluster->keys.seeks_own_key)
+        cluster->keys.seeks_own_key = false;
     else if (action == RESERVATION_REPAIR) // without the helper, assume that the write was fenced
         cluster_shut_out(cluster);
     else if (atomic_load(&cluster->config.volume->gate->is_held))
@@ -113,7 +116,7 @@ static void note_state(struct cluster *cluster, int result)
 
 static void log_failure(struct cluster *cluster, int result)
 {
-    if (result != cluster->keys.logged_error)
+    if (result != cluster->keys.logged_error && result != RESERVATION_PATH_ASTRAY)
         log_warning(cluster->config.log,
                     "%s: cannot register this node's key on a path to the LUN: %s: retrying",
                     cluster->config.device->name, error_text(result));
@@ -132,14 +135,18 @@ static void log_success(struct cluster *cluster)
     cluster->keys.logged_error = 0;
 }
 
-// A missing key is final only after a refused write. A periodic check may also meet a LUN that is
-// just joining or leaving the volume, and the next heartbeat finds out about a fence anyway.
+// A periodic check may meet a LUN that is just joining or leaving the volume, so a missing key is
+// looked for again on the first LUN. If it was preempted, the next heartbeat finds that out.
 // -EPIPE: the helper is gone, so no path will get a key any more.
 static void checked(struct cluster *cluster, enum reservation_action action, int result)
 {
+    cluster_proof_checked(cluster, action, result);
+    bool is_well = result == 0;
+    if (result == -ENOENT) // of another member
+        result = 0;
     if (result == 0 || result == -ENOKEY || result == -ENOLCK)
         note_state(cluster, result);
-    plan(cluster, RESERVATION_CHECK, result == 0 ? CHECK_NS : SOON_NS);
+    plan(cluster, RESERVATION_CHECK, is_well ? CHECK_NS : SOON_NS);
     if (action == RESERVATION_REPAIR && (result == -EBADE || result == -EPIPE)) {
         cluster_shut_out(cluster);
     } else if (result == RESERVATION_PATH_LACKS_KEY) {
@@ -153,6 +160,9 @@ static void checked(struct cluster *cluster, enum reservation_action action, int
         find_next_member(cluster);
     } else if (result == 0) {
         log_success(cluster);
+    } else if (action == RESERVATION_CHECK && result == -EBADE) {
+        cluster->keys.seeks_own_key = true;
+        ask(cluster, RESERVATION_FIND, cluster->reservation_key);
     } else if (action != RESERVATION_CHECK && result != -EBADE) {
         if (action == RESERVATION_ADD_PATHS && result != -ENOLINK) // -ENOLCK would have come first
             note_state(cluster, 0);
@@ -186,10 +196,14 @@ static bool is_kept(const struct cluster *cluster)
 void cluster_keys_answered(struct cluster *cluster, int result)
 {
     enum reservation_action action = cluster->keys.asked;
+    bool seeks_own_key = cluster->keys.seeks_own_key;
     cluster->keys.asked = 0;
+    cluster->keys.seeks_own_key = false;
     if (!is_kept(cluster))
         return;
-    if (action == RESERVATION_CHECK || action == RESERVATION_REPAIR)
+    if (seeks_own_key)
+        cluster_proof_own_key(cluster, result);
+    else if (action == RESERVATION_CHECK || action == RESERVATION_REPAIR)
         checked(cluster, action, result);
     else if (action == RESERVATION_ADD_PATHS || action == RESERVATION_RESTORE)
         registered(cluster, action, result);
@@ -224,25 +238,8 @@ void cluster_keys_tick(struct cluster *cluster)
     } else if (is_due(cluster) && keys->next == RESERVATION_RESTORE) {
         set_held(cluster, true);
     } else if (is_due(cluster)) {
-        ask(cluster, keys->next != 0 ? keys->next : RESERVATION_CHECK, 0);
+        bool checks = keys->next == 0 || keys->next == RESERVATION_CHECK;
+        ask(cluster, checks ? RESERVATION_CHECK : keys->next,
+            checks ? cluster_proof_next_key(cluster) : 0);
     }
-}
-
-void cluster_fence_warning_to_text(const struct cluster *cluster, struct text *text)
-{
-    const struct cluster_config *config = &cluster->config;
-    bool are_on = cluster_reservations_are_on(cluster);
-    if (are_on && cluster->keys.is_unreserved)
-        text_add(text, "the LUN is not reserved until all members have registered their keys: a "
-                       "node that was fenced earlier can write to it");
-    else if (!are_on && cluster->reservation_key != 0)
-        text_add(text, "fencing by reservation is off because another node has no key on the LUN: "
-                       "run lunfs nodes there");
-    else if (!are_on && cluster->reservation_refusal != 0)
-        text_add(text,
-                 "fencing by reservation is off because the LUN refused this node's key (%s): "
-                 "enable persistent reservations on the array, or mount with reservations=off",
-                 error_text(cluster->reservation_refusal));
-    if (!are_on && !config->allows_lease && !config->has_fence_command)
-        text_add(text, "%s" FENCE_NONE_IS_SAFE, text->length > 0 ? "\n" : "");
 }

@@ -44,6 +44,7 @@ static void start_fence(struct cluster *cluster, const struct membership_effect 
         .incarnation = node->incarnation,
         .is_node_up = effect->fence.is_node_up,
         .yields = effect->fence.yields,
+        .wrote_without_key = cluster_proof_is_keyless(cluster, node),
         .was_cleared = cluster->is_founder &&
                        cluster->survey.slots[node->slot].heartbeat.incarnation == node->incarnation,
         .yield_ns = lease->beat_ns + lease->io_max_ns,

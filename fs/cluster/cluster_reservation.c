@@ -41,6 +41,7 @@ static int send_request(struct cluster *cluster, enum reservation_action action,
         .node_id = cluster_node_id(cluster),
         .incarnation = cluster->incarnation,
         .key = key,
+        .victim_key = action == RESERVATION_IS_TWIN ? key : 0,
         .lun = lun,
         .name = "this node",
     };
@@ -163,6 +164,8 @@ static int wait_for_earlier(struct cluster *cluster)
 static int refused(struct cluster *cluster, int result)
 {
     const char *name = cluster->config.device->name;
+    const char *why =
+        result == RESERVATION_CANNOT_PREEMPT ? "the LUN rejects PREEMPT" : error_text(result);
     if (result == -ENOLINK || result == -ETIMEDOUT) {
         log_error(cluster->config.log, 0, "%s: cannot register a key: no path to the LUN responds",
                   name);
@@ -170,13 +173,37 @@ static int refused(struct cluster *cluster, int result)
     }
     if (cluster->config.reservations == RESERVATIONS_ON) {
         log_error(cluster->config.log, 0,
-                  "%s: no persistent reservation, which reservations=on requires: %s", name,
-                  error_text(result));
+                  "%s: no persistent reservation, which reservations=on requires: %s", name, why);
         return result;
     }
-    log_warning(cluster->config.log, "%s: no persistent reservation: %s", name, error_text(result));
+    log_warning(cluster->config.log, "%s: no persistent reservation: %s", name, why);
     cluster->reservation_refusal = result;
     return 0;
+}
+
+// Rule 77. Registering would replace the other node's key, and its writes would pass under ours.
+// A LUN without reservations answers with an error, which the registration then reports.
+static int refuse_twin(struct cluster *cluster)
+{
+    const char *own_name = cluster_node_name(cluster, cluster_node_id(cluster));
+    for (uint32_t slot = 0; slot < cluster->survey.slot_count && cluster->failure == 0; slot++) {
+        const struct heartbeat_content *user = &cluster->survey.slots[slot].heartbeat;
+        if (!cluster->survey.slots[slot].is_in_use || user->node_id == 0 ||
+            user->node_id == cluster_node_id(cluster) || strcmp(user->node_name, own_name) == 0)
+            continue;
+        int result = ask(cluster, RESERVATION_IS_TWIN, TRIES,
+                         reservation_key(user->node_id, user->incarnation));
+        if (result == -ENOENT)
+            continue;
+        if (result != 0)
+            break;
+        log_error(cluster->config.log, ERROR_SHARED_IDENTITY,
+                  "%s: the LUN cannot tell this host from %s, so a fence would fail: give each "
+                  "host its own /etc/nvme/hostid and hostnqn, or iSCSI initiator name",
+                  cluster->config.device->name, user->node_name);
+        return -ERROR_SHARED_IDENTITY;
+    }
+    return cluster->failure;
 }
 
 int cluster_reservation_register(struct cluster *cluster)
@@ -185,6 +212,8 @@ int cluster_reservation_register(struct cluster *cluster)
     if (cluster->config.reservations == RESERVATIONS_OFF || cluster->config.guard_socket < 0)
         return 0;
     int result = wait_for_earlier(cluster);
+    if (result == 0)
+        result = refuse_twin(cluster);
     if (result != 0)
         return result;
     result = ask(cluster, RESERVATION_REGISTER, REGISTER_TRIES, key);

@@ -51,6 +51,7 @@ struct cluster_peer {
     bool lacks_further_lun; // as its latest report says
     bool was_expelled;      // asked for, once
     bool is_replayed_here;  // this node replays its journal
+    bool is_keyless;        // it has written while the LUN did not list its key
 };
 
 // The state of cluster_keys.c.
@@ -63,8 +64,22 @@ struct cluster_keys {
     int logged_error;      // of a path; 0: none since the last success
     bool was_refused;      // a write, and the log has not reported the outcome yet
     bool is_unreserved;
+    bool seeks_own_key; // the FIND under way
 };
 #define CLUSTER_KEYS_REQUEST UINT32_MAX // the id of its requests to the guard
+
+// The state of cluster_proof.c.
+struct cluster_proof {
+    struct membership_node sought; // the member whose key the checks look for; node 0: none
+    uint32_t turn;
+    bool is_missing;        // its key, since ...
+    uint32_t missing_count; // ... its heartbeat had changed so often
+    uint64_t keyless_ns;    // since when the first LUN does not list this node's key; 0: it does
+    int error;              // of the last checks
+    unsigned error_count;   // how many in a row have failed while the LUN took heartbeats
+    bool has_stray_path, has_begun;
+    char reported[CLUSTER_WHY_BYTES];
+};
 
 // The state of cluster_further_luns.c.
 struct cluster_further_luns {
@@ -96,6 +111,8 @@ struct cluster {
     int reservation_refusal; // why there is no key although the LUN was asked
     int reservation_delay;   // the transient error that the mount is waiting out; 0: none
     struct cluster_keys keys;
+    struct cluster_proof proof;
+    uint32_t confirmed_node_id; // is off, as an administrator told this founder
     struct cluster_further_luns further_luns;
     struct cluster_history history;
     struct node_statistics statistics;
@@ -248,6 +265,19 @@ void cluster_guard_answered(struct cluster *cluster, const struct guard_message 
 // cluster_keys.c
 void cluster_keys_tick(struct cluster *cluster);
 void cluster_keys_answered(struct cluster *cluster, int result);
+
+// cluster_proof.c
+// The key of another member for the next check to look for, or 0.
+uint64_t cluster_proof_next_key(struct cluster *cluster);
+// Takes the result of a check, or of the addition of paths.
+void cluster_proof_checked(struct cluster *cluster, enum reservation_action action, int result);
+// Takes the answer whether the first LUN lists this node's key. May end the incarnation.
+void cluster_proof_own_key(struct cluster *cluster, int result);
+bool cluster_proof_is_keyless(struct cluster *cluster, const struct membership_node *node);
+// Logs a change of the warnings below, and records it as an event.
+void cluster_proof_tick(struct cluster *cluster);
+// The ways to fence that are proven now.
+void cluster_fence_means_to_text(const struct cluster *cluster, struct text *text);
 // Why fencing is weaker than it could be, a line for each reason.
 void cluster_fence_warning_to_text(const struct cluster *cluster, struct text *text);
 

@@ -88,6 +88,24 @@ static void add_dead(struct cluster *cluster, struct cluster_status *status,
     }
 }
 
+// A founder that waits has no view yet. These are the nodes that it waits for (rule 78).
+static bool is_awaited(const struct cluster *cluster, uint32_t slot)
+{
+    uint32_t node_id = cluster->survey.slots[slot].heartbeat.node_id;
+    return cluster->presence == NULL && cluster->claim.wait.reason != NULL &&
+           cluster->survey.slots[slot].is_in_use && node_id != 0 &&
+           node_id != cluster_node_id(cluster);
+}
+
+static void add_awaited(struct cluster *cluster, struct cluster_status *status)
+{
+    for (uint32_t slot = 0; slot < cluster->survey.slot_count; slot++) {
+        const struct heartbeat_content *user = &cluster->survey.slots[slot].heartbeat;
+        if (is_awaited(cluster, slot))
+            add_node(cluster, status, user->node_id, slot, user->incarnation)->state = "silent";
+    }
+}
+
 static void add_fencing(void *context, const struct membership_node *victim, struct text *text)
 {
     const struct cluster *cluster = context;
@@ -109,6 +127,7 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
     *status = (struct cluster_status){.epoch = view->epoch, .is_running = cluster->runs};
     add_members(cluster, status, view);
     add_dead(cluster, status, view);
+    add_awaited(cluster, status);
     cluster_history_status(cluster, status);
     struct text why, means, warnings;
     text_init(&warnings, status->warnings, sizeof(status->warnings));
@@ -116,7 +135,7 @@ void cluster_status_get(struct cluster *cluster, struct cluster_status *status)
         cluster_fence_warning_to_text(cluster, &warnings);
     text_init(&means, status->means, sizeof(status->means));
     if (cluster->fence != NULL)
-        fence_means_to_text(cluster->fence, &means);
+        cluster_fence_means_to_text(cluster, &means);
     text_init(&why, status->why, sizeof(status->why));
     const struct membership_words words = {name_of, add_fencing, cluster};
     claim_wait_to_text(&cluster->claim, &why);
@@ -143,9 +162,15 @@ static uint32_t node_id_of(struct cluster *cluster, const char *node)
 
 int cluster_fence_confirm(struct cluster *cluster, const char *node)
 {
+    uint32_t node_id = node_id_of(cluster, node);
+    for (uint32_t slot = 0; slot < cluster->survey.slot_count; slot++) {
+        if (is_awaited(cluster, slot) && cluster->survey.slots[slot].heartbeat.node_id == node_id) {
+            cluster->confirmed_node_id = node_id;
+            return 0;
+        }
+    }
     if (cluster->presence == NULL)
         return -EBUSY;
-    uint32_t node_id = node_id_of(cluster, node);
     return node_id != 0 && fence_confirm(cluster->fence, node_id) ? 0 : -ENOENT;
 }
 

@@ -320,6 +320,7 @@ static void tick(struct environment_timer *timer)
     cluster_stall_tick(cluster);
     cluster_watch_heartbeats(cluster);
     cluster_keys_tick(cluster);
+    cluster_proof_tick(cluster);
     if (!cluster->is_closing && !presence_is_stalled(cluster->presence))
         cluster_claim_keep(cluster);
 }

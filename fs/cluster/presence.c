@@ -84,9 +84,33 @@ static unsigned long long stalled_s(const struct presence *presence)
            1000000000;
 }
 
+// Rule 77: a path that has joined the LUN, or a longer timeout, must lengthen a fence by lease.
+static void follow_io_bound(struct presence *presence)
+{
+    struct presence_config *config = &presence->config;
+    uint32_t measured = config->measured_io_ms != NULL ? atomic_load(config->measured_io_ms) : 0;
+    if (measured <= lease_published_io_max_ms(&config->lease))
+        return;
+    config->lease.is_unbounded = measured == HEARTBEAT_IO_UNBOUNDED;
+    if (config->lease.is_unbounded) {
+        log_notice(config->log, "%s: its I/O no longer has a time limit", config->device_name);
+    } else {
+        config->lease.io_max_ns = (uint64_t)measured * 1000000;
+        log_notice(config->log, "%s: its paths or timeouts have changed: I/O may now take %u s",
+                   config->device_name, measured / 1000);
+    }
+    heartbeat_set_io_bound(presence->heartbeat, &config->lease);
+}
+
+bool presence_is_unbounded(const struct presence *presence)
+{
+    return presence->config.lease.is_unbounded;
+}
+
 void presence_watch_stall(struct presence *presence)
 {
     const struct presence_config *config = &presence->config;
+    follow_io_bound(presence);
     uint64_t now_ns = environment_boot_ns(config->environment);
     uint64_t until_ns = atomic_load(&config->gate->lease_until_ns);
     if (until_ns == 0 || gate_has_ended(config->gate))
@@ -140,7 +164,6 @@ static int start_heartbeat(struct presence *presence, uint64_t recovered_incarna
                 .hurry_ns = config->lease.beat_ns,
             },
         .descriptor = lun_map_first(config->luns),
-        .uses_fua = config->has_volatile_cache,
         .environment = config->environment,
         .log = config->log,
         .context = presence,

@@ -23,8 +23,8 @@ struct presence_config {
     struct gate *gate;
     const struct geometry *geometry;
     struct lease_config lease;
-    const struct lun_map *luns; // the worker's description of each LUN
-    bool has_volatile_cache;
+    const struct lun_map *luns;             // the worker's description of each LUN
+    const _Atomic uint32_t *measured_io_ms; // guard_luns.io_max_ms; may be NULL
     struct lun_sight sight;
     const char *device_name;       // for the log; outlives the presence
     int guard_socket;              // -1: no guard
@@ -55,6 +55,8 @@ void presence_watch_stall(struct presence *presence);
 bool presence_is_stalled(const struct presence *presence);
 // One line about that; nothing if it is not.
 void presence_stall_to_text(const struct presence *presence, struct text *text);
+// Whether this node publishes that its I/O has no time limit.
+bool presence_is_unbounded(const struct presence *presence);
 
 struct heartbeat *presence_heartbeat(struct presence *presence);
 uint32_t presence_slot(const struct presence *presence);

@@ -195,7 +195,7 @@ static int take_slot(struct solo *solo)
         .geometry = &solo->config.volume->geometry,
         .lease = solo->config.lease,
         .luns = solo->config.luns,
-        .has_volatile_cache = solo->config.device->has_volatile_cache,
+        .measured_io_ms = solo->config.measured_io_ms,
         .sight = volume_sight(solo->config.volume, solo->config.device),
         .device_name = solo->config.device->name,
         .guard_socket = solo->config.guard_socket,

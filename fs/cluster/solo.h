@@ -25,6 +25,7 @@ struct solo_config {
     const struct lun_map *luns; // the worker's description of each LUN
     int guard_socket;           // -1: none
     struct lease_config lease;
+    const _Atomic uint32_t *measured_io_ms; // as in presence_config
     // An earlier incarnation of this mount whose I/O has drained: it needs no fence. 0: none.
     uint64_t drained_incarnation;
     void *context;

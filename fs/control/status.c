@@ -190,6 +190,7 @@ static int handle_info(struct status_source *source, struct json_object *argumen
     if (lease != UINT64_MAX)
         status_add_number(result, "lease_left_ms", lease > now ? (lease - now) / 1000000 : 0);
     status_add_flag(result, "has_volatile_cache", volume->device->has_volatile_cache);
+    status_add_flag(result, "is_copy", source->is_copy);
     add_counters(source, result);
     add_lock_counters(source, result);
     add_unrestored_files(source, result);

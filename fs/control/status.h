@@ -36,6 +36,7 @@ struct status_source {
     struct volume *volume;
     const char *device, *directory;
     const struct guard_luns *luns; // behind `device`
+    bool is_copy;                  // fs/daemon/worker_stamps.h
     const struct lun_map *lun_map; // all of them, with their meters
     struct mount_options options;  // as of the last remount
     struct log_daemon *log;

@@ -37,6 +37,7 @@
 #include "fs/daemon/worker_events.h"
 #include "fs/daemon/worker_luns.h"
 #include "fs/daemon/worker_mount.h"
+#include "fs/daemon/worker_stamps.h"
 #include "fs/daemon/write_barrier.h"
 #include "fs/export/export.h"
 #include "fs/files/inode_table.h"
@@ -217,6 +218,7 @@ static void close_device(struct worker *worker)
 {
     if (worker->device == NULL)
         return;
+    worker_stamps_free(worker->luns.stamps);
     write_barrier_stop(worker->luns.barrier);
     block_device_close(worker->gated);
     block_device_close(worker->recovery);
@@ -241,6 +243,7 @@ static void drain(void *argument)
     struct worker *worker = argument;
     while (gated_device_in_flight(worker->gated) > 0 ||
            gated_device_in_flight(worker->recovery) > 0 || worker_events_is_busy(worker->events) ||
+           worker_stamps_is_busy(worker->luns.stamps) ||
            (worker->cluster != NULL && cluster_is_writing(worker->cluster)) ||
            (worker->volume->inodes != NULL && !inode_table_is_drained(worker->volume->inodes)))
         environment_sleep(worker->environment, DRAIN_POLL_NS);
@@ -340,9 +343,11 @@ static int make_volume(struct worker *worker)
     worker->events =
         worker_events_new(worker->volume, worker->device, &worker->log, worker->context->log);
     result = volume_luns_open(worker->volume, &worker->geometry);
-    if (result == 0)
-        set_lease(worker);
-    return result;
+    if (result != 0)
+        return result;
+    worker->luns.stamps = worker_stamps_new(worker->volume, block_device_aio_luns(worker->device));
+    set_lease(worker);
+    return 0;
 }
 
 static void node_named(void *context, uint32_t node_id, const char *name)
@@ -381,6 +386,7 @@ static int join_cluster(struct worker *worker)
         .is_multipath = worker->luns.timeouts.is_multipath,
         .command_ns = worker->luns.timeouts.command_ms * 1000000,
         .lease = worker->lease,
+        .measured_io_ms = &worker->context->page->luns.io_max_ms,
         .stall_grace_ns = (uint64_t)worker->context->options->stall_grace_ms * 1000000,
         .keeps_fence_history = true,
         .context = worker,
@@ -404,6 +410,7 @@ static int join_solo(struct worker *worker)
         .luns = block_device_aio_luns(worker->device),
         .guard_socket = worker->context->guard_socket,
         .lease = worker->lease,
+        .measured_io_ms = &worker->context->page->luns.io_max_ms,
         .context = worker,
         .ended = member_ended,
     };
@@ -624,6 +631,7 @@ static void start_control(struct worker *worker)
         .device = worker->context->device->path,
         .luns = &worker->context->page->luns,
         .lun_map = block_device_aio_luns(worker->device),
+        .is_copy = worker_stamps_is_copy(worker->luns.stamps),
         .directory = worker->context->directory,
         .options = *worker->context->options,
         .log = worker->context->log,
@@ -683,6 +691,8 @@ static int start(struct worker *worker)
     if (result != 0)
         return result;
     result = start_volume(worker);
+    if (result == 0)
+        result = worker_stamps_start(worker->luns.stamps, worker->range_locks);
     if (result != 0)
         return result;
     finish_orphans(worker);
@@ -737,6 +747,7 @@ static void leave(struct worker *worker)
     worker->status.file_jobs = NULL;
     if (worker->file_jobs != NULL)
         file_jobs_stop(worker->file_jobs);
+    worker_stamps_stop(worker->luns.stamps);
     if (worker->cluster != NULL)
         cluster_volume_stops(worker->cluster);
     if (worker->volume->failure == 0 && worker->volume->inodes != NULL)

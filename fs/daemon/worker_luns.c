@@ -9,14 +9,18 @@
 #include "base/block/block_device_luns.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/runtime/environment.h"
 #include "base/runtime/errand.h"
 #include "base/text.h"
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/solo.h"
 #include "fs/daemon/lun_holder.h"
+#include "fs/daemon/worker_stamps.h"
 #include "fs/daemon/write_barrier.h"
 #include "fs/format/format_change.h"
 #include "fs/guard/guard.h"
+
+enum { STAMPS_POLL_NS = 1000000 };
 
 struct candidate {
     const struct worker_luns *luns;
@@ -215,6 +219,8 @@ static void drop(struct lun_access *access, uint32_t number)
         cluster_lun_leaves(luns->cluster, number);
     atomic_store(&luns->context->page->luns.count, number - 1);
     block_device_flush(luns->device, luns->environment->scheduler);
+    while (worker_stamps_is_busy(luns->stamps))
+        environment_sleep(luns->environment, STAMPS_POLL_NS);
     write_barrier_remove(luns->barrier, descriptor);
     if (descriptor >= 0)
         close(descriptor);

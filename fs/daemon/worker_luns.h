@@ -14,6 +14,7 @@ struct cluster;
 struct environment;
 struct solo;
 struct worker_context;
+struct worker_stamps;
 struct write_barrier;
 
 struct worker_luns {
@@ -22,6 +23,7 @@ struct worker_luns {
     const struct worker_context *context;
     struct block_device *device, *gated, *recovery;
     struct write_barrier *barrier; // covers each of them
+    struct worker_stamps *stamps;  // uses their descriptors; may be NULL
     // Once the mount has joined, one of them, or none.
     struct cluster *cluster;
     struct solo *solo;

@@ -52,6 +52,7 @@ enum {
     FORMAT_ADDED_WORDS = 25,     // what is left of the superblock's first 512 bytes
     FORMAT_ADDED_SLOTS_MAX = 25, // ... a word each, as long as further LUNs leave them
     FORMAT_FURTHER_LUNS_MAX = 12,
+    FORMAT_LUN_STAMP_BLOCK = 12, // on each LUN (fs/format/lun_stamp.h)
     FORMAT_LUN_LABEL_BLOCK = 16, // on a further LUN, where others have their superblock
     FORMAT_LUN_DATA_BLOCK = 256, // ... from where on it holds blocks of the volume
     FORMAT_SLOT_BLOCKS = 8,

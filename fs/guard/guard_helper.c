@@ -5,10 +5,12 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -26,7 +28,7 @@
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/mount_options.h"
 
-enum { LOOK_AGAIN_MS = 60000 };
+enum { LOOK_AGAIN_MS = 60000, FIRST_MEASURE_MS = 2000, MEASURE_MS = 10000 };
 
 // The status of a GUARD_MOUNT request.
 enum { STEP_ATTACH, STEP_ADD_QUEUES };
@@ -35,11 +37,13 @@ struct helper {
     const struct guard_helper_config *config;
     struct guard_commands commands;
     int signals;
-    int worker;      // the worker's socket; -1: gone
-    int luns;        // ... on which it asks for LUNs
-    int blocks;      // ... and for block devices
-    int channel;     // /dev/fuse of a `uring` mount, until its queues are added; else -1
-    pid_t unmounter; // 0: none runs
+    int worker;                // the worker's socket; -1: gone
+    int luns;                  // ... on which it asks for LUNs
+    int blocks;                // ... and for block devices
+    int channel;               // /dev/fuse of a `uring` mount, until its queues are added; else -1
+    int first_lun;             // O_PATH: its name may come to mean another device
+    pid_t unmounter, measurer; // 0: none runs
+    uint64_t measure_ms;       // when the next one starts
     bool has_mounted;
     bool is_over; // the guard is gone
 };
@@ -148,23 +152,27 @@ static void abort_mount(struct helper *helper, uint32_t connection)
 }
 
 // A descriptor that may write would have udev look at the LUN anew when it is closed.
-static int open_lun(const struct guard_helper_config *config, uint32_t number)
+static int open_lun(const struct helper *helper, uint32_t number)
 {
+    char path[32];
     if (number > 0)
-        return guard_lun_open(config->luns, number, config->format_id);
-    int lun = open(config->device, O_RDONLY | O_CLOEXEC);
+        return guard_lun_open(helper->config->luns, number, helper->config->format_id);
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", helper->first_lun);
+    int lun = open(path, O_RDONLY | O_CLOEXEC);
     return lun < 0 ? -errno : lun;
 }
 
 static int ask_lun(const struct helper *helper, const struct guard_message *request,
                    uint32_t number)
 {
-    CLEANUP_CLOSE int lun = open_lun(helper->config, number);
+    CLEANUP_CLOSE int lun = open_lun(helper, number);
     if (lun < 0)
         return lun == -EXDEV ? 0 : lun;
     struct reservation_commands commands = reservation_device_commands(lun);
+    // A member may not have a key yet on a LUN that is being added.
+    bool seeks_other = number == 0 || request->status != RESERVATION_CHECK;
     return reservation_act(&commands, (enum reservation_action)request->status, request->key,
-                           request->victim_key);
+                           seeks_other ? request->victim_key : 0);
 }
 
 // One after the other, the volume's first LUN first: whoever was shut out there goes no further.
@@ -174,7 +182,7 @@ static int ask_lun(const struct helper *helper, const struct guard_message *requ
 static _Noreturn void ask_luns(const struct helper *helper, const struct guard_message *request)
 {
     if (request->lun > 0)
-        _exit(-ask_lun(helper, request, request->lun));
+        _exit(-ask_lun(helper, request, request->lun == GUARD_FIRST_LUN ? 0 : request->lun));
     enum reservation_action action = (enum reservation_action)request->status;
     int result = 0;
     bool continues = reservation_merge(action, ask_lun(helper, request, 0), &result);
@@ -204,6 +212,8 @@ static void reap(struct helper *helper)
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
         if (pid == helper->unmounter)
             helper->unmounter = 0;
+        else if (pid == helper->measurer)
+            helper->measurer = 0;
         else
             guard_commands_reaped(&helper->commands, pid, status, helper->config->guard_socket);
     }
@@ -346,9 +356,30 @@ static int open_signals(void)
     return signalfd(-1, &children, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
+// Returns the time until it is due again.
+static uint32_t measure_luns(struct helper *helper)
+{
+    const struct guard_helper_config *config = helper->config;
+    struct stat status;
+    uint64_t at_ms = now_ms();
+    if (config->luns == NULL || fstat(helper->first_lun, &status) != 0 || !S_ISBLK(status.st_mode))
+        return LOOK_AGAIN_MS;
+    if (at_ms < helper->measure_ms)
+        return (uint32_t)(helper->measure_ms - at_ms);
+    helper->measure_ms = at_ms + MEASURE_MS;
+    pid_t child = helper->measurer == 0 ? fork_apart(helper) : -1;
+    if (child == 0) {
+        guard_luns_measure(config->luns, status.st_rdev, config->options->allow_unbounded);
+        _exit(0);
+    }
+    if (child > 0)
+        helper->measurer = child;
+    return MEASURE_MS;
+}
+
 static void wait_for_news(struct helper *helper)
 {
-    uint32_t wait_ms = guard_commands_expire(&helper->commands, now_ms(), LOOK_AGAIN_MS);
+    uint32_t wait_ms = guard_commands_expire(&helper->commands, now_ms(), measure_luns(helper));
     struct pollfd news[] = {
         {.fd = helper->config->guard_socket, .events = POLLIN},
         {.fd = helper->worker, .events = POLLIN},
@@ -378,6 +409,8 @@ void guard_helper_run(const struct guard_helper_config *config)
                             .blocks = config->block_socket,
                             .channel = -1};
     helper.has_mounted = config->is_mounted;
+    helper.first_lun = open(config->device, O_PATH | O_CLOEXEC);
+    helper.measure_ms = now_ms() + FIRST_MEASURE_MS;
     guard_commands_init(&helper.commands, config->log);
     helper.signals = open_signals();
     if (helper.signals < 0)
@@ -386,6 +419,7 @@ void guard_helper_run(const struct guard_helper_config *config)
         wait_for_news(&helper);
     guard_commands_end(&helper.commands);
     close(helper.signals);
+    close(helper.first_lun);
 }
 
 // --- asking it -------------------------------------------------------------------------------

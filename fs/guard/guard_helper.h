@@ -29,7 +29,7 @@ struct guard_helper_config {
     bool is_mounted;                 // by an earlier incarnation
     int lun_socket;                  // where the worker asks for LUNs (fs/guard/guard_luns.h)
     int block_socket;                // for block exports (fs/export/ublk/ublk_helper.h); -1: none
-    const struct guard_luns *luns;   // that it has open
+    struct guard_luns *luns;         // that it has open
     const uint8_t *format_id;        // of the volume
 };
 

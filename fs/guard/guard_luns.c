@@ -7,13 +7,16 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/block/block_device_file.h"
+#include "base/block/device_multipath.h"
 #include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "fs/cluster/fencing/lease.h"
 #include "fs/guard/guard.h"
 #include "fs/probe/lun_find.h"
 
@@ -106,6 +109,43 @@ int guard_lun_open(const struct guard_luns *luns, uint32_t number, const uint8_t
         result = fcntl(block_device_file_descriptor(device), F_DUPFD_CLOEXEC, 0);
     block_device_close(device);
     return result == -1 ? -errno : result;
+}
+
+static uint32_t bound_of(dev_t device, bool allows_unbounded)
+{
+    struct device_timeouts timeouts;
+    TEXT(layers, 300);
+    device_timeouts_read_in("/sys", device, device_multipath_queues, &timeouts, &layers);
+    if (timeouts.is_bounded)
+        return (uint32_t)timeouts.io_max_ms;
+    return allows_unbounded ? 0 : HEARTBEAT_IO_UNBOUNDED;
+}
+
+static uint32_t longest_bound(const struct guard_luns *luns, dev_t first, bool allows_unbounded)
+{
+    uint32_t longest = bound_of(first, allows_unbounded);
+    for (uint32_t i = 0; i < count_of(luns); i++) {
+        char path[PATH_MAX];
+        struct stat status;
+        snprintf(path, sizeof(path), "%.*s", PATH_MAX - 1, luns->luns[i].path);
+        bool is_device = stat(path, &status) == 0 && S_ISBLK(status.st_mode);
+        uint32_t bound = is_device ? bound_of(status.st_rdev, allows_unbounded) : 0;
+        longest = bound > longest ? bound : longest;
+    }
+    return longest;
+}
+
+// A path that is just being removed has no readable timeouts, so a rise must be seen twice.
+void guard_luns_measure(struct guard_luns *luns, dev_t first, bool allows_unbounded)
+{
+    uint32_t known = atomic_load(&luns->io_max_ms);
+    uint32_t bound = longest_bound(luns, first, allows_unbounded);
+    if (bound <= known)
+        return;
+    sleep(1);
+    uint32_t again = longest_bound(luns, first, allows_unbounded);
+    if (again > known)
+        atomic_store(&luns->io_max_ms, again < bound ? again : bound);
 }
 
 // The descriptors are closed at once: a lock that could be had shows that nobody else has it.

@@ -21,6 +21,8 @@ struct guard_lun {
 
 // The worker writes it, before it uses the LUN.
 struct guard_luns {
+    // The helper's: the longest I/O bound that any LUN has had, as a heartbeat publishes it; or 0.
+    _Atomic uint32_t io_max_ms;
     _Atomic uint32_t count;
     struct guard_lun luns[FORMAT_FURTHER_LUNS_MAX + 1]; // one more while two change places
 };
@@ -47,6 +49,9 @@ int guard_lun_answer(int socket, const char *first, const uint8_t format_id[16],
 // In a child of the helper: opens LUN `number` behind the first, if it still is one of this volume.
 // A descriptor; -EXDEV: it is indirect; -errno.
 int guard_lun_open(const struct guard_luns *luns, uint32_t number, const uint8_t format_id[16]);
+
+// In a child of the helper: raises luns->io_max_ms if paths or timeouts have changed (rule 77).
+void guard_luns_measure(struct guard_luns *luns, dev_t first, bool allows_unbounded);
 
 // In the guard, after the worker's end: 0 if its last I/O to all of these LUNs has ended; -errno.
 int guard_luns_lock(const struct guard_luns *luns, uint32_t slot);

@@ -9,7 +9,10 @@
 
 #include "base/block/block_device_file.h"
 #include "base/error.h"
+#include "base/host/paths.h"
 #include "fs/format/format_find.h"
+#include "fs/format/lun_stamp.h"
+#include "fs/probe/device_roll.h"
 #include "fs/probe/lun_stack.h"
 
 bool lun_is_same_device(const struct stat *a, const struct stat *b)
@@ -45,27 +48,54 @@ static bool is_wanted(struct lun_search *search, const char *path)
     return result;
 }
 
-static void consider(struct lun_search *search, const char *directory, const char *name)
+static bool consider(struct lun_search *search, const char *path)
 {
-    char path[PATH_MAX];
-    int length = snprintf(path, sizeof(path), "%s/%s", directory, name);
-    if (length < PATH_MAX && is_wanted(search, path))
-        memcpy(search->count++ == 0 ? search->found : search->other, path, (size_t)length + 1);
+    if (!is_wanted(search, path))
+        return false;
+    text_copy(search->count++ == 0 ? search->found : search->other, PATH_MAX, path);
+    return true;
 }
 
 // --- block devices ---------------------------------------------------------------------------
 
+// Together less than the worker waits for the helper's answer (fs/guard/guard_luns.h).
+enum { PATIENCE_MS = 20000, GUEST_PATIENCE_MS = 5000 };
+
+struct search_roll {
+    struct device_roll roll; // first
+    struct lun_search *search;
+};
+
+static bool has_answered(struct device_roll *roll, const char *path)
+{
+    return consider(((struct search_roll *)roll)->search, path);
+}
+
+static void is_silent(struct device_roll *roll, const char *path)
+{
+    note_unreadable(((struct search_roll *)roll)->search, path, -ETIMEDOUT);
+}
+
+// Guests' disks come last: the daemon that serves one may be waiting for this very search.
 static void search_partitions(struct lun_search *search, const char *directory,
                               const char *partitions)
 {
-    char line[256], name[128];
+    CLEANUP_PATHS struct paths devices = {.count = 0};
+    CLEANUP_PATHS struct paths guest_disks = {.count = 0};
+    struct search_roll call = {{has_answered, is_silent, PATIENCE_MS}, search};
+    char line[256], name[LUN_NAME_BYTES], path[PATH_MAX];
     FILE *list = fopen(partitions, "re");
     while (list != NULL && fgets(line, sizeof(line), list) != NULL) {
-        if (sscanf(line, "%*u %*u %*u %127s", name) == 1 && !lun_stack_is_covered(name, NULL))
-            consider(search, directory, name);
+        if (sscanf(line, "%*u %*u %*u %127s", name) == 1 && !lun_stack_is_covered(name, NULL) &&
+            snprintf(path, sizeof(path), "%s/%s", directory, name) < PATH_MAX)
+            paths_add(lun_stack_is_guest_disk(name) ? &guest_disks : &devices, path);
     }
     if (list != NULL)
         fclose(list);
+    device_roll_call(&call.roll, &devices);
+    call.roll.patience_ms = GUEST_PATIENCE_MS;
+    if (search->count == 0)
+        device_roll_call(&call.roll, &guest_disks);
 }
 
 // --- files -----------------------------------------------------------------------------------
@@ -79,8 +109,10 @@ static void search_beside(struct lun_search *search, const char *first)
     DIR *files = opendir(directory[0] != '\0' ? directory : "/");
     const struct dirent *entry;
     while (files != NULL && (entry = readdir(files)) != NULL) {
-        if (entry->d_type == DT_REG || entry->d_type == DT_UNKNOWN)
-            consider(search, directory, entry->d_name);
+        char path[PATH_MAX];
+        if ((entry->d_type == DT_REG || entry->d_type == DT_UNKNOWN) &&
+            snprintf(path, sizeof(path), "%s/%s", directory, entry->d_name) < PATH_MAX)
+            consider(search, path);
     }
     if (files != NULL)
         closedir(files);
@@ -100,20 +132,38 @@ void lun_search(struct lun_search *search, const char *known)
 struct label_search {
     struct lun_search search; // first
     const struct lun_label *label;
+    struct block_device *first; // whose stamp decides; may be NULL
+    char *stale;                // PATH_MAX bytes, for a device that the stamp rejects
 };
 
 static bool has_label(const struct lun_search *search, struct block_device *device)
 {
-    const struct lun_label *wanted = ((const struct label_search *)search)->label;
+    const struct label_search *sought = (const struct label_search *)search;
     struct lun_label label;
-    return lun_label_read(device, NULL, &label) == 0 && label.lun_id == wanted->lun_id &&
-           memcmp(label.format_id, wanted->format_id, sizeof(label.format_id)) == 0;
+    if (lun_label_read(device, NULL, &label) != 0 || label.lun_id != sought->label->lun_id ||
+        memcmp(label.format_id, sought->label->format_id, sizeof(label.format_id)) != 0)
+        return false;
+    if (sought->first == NULL ||
+        lun_stamp_compare(block_device_file_descriptor(sought->first),
+                          block_device_file_descriptor(device), &label) != -ESTALE)
+        return true;
+    text_copy(sought->stale, PATH_MAX, device->name);
+    return false;
 }
 
 static int result_of(const struct label_search *search, char path[PATH_MAX], struct text *why)
 {
     unsigned long long id = search->label->lun_id;
     const struct lun_search *found = &search->search;
+    if (found->count == 0 && search->first != NULL && search->stale[0] != '\0') {
+        text_add(
+            why,
+            "%s is LUN %016llx of the volume, but not from the same moment as %s: one of them "
+            "is a snapshot. Present the current LUN to this host, or see 'lunfs device accept'",
+            search->stale, id, search->first->name);
+        memcpy(path, search->stale, PATH_MAX);
+        return -ESTALE;
+    }
     if (found->count == 0)
         text_add(why, "LUN %016llx of the volume was not found on this host", id);
     if (found->count == 0 && found->error != 0)
@@ -121,7 +171,7 @@ static int result_of(const struct label_search *search, char path[PATH_MAX], str
     if (found->count > 1)
         text_add(why,
                  "both %s and %s are LUN %016llx of the volume; set up multipath if they are paths "
-                 "to one LUN, or detach the copy",
+                 "to one LUN, or run 'lunfs uuid --new' with all LUNs of the copy",
                  found->found, found->other, id);
     memcpy(path, found->found, PATH_MAX);
     return found->count == 0 ? -ENODEV : found->count == 1 ? 0 : -ENOTUNIQ;
@@ -130,9 +180,18 @@ static int result_of(const struct label_search *search, char path[PATH_MAX], str
 int lun_find(const char *first, const struct lun_label *label, char path[PATH_MAX],
              struct text *why)
 {
-    struct label_search search = {.search.is_wanted = has_label, .label = label};
+    char stale[PATH_MAX] = "";
+    struct label_search search = {.search.is_wanted = has_label, .label = label, .stale = stale};
+    int result = block_device_file_open(first, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
+                                        &search.first);
+    if (result != 0) {
+        text_add(why, "%s: %s", first, error_text(result));
+        return result;
+    }
     lun_search(&search.search, first);
-    return result_of(&search, path, why);
+    result = result_of(&search, path, why);
+    block_device_close(search.first);
+    return result;
 }
 
 int lun_find_in(const char *directory, const char *partitions, const struct lun_label *label,

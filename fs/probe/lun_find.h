@@ -20,13 +20,14 @@ struct lun_search {
     int error;            // of the first device that could not be read; 0: none
     char unreadable[256];
 };
-// Asks about all devices that may be LUNs of a volume of which `known` is one. Waits for those that
-// do not answer.
+// Asks about all devices that may be LUNs of a volume of which `known` is one. One that
+// does not answer within seconds counts as unreadable. Guests' disks are asked only if no other
+// device is wanted.
 void lun_search(struct lun_search *search, const char *known);
 
 // The device with this label; `first` is the path of the volume's first LUN. 0; -ENODEV: there is
-// none, -ENOTUNIQ: there are two; then `why` names what was looked for. Reads from all devices, and
-// waits for those that do not answer.
+// none; -ENOTUNIQ: there are two; -ESTALE: there is only `path`, which the stamps show to be from
+// another moment than `first`. After an error `why` names what was looked for.
 int lun_find(const char *first, const struct lun_label *label, char path[PATH_MAX],
              struct text *why);
 // The device on which the volume begins that has `label` among its LUNs; `path` is the one that

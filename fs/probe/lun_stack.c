@@ -7,6 +7,9 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/host/mount_type.h"
+#include "base/host/paths.h"
+
 enum { VALUE_BYTES = 256 };
 
 // The first line of the attribute; false if it is missing or empty.
@@ -123,6 +126,37 @@ bool lun_stack_is_unsettled(const char *name)
 }
 
 // --- what is below it ------------------------------------------------------------------------
+
+static bool is_on_volume(const char *file)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        size_t length = strlen(volumes.each[i]);
+        if (strncmp(file, volumes.each[i], length) == 0 && file[length] == '/')
+            return true;
+    }
+    return false;
+}
+
+bool lun_stack_is_guest_disk(const char *name)
+{
+    char file[VALUE_BYTES], path[PATH_MAX];
+    if (strncmp(name, "ublkb", strlen("ublkb")) == 0)
+        return true;
+    if (read_attribute(name, "loop/backing_file", file) ||
+        read_attribute(name, "../loop/backing_file", file))
+        return is_on_volume(file);
+    snprintf(path, sizeof(path), "/sys/class/block/%s/slaves", name);
+    DIR *slaves = opendir(path);
+    bool is_guests = false;
+    for (const struct dirent *entry;
+         slaves != NULL && !is_guests && (entry = readdir(slaves)) != NULL;)
+        is_guests = entry->d_name[0] != '.' && lun_stack_is_guest_disk(entry->d_name);
+    if (slaves != NULL)
+        closedir(slaves);
+    return is_guests;
+}
 
 bool lun_stack_is_same_lun(const char *name, const char *other)
 {

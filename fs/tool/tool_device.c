@@ -14,11 +14,14 @@
 #include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
+#include "fs/cluster/fencing/claim.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_store.h"
+#include "fs/format/lun_stamp.h"
 #include "fs/probe/lun_find.h"
 #include "fs/probe/volume_file.h"
+#include "fs/probe/volume_probe.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/client/tool_change.h"
 #include "fs/tool/client/tool_lun.h"
@@ -290,6 +293,39 @@ static int cancel(const struct tool_target *target)
     return TOOL_EXIT_OK;
 }
 
+static int accept_if_idle(struct block_device *device, const struct geometry *geometry)
+{
+    struct claim_users users;
+    struct claim_config config = {.device = device,
+                                  .geometry = geometry,
+                                  .clock = claim_clock_system(),
+                                  .purpose = CLAIM_TOOL};
+    int result = claim_watch_live(&config, &users);
+    return result != 0
+               ? result
+               : lun_stamp_accept(block_device_file_descriptor(device), geometry->format_id);
+}
+
+static int run_accept(const struct cli_call *call)
+{
+    const char *path = call->operands[0];
+    struct block_device *device;
+    struct geometry geometry;
+    int result = volume_probe(path, &geometry);
+    if (result == 0)
+        result = block_device_file_open(path, BLOCK_DEVICE_ALLOW_BUFFERED | BLOCK_DEVICE_EXCLUSIVE,
+                                        &device);
+    if (result == 0) {
+        result = accept_if_idle(device, &geometry);
+        block_device_close(device);
+    }
+    if (result != 0)
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, volume_probe_error_text(result));
+    return tool_report(call, json_object_new_object(),
+                       "%s: its LUNs are accepted as they are; run fsck.lunfs before you mount it",
+                       path);
+}
+
 enum action { LIST, ADD, REMOVE, CANCEL };
 
 static int run_device(const struct cli_call *call)
@@ -362,8 +398,21 @@ static const struct cli_command cancel_command = {
     .id = CANCEL,
 };
 
+static const struct cli_command accept_command = {
+    .name = "accept",
+    .operands = "DEVICE",
+    .summary = "Accept LUNs that are from different moments",
+    .notes =
+        "For a volume of which one LUN had to be restored from a snapshot. DEVICE is its first "
+        "LUN. Files with blocks on that LUN may be damaged.",
+    .examples = "lunfs device accept /dev/mapper/lun0\n",
+    .options = {tool_no_result_options},
+    .run = run_accept,
+};
+
 const struct cli_command tool_device_command = {
     .name = "device",
     .summary = "Manage a volume's LUNs",
-    .subcommands = CLI_COMMANDS(&list_command, &add_command, &remove_command, &cancel_command),
+    .subcommands = CLI_COMMANDS(&list_command, &add_command, &remove_command, &cancel_command,
+                                &accept_command),
 };

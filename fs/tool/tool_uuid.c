@@ -1,24 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs uuid: shows a volume's UUID; --new gives a copy of a volume an identity of its own. What
-// stands in blocks is the format_id, which never changes (rule 7), so this writes the superblock
-// alone.
+// stands in blocks is the format_id, which never changes (rule 7), so this writes only the
+// superblock and the LUNs' labels.
 #include <stdio.h>
 
 #include "base/error.h"
-#include "base/runtime/environment.h"
-#include "fs/format/format_change.h"
+#include "base/text.h"
 #include "fs/probe/volume_probe.h"
 #include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_change.h"
-
-static int set_uuid(struct tool_change *change, struct geometry *geometry, struct text *why)
-{
-    uint64_t random[2] = {environment_random_u64(change->environment),
-                          environment_random_u64(change->environment)};
-    (void)why;
-    format_uuid_make(geometry->uuid, random);
-    return 0;
-}
+#include "fs/tool/client/tool_copy.h"
 
 static int print(const struct cli_call *call, const struct geometry *geometry)
 {
@@ -31,12 +21,14 @@ static int print(const struct cli_call *call, const struct geometry *geometry)
 static int run_uuid(const struct cli_call *call)
 {
     struct geometry geometry;
-    struct tool_change change = {.run = set_uuid};
     const char *device = call->operands[0];
     if (cli_has(call, "new")) {
-        int exit_code = tool_change_device(device, &change, &geometry);
+        int exit_code = tool_copy_separate(device, call->operands + 1,
+                                           (unsigned)call->operand_count - 1, &geometry);
         return exit_code == TOOL_EXIT_OK ? print(call, &geometry) : exit_code;
     }
+    if (call->operand_count > 1)
+        return cli_refuse(call, "further LUNs are named only with --new");
     int result = volume_probe(device, &geometry);
     return result == 0 ? print(call, &geometry)
                        : tool_fail(TOOL_EXIT_FAILURE, "%s: %s", device, error_text(result));
@@ -46,15 +38,16 @@ static const struct cli_option uuid_options[] = {
     {.name = "new",
      .help = "Give the volume a new random UUID and print it",
      .details = "Use this for a snapshot or copy of a volume that a node of the cluster must mount "
-                "beside the original; that mount is refused while the UUIDs are equal. Nothing "
-                "else in the volume changes. Never use it on one path to a LUN that other nodes "
-                "reach by another path."},
+                "beside the original; that mount is refused while the UUIDs are equal. If the "
+                "volume has several LUNs, name the copy's other LUNs too: they get new ids. The "
+                "files do not change, and the copy's replication jobs are suspended. Never use it "
+                "on one path to a LUN that other nodes reach by another path."},
     {0},
 };
 
 const struct cli_command tool_uuid_command = {
     .name = "uuid",
-    .operands = "DEVICE",
+    .operands = "DEVICE [LUN...]",
     .summary = "Show or change the UUID of a volume",
     .examples = "lunfs uuid /dev/mapper/lun0\n"
                 "lunfs uuid --new /dev/mapper/lun0-snapshot\n",

@@ -209,6 +209,7 @@ static void poll_fired(struct environment_timer *timer)
 void gated_device_gate_moved(struct block_device *block_device)
 {
     struct gated_device *device = (struct gated_device *)block_device;
+    device->device.has_volatile_cache |= device->inner->has_volatile_cache;
     release_held(device);
     while (device->waiting != NULL) {
         bool has_ended = gate_has_ended(device->gate);

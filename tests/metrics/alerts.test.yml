@@ -186,6 +186,26 @@ tests:
       - {eval_time: 19m, alertname: LunfsRecoveryStuck, exp_alerts: []}
       - {eval_time: 20m, alertname: LunfsRecoveryStuck, exp_alerts: []}
 
+  - name: LunfsFencingWeak fires
+    interval: 1m
+    input_series:
+      - {series: 'lunfs_fencing_warnings{instance="h1",volume="/vm"}', values: "1x60"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: LunfsFencingWeak
+        exp_alerts:
+          - exp_labels: {instance: h1, volume: /vm, severity: critical}
+            exp_annotations:
+              summary: "h1 may be unable to fence a failed host of /vm"
+              description: "lunfs nodes on that host gives the reason and the remedy."
+  - name: LunfsFencingWeak is quiet
+    interval: 1m
+    input_series:
+      - {series: 'lunfs_fencing_warnings{instance="h1",volume="/vm"}', values: "0x18 1 0x40"}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LunfsFencingWeak, exp_alerts: []}
+      - {eval_time: 20m, alertname: LunfsFencingWeak, exp_alerts: []}
+
   - name: LunfsNeedsFsck fires
     interval: 1m
     input_series:

@@ -440,7 +440,7 @@ tests/unit/test_reservation_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
 UNIT_TESTS += tests/unit/test_cluster_keys
 tests/unit/test_cluster_keys_SOURCES   := tests/unit/fs/cluster/test_cluster_keys.c fs/cluster/cluster_keys.c \
-                                         fs/cluster/cluster_reservation.c tests/sim/lib/reservations.c
+                                         fs/cluster/cluster_proof.c fs/cluster/cluster_reservation.c tests/sim/lib/reservations.c
 tests/unit/test_cluster_keys_LIBRARIES := base
 tests/unit/test_cluster_keys_LDLIBS    := -lcmocka -Wl,--wrap=environment_sleep,--wrap=block_device_read
 

@@ -269,6 +269,41 @@ static bool is_cleanly_left(const struct look *look)
     return look->claim_is_valid && look->purpose == CLAIM_IDLE && look->slots_are_free;
 }
 
+static uint64_t patience_ns(const struct watch *watch)
+{
+    const struct claim_config *config = watch->config;
+    uint64_t longest_ns = 0;
+    for (uint32_t slot = 0; slot < config->geometry->slot_count; slot++) {
+        const struct heartbeat_content *user = &watch->now.content[slot];
+        if (user->state == HEARTBEAT_FREE || user->state == HEARTBEAT_STOPPED)
+            continue;
+        uint64_t ns = config->patience_ns(config->context, user);
+        longest_ns = ns > longest_ns ? ns : longest_ns;
+    }
+    return longest_ns;
+}
+
+// Rule 78. Continues the first watch, which began at `since_ns`.
+static int wait_for_silent_users(struct watch *watch, uint64_t since_ns)
+{
+    static const char reason[] = "a host that has the volume mounted is silent, and may only be "
+                                 "stalled (if it is off, run lunfs fence confirm)";
+    const struct claim_config *config = watch->config;
+    uint64_t longest_ns;
+    while (config->patience_ns != NULL && !watch->owns_claim &&
+           now_ns(config) - since_ns < (longest_ns = patience_ns(watch))) {
+        tell_progress(watch, reason, since_ns + longest_ns);
+        wait_ns(config, STEP_NS_MAX);
+        int result = is_cancelled(config) ? -ECANCELED : look(watch);
+        if (result != 0 || is_cleanly_left(&watch->now))
+            return result;
+        compare(watch);
+        if (watch->users->count > 0)
+            return -ERROR_CLAIM_HELD;
+    }
+    return 0;
+}
+
 // Two beats of the slowest and io_max without any change; who moves stands in users then. Once one
 // has moved, a beat more shows the others too. If the last user leaves cleanly meanwhile (an umount
 // just before us), what moved was its leave, and there is nothing to watch any more. Not once we
@@ -541,6 +576,8 @@ static int try_patiently(struct claim *claim, struct watch *watch)
         limit_io(watch, FENCED_IO_MS);
     uint64_t looked_ns = now_ns(config);
     result = watch_for_life(watch, watch->owns_claim ? contended : unclean, 0);
+    if (result == 0)
+        result = wait_for_silent_users(watch, looked_ns);
     if (result != 0)
         return result;
     if (!watch->owns_claim && is_cleanly_left(&watch->now))

@@ -19,10 +19,11 @@
 //
 //   watch 2 beats + 1 s ── write claim ── watch 2 beats + io_max ── ours, if nothing moved
 //
-// The first watch allows for io_max too if the holder has no slot. The second watch reads all
-// heartbeats after the claim is durable, so it sees a stalled node that resumed before that. A
-// holder writes its claim over a rival's at each beat, and the rival backs off. A caller that then
-// preempts all reservation keys does not wait for io_max.
+// The first watch allows for io_max too if the holder has no slot, and lasts as long as
+// `patience_ns` says for each slot in use. The second watch reads all heartbeats after the claim is
+// durable, so it sees a stalled node that resumed before that. A holder writes its claim over a
+// rival's at each beat, and the rival backs off. A caller that then preempts all reservation keys
+// does not wait for io_max.
 //
 // Works over any block_device: from a coroutine of the daemon, or plainly in a tool.
 #pragma once
@@ -73,6 +74,9 @@ struct claim_config {
     // is known to have drained.
     bool host_is_idle;
     uint64_t drained_incarnation;
+    // How long the silent user of a slot may still return. Asked at each look; may be NULL.
+    uint64_t (*patience_ns)(void *context, const struct heartbeat_content *user);
+    void *context;
     // Of a mount: when its lease ends, 0 before the first heartbeat. NULL in tools.
     const _Atomic uint64_t *lease_until_ns;
 };

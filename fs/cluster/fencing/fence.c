@@ -182,16 +182,16 @@ void fence_progress_to_text(const struct fence *fence, uint32_t slot, uint64_t i
     }
 }
 
-void fence_means_to_text(const struct fence *fence, struct text *text)
+void fence_means_to_text(const struct fence *fence, bool by_reservation, bool by_lease,
+                         struct text *text)
 {
     const struct fence_config *config = &fence->config;
     bool has_command = config->has_command && config->guard_socket >= 0;
-    bool by_lease = config->allows_lease && fence->reservation_key == 0;
-    if (fence->reservation_key != 0)
+    if (by_reservation && fence->reservation_key != 0)
         text_add(text, "reservation");
     if (has_command)
         text_add(text, "%scommand", text->length > 0 ? ", " : "");
-    if (by_lease)
+    if (by_lease && fence->reservation_key == 0)
         text_add(text, "%slease", text->length > 0 ? ", " : "");
     if (text->length == 0)
         text_add(text, "an administrator");

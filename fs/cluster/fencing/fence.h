@@ -59,6 +59,7 @@ enum guard_message_type {
 };
 
 enum { GUARD_NAME_BYTES = 64 };
+#define GUARD_FIRST_LUN UINT32_MAX // as `lun`: the first one alone
 
 struct guard_message_wire {
     le32_t magic;                   // 0   GUARD_MESSAGE_MAGIC
@@ -114,7 +115,6 @@ struct fence_config {
     struct log *log;
     int guard_socket;         // -1: no guard, no command
     bool has_command;         // a fence command is configured
-    bool allows_lease;        // else only the command or an administrator counts
     uint64_t command_wait_ns; // how long drained() may take before the command is run against a
                               // node whose worker died but which is in the ring
     uint64_t command_ns;      // how long this host lets the LUN work on one command
@@ -133,7 +133,8 @@ struct fence_victim {
     bool is_node_up; // its corosync is in our ring: drained() may come
     bool yields;     // rule 26: wait one beat + io_max before the note
     uint64_t yield_ns;
-    bool was_cleared; // it is older than this node's RESERVATION_CLEAR
+    bool wrote_without_key; // so that a missing key proves nothing (rule 77)
+    bool was_cleared;       // it is older than this node's RESERVATION_CLEAR
     char name[GUARD_NAME_BYTES];
     char reason[128];
 };
@@ -155,5 +156,7 @@ void fence_heartbeat_changed(struct fence *fence);
 // How far the fence of this life is: " by lease, 4 s left"; nothing if none is under way here.
 void fence_progress_to_text(const struct fence *fence, uint32_t slot, uint64_t incarnation,
                             struct text *text);
-// The ways that count here, strongest first: "reservation, command".
-void fence_means_to_text(const struct fence *fence, struct text *text);
+// The ways that count here, strongest first: "reservation, command". The flags say which of them
+// still have their proof.
+void fence_means_to_text(const struct fence *fence, bool by_reservation, bool by_lease,
+                         struct text *text);

@@ -6,7 +6,8 @@
 //
 // The key may be gone already: another survivor preempted it and died, or n2's host has registered
 // its next incarnation. The fence then drains the LUN without a preempt. If the LUN cannot be
-// drained, the fence waits for this host's command timeout.
+// drained, the fence waits for this host's command timeout. A key that was already missing while
+// the victim wrote is no such case, and proves nothing (rule 77).
 //
 // The heartbeat covers writes that a target has lost track of, such as those of a session that it
 // is closing: they entered the back end before it.
@@ -14,6 +15,7 @@
 #include <string.h>
 
 #include "base/block/reservation.h"
+#include "base/error.h"
 #include "base/event_log.h"
 #include "base/sabotage.h"
 #include "fs/cluster/fencing/fence_attempt.h"
@@ -134,6 +136,12 @@ void fence_reservation_answered(struct fence_attempt *attempt, int result)
     } else if (result == -EBADE) {
         attempt->reservation_state = RESERVATION_IDLE;
         attempt->config->shut_out(attempt->config->context);
+    } else if (result == -ENOENT && attempt->victim.wrote_without_key) {
+        attempt->reservation_state = RESERVATION_IDLE;
+        log_event(attempt->config->log, LOG_LEVEL_ERROR, ERROR_SHARED_IDENTITY, "node.fence-failed",
+                  "%s cannot be fenced by reservation, because it wrote without a key of its own: "
+                  "power it off and run lunfs fence confirm",
+                  attempt->victim.name);
     } else if (result == -ENOENT && !attempt->is_key_gone) {
         attempt->is_key_gone = true;
         arm(attempt, RESERVATION_DELAYED, 0);
@@ -156,7 +164,7 @@ bool fence_reservation_is_over(const struct fence_attempt *attempt)
 
 void fence_reservation_to_text(const struct fence_attempt *attempt, struct text *text)
 {
-    if (attempt->reservation_key == 0)
+    if (attempt->reservation_key == 0 || attempt->reservation_state == RESERVATION_IDLE)
         return;
     text_add(text, " by reservation");
     if (attempt->reservation_failures > 0)

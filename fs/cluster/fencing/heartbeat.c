@@ -104,7 +104,7 @@ static int do_io(const struct heartbeat *heartbeat, const struct heartbeat_io *i
 {
     struct iovec vector = {.iov_base = io->buffer, .iov_len = BLOCK_BYTES};
     off_t offset = (off_t)(io->block * BLOCK_BYTES);
-    int flags = io->is_write && heartbeat->config.uses_fua ? RWF_DSYNC : 0;
+    int flags = io->is_write ? RWF_DSYNC : 0; // free on a LUN without a volatile cache
     ssize_t done = io->is_write ? pwritev2(heartbeat->descriptor, &vector, 1, offset, flags)
                                 : preadv2(heartbeat->descriptor, &vector, 1, offset, flags);
     if (done == BLOCK_BYTES)
@@ -368,6 +368,14 @@ void heartbeat_set_sight(struct heartbeat *heartbeat, struct lun_sight sight)
 {
     pthread_mutex_lock(&heartbeat->lock);
     heartbeat->machine.sight = sight;
+    pthread_mutex_unlock(&heartbeat->lock);
+}
+
+void heartbeat_set_io_bound(struct heartbeat *heartbeat, const struct lease_config *lease)
+{
+    pthread_mutex_lock(&heartbeat->lock);
+    heartbeat->machine.config.lease.io_max_ns = lease->io_max_ns;
+    heartbeat->machine.config.lease.is_unbounded = lease->is_unbounded;
     pthread_mutex_unlock(&heartbeat->lock);
 }
 

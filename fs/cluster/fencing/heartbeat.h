@@ -34,7 +34,6 @@ struct heartbeat_thread_config {
     struct heartbeat_config heartbeat;
     // The worker's description of the LUN, O_DIRECT; duplicated. All I/O is synchronous.
     int descriptor;
-    bool uses_fua;                   // writes with RWF_DSYNC; else the LUN has no volatile cache
     struct environment *environment; // a real one: posts go to its core
     struct log *log;
     uint64_t core_patience_ns; // a core that has not turned for so long hangs; 0: 2 L
@@ -67,6 +66,8 @@ void heartbeat_allow_renewal(struct heartbeat *heartbeat); // rule 47
 void heartbeat_set_lamport(struct heartbeat *heartbeat, uint64_t lamport);
 // A LUN has become larger, as this node sees it, or there is another one.
 void heartbeat_set_sight(struct heartbeat *heartbeat, struct lun_sight sight);
+// The I/O bound has risen to that of `lease`.
+void heartbeat_set_io_bound(struct heartbeat *heartbeat, const struct lease_config *lease);
 // The volume has more slots. Those that are watched, and not known, are looked at from now on.
 void heartbeat_set_geometry(struct heartbeat *heartbeat, const struct geometry *geometry);
 void heartbeat_watch(struct heartbeat *heartbeat, uint32_t slot, bool on);

@@ -74,6 +74,14 @@ groups:
           summary: "The recovery of {{ $labels.node }} on {{ $labels.volume }} does not finish"
           description: "Its files stay locked. lunfs nodes shows what the cluster waits for."
 
+      - alert: LunfsFencingWeak
+        expr: lunfs_fencing_warnings > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} may be unable to fence a failed host of {{ $labels.volume }}"
+          description: "lunfs nodes on that host gives the reason and the remedy."
+
       - alert: LunfsNeedsFsck
         expr: max by (job, volume) (lunfs_needs_fsck) == 1
         labels: {severity: critical}

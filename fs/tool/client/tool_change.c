@@ -125,8 +125,10 @@ static int change_opened(const char *path, struct tool_change *change, struct ge
 int tool_change_device(const char *path, struct tool_change *change, struct geometry *geometry)
 {
     TEXT(why, 512);
-    int result = volume_file_open(path, BLOCK_DEVICE_ALLOW_BUFFERED | BLOCK_DEVICE_EXCLUSIVE,
-                                  &change->device, &why);
+    unsigned flags = BLOCK_DEVICE_ALLOW_BUFFERED | BLOCK_DEVICE_EXCLUSIVE;
+    int result = change->finder != NULL
+                     ? volume_file_open_by(path, flags, change->finder, &change->device, &why)
+                     : volume_file_open(path, flags, &change->device, &why);
     if (result != 0)
         return why.length > 0 ? tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, why.bytes)
                               : refuse(path, result);

@@ -11,12 +11,14 @@
 
 struct block_device;
 struct environment;
+struct volume_file_finder;
 
 // Makes the geometry that is the one that shall be. 0 or a negative error, with a sentence in
 // `why`. May write to the device what the new geometry speaks of.
 struct tool_change {
     int (*run)(struct tool_change *change, struct geometry *geometry, struct text *why);
-    struct block_device *device; // set for `run`, as are these
+    struct volume_file_finder *finder; // of the further LUNs; NULL: by label and stamp
+    struct block_device *device;       // set for `run`, as are these
     struct environment *environment;
     uint64_t version;           // of blocks that `run` writes
     bool is_clean;              // the volume was unmounted cleanly: no journal needs replay

@@ -41,6 +41,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {"device add", "lun.add", "add", "added", "the LUN %2 to %1", 0, NULL},
     {"device remove", "lun.remove", "remove", "removed", "the LUN %2 from %1[ for %3]", 0, NULL},
     {"device cancel", "lun.cancel", "cancel", "cancelled", "the change of LUNs of %1", 0, NULL},
+    {"device accept", "lun.accept", "accept", "accepted", "the LUNs of %1", HOST, NULL},
     {"unreserve", "lun.unreserve", "clear", "cleared", "the reservations of %1", HOST, NULL},
     {"quota on", "quota.on", "turn on", "turned on", "the quotas of %1", 0, NULL},
     {"quota off", "quota.off", "turn off", "turned off", "the quotas of %1", 0, NULL},

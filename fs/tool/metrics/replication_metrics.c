@@ -17,7 +17,8 @@ static void add_directory(struct metrics *metrics, const char *volume, struct js
     if (since == 0)
         since = tool_number(status, "added_time");
     // A promoted directory without a job has no copy that could age.
-    if (since == 0 || (strcmp(role, ROLE_REPLICA) != 0 && tool_text(status, "target")[0] == '\0'))
+    if (since == 0 || strcmp(role, ROLE_COPY) == 0 ||
+        (strcmp(role, ROLE_REPLICA) != 0 && tool_text(status, "target")[0] == '\0'))
         return;
     metrics_add(metrics, VOLUME_METRIC_REPLICATION_AGE, labels, now > since ? now - since : 0);
     metrics_add(metrics, VOLUME_METRIC_REPLICATION_INTERVAL, labels,

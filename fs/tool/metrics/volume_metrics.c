@@ -101,6 +101,7 @@ static void add_nodes(const struct scrape *scrape, struct json_object *nodes)
     json_object_put(seen);
     add(scrape, VOLUME_METRIC_MEMBERS, members);
     add(scrape, VOLUME_METRIC_QUORATE, tool_flag(nodes, "running"));
+    add(scrape, VOLUME_METRIC_FENCING_WARNINGS, tool_count(nodes, "warnings"));
     add(scrape, VOLUME_METRIC_NEEDS_FSCK, tool_flag(nodes, "needs_fsck"));
 }
 

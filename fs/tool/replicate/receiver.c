@@ -95,6 +95,7 @@ static bool open_target(struct receiver *receiver, bool creates, bool may_be_mis
     struct tool_path_parts parts;
     bool is_missing = may_be_missing && replicated_is_missing(path);
     return (is_missing ? replicated_open_missing : replicated_open)(receiver->target, path) &&
+           replicated_check_own(receiver->target) &&
            tool_path_split(receiver->target->path, &parts) == 0 &&
            check_below(receiver, path, parts.parent);
 }

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "fs/protocol/control_client.h"
 #include "fs/protocol/status_json.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/trees/tool_clone_tree.h"
@@ -80,8 +81,31 @@ static bool enter_records(const struct tool_directory *top, mode_t mode,
             tool_tree_refuse(why, records, NULL, "only root may own and change this directory"));
 }
 
+static bool ask_home(const struct tool_target *volume, struct replicated_home *home,
+                     struct text *why)
+{
+    CLEANUP_JSON struct json_object *info = NULL;
+    TEXT(cause, 512);
+    if (control_client_call(volume->socket, "info", NULL, &info, &cause) != 0) {
+        text_add(why, "%s: its daemon does not answer: %s", volume->name, cause.bytes);
+        return false;
+    }
+    text_copy(home->uuid, sizeof(home->uuid), tool_text(info, "uuid"));
+    home->is_copy = tool_flag(info, "is_copy");
+    return true;
+}
+
+static void mark_if_copied(struct json_object *record, const struct replicated_home *home)
+{
+    const char *uuid = tool_text(record, "volume");
+    json_object_object_del(record, "copied");
+    if (uuid[0] != '\0' ? strcmp(uuid, home->uuid) != 0 : home->is_copy)
+        status_add_flag(record, "copied", true);
+}
+
 // An empty object if there is none.
-static struct json_object *read_record(const struct tool_directory *control, struct text *why)
+static struct json_object *read_record(const struct tool_directory *control,
+                                       const struct replicated_home *home, struct text *why)
 {
     CLEANUP_CLOSE int file =
         control->fd < 0 ? -ENOENT : path_beneath_open(control->fd, RECORD, O_RDONLY, 0);
@@ -93,8 +117,10 @@ static struct json_object *read_record(const struct tool_directory *control, str
     }
     struct json_object *record = json_object_from_fd(file);
     if (json_object_is_type(record, json_type_object) &&
-        tool_number(record, "version") == RECORD_VERSION)
+        tool_number(record, "version") == RECORD_VERSION) {
+        mark_if_copied(record, home);
         return record;
+    }
     json_object_put(record);
     tool_tree_refuse(why, control, RECORD, "it is damaged, or from a newer release");
     return NULL;
@@ -115,7 +141,7 @@ static bool load(struct replicated *replicated, bool creates)
                why))
         return false;
     json_object_put(replicated->record);
-    replicated->record = read_record(&replicated->control, why);
+    replicated->record = read_record(&replicated->control, &replicated->home, why);
     return replicated->record != NULL;
 }
 
@@ -141,7 +167,8 @@ static bool open_record(struct replicated *replicated, const char *existing)
     SHA256((const uint8_t *)relative, strlen(relative), digest);
     text_init(&key, replicated->key, sizeof(replicated->key));
     text_add_uuid(&key, digest);
-    return tool_tree_open(replicated->volume.name, true, &replicated->top, replicated->why) &&
+    return ask_home(&replicated->volume, &replicated->home, replicated->why) &&
+           tool_tree_open(replicated->volume.name, true, &replicated->top, replicated->why) &&
            load(replicated, false);
 }
 
@@ -227,6 +254,8 @@ bool replicated_save(struct replicated *replicated)
     const struct tool_directory *control = &replicated->control;
     status_add_number(replicated->record, "version", RECORD_VERSION);
     status_add_text(replicated->record, "path", relative_path(replicated));
+    if (!replicated_is_copied(replicated->record))
+        status_add_text(replicated->record, "volume", replicated->home.uuid);
     if (!replicated_holds_lock(replicated))
         return false;
     CLEANUP_CLOSE int file =
@@ -255,6 +284,19 @@ bool replicated_is(const struct replicated *replicated, const char *role)
     return strcmp(replicated_role(replicated), role) == 0;
 }
 
+bool replicated_is_copied(struct json_object *record)
+{
+    return tool_flag(record, "copied");
+}
+
+bool replicated_check_own(const struct replicated *replicated)
+{
+    return !replicated_is_copied(replicated->record) ||
+           replicated_refuse(replicated,
+                             "this volume is a copy, and the replication belongs to the "
+                             "original; `lunfs replicate remove` forgets it here");
+}
+
 void replicated_set(struct replicated *replicated, const char *name, const char *text)
 {
     if (text != NULL)
@@ -263,24 +305,31 @@ void replicated_set(struct replicated *replicated, const char *name, const char 
         json_object_object_del(replicated->record, name);
 }
 
+struct listing {
+    struct json_object *list;
+    struct replicated_home home;
+};
+
 // One damaged record must not stop the other jobs.
-static bool list_one(void *list, const struct tool_directory *records, const char *name,
+static bool list_one(void *context, const struct tool_directory *records, const char *name,
                      unsigned char type)
 {
+    const struct listing *listing = context;
     TOOL_DIRECTORY(control);
     TEXT(why, TOOL_TREE_WHY_BYTES);
     TEXT(path, 2 * PATH_MAX);
     if (type != DT_DIR)
         return true;
-    CLEANUP_JSON struct json_object *record =
-        tool_tree_enter(records, name, &control, &why) ? read_record(&control, &why) : NULL;
+    CLEANUP_JSON struct json_object *record = tool_tree_enter(records, name, &control, &why)
+                                                  ? read_record(&control, &listing->home, &why)
+                                                  : NULL;
     if (record == NULL)
         tool_fail(TOOL_EXIT_OK, "warning: %s", why.bytes);
     if (record == NULL || json_object_object_length(record) == 0)
         return true;
     text_add(&path, "%s%s", records->parent->name, tool_text(record, "path"));
     status_add_text(record, "directory", path.bytes);
-    json_object_array_add(list, json_object_get(record));
+    json_object_array_add(listing->list, json_object_get(record));
     return true;
 }
 
@@ -289,8 +338,12 @@ struct json_object *replicated_list(const char *mount, struct text *why)
     TOOL_DIRECTORY(top);
     TOOL_DIRECTORY(records);
     CLEANUP_JSON struct json_object *list = json_object_new_array();
+    struct listing listing = {.list = list};
+    struct tool_target volume;
     bool is_read = tool_tree_open(mount, true, &top, why) &&
                    enter_records(&top, 0, &records, why) &&
-                   (records.fd < 0 || tool_tree_visit(&records, list_one, list, why));
+                   (records.fd < 0 || (tool_target_of_file(mount, &volume, why) &&
+                                       ask_home(&volume, &listing.home, why) &&
+                                       tool_tree_visit(&records, list_one, &listing, why)));
     return is_read ? json_object_get(list) : NULL;
 }

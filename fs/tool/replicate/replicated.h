@@ -27,6 +27,7 @@
 #define ROLE_REPLICA   "replica"
 #define ROLE_PROMOTING "promoting"
 #define ROLE_DEMOTING  "demoting"
+#define ROLE_COPY      "copy" // only shown: the record came with a copy of its volume (rule 79)
 
 enum { REPLICATED_KEEP_MAX = 1000, REPLICATED_LOCK_WAIT_S = 30 };
 
@@ -36,10 +37,18 @@ static inline void cleanup_json(struct json_object **object)
 }
 #define CLEANUP_JSON __attribute__((cleanup(cleanup_json)))
 
+// What a record is tied to.
+struct replicated_home {
+    char uuid[40];
+    bool
+        is_copy; // so that a record of an earlier release, which names no volume, is the original's
+};
+
 struct replicated {
     char path[PATH_MAX]; // absolute, without symbolic links
     char key[40];
     struct tool_target volume;
+    struct replicated_home home;
     struct tool_directory directory, snapshots, top, records, control; // fd -1: there is none
     struct json_object *record;                                        // never NULL once open
     int lock;
@@ -68,6 +77,10 @@ bool replicated_forget(struct replicated *replicated);
 
 const char *replicated_role(const struct replicated *replicated);
 bool replicated_is(const struct replicated *replicated, const char *role);
+// Whether the record was made on another volume, of which this one is a copy.
+bool replicated_is_copied(struct json_object *record);
+// False for such a record: it may neither send nor receive.
+bool replicated_check_own(const struct replicated *replicated);
 // Sets a member of the record; NULL removes it.
 void replicated_set(struct replicated *replicated, const char *name, const char *text);
 // "PATH: the formatted text". Returns false.

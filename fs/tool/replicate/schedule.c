@@ -45,6 +45,8 @@ struct json_object *schedule_describe(struct json_object *record)
     if (strcmp(tool_text(record, "role"), ROLE_PRIMARY) == 0 &&
         replicated_is_missing(tool_text(record, "directory")))
         status_add_text(status, "error", "the directory is missing: it was renamed or deleted");
+    if (replicated_is_copied(record))
+        status_add_text(status, "role", ROLE_COPY);
     if (state_name_is_valid(state)) {
         time_t made = state_name_time(state);
         status_add_number(status, "state_time", (uint64_t)made);
@@ -62,7 +64,8 @@ bool schedule_is_due(struct json_object *record)
     time_t wait_s = (time_t)tool_number(record, "interval_seconds");
     if (strcmp(role, ROLE_DEMOTING) == 0)
         return true;
-    if (strcmp(role, ROLE_PRIMARY) != 0 || tool_text(record, "target")[0] == '\0')
+    if (replicated_is_copied(record) || strcmp(role, ROLE_PRIMARY) != 0 ||
+        tool_text(record, "target")[0] == '\0')
         return false;
     if (tool_text(record, "error")[0] != '\0' || tool_text(record, "unsent")[0] != '\0')
         wait_s = MIN(wait_s, RETRY_S);

@@ -104,7 +104,8 @@ static int run_add(const struct cli_call *call)
     if (!parse_settings(call, settings, &why))
         return cli_refuse(call, "%s", why.bytes);
     if (!replicated_open(&source, call->operands[0]) ||
-        !replicated_lock(&source, REPLICATED_LOCK_WAIT_S) || !roles_recover(&source))
+        !replicated_lock(&source, REPLICATED_LOCK_WAIT_S) || !replicated_check_own(&source) ||
+        !roles_recover(&source))
         return fail(&why);
     if (replicated_is(&source, ROLE_NONE)) {
         replicated_set(&source, "role", ROLE_PRIMARY);
@@ -165,6 +166,7 @@ static int run_transfer(const struct cli_call *call)
                               &timeout_ms, &why))
         return cli_refuse(call, "%s", why.bytes);
     if (!open_known(&source, call->operands[0], (unsigned)((timeout_ms + 999) / 1000)) ||
+        !replicated_check_own(&source) ||
         !(hands_over ? sender_hand_over : sender_run)(&source, &transfer))
         return fail(&why);
     struct json_object *result = tool_result_text("state", transfer.state.bytes);

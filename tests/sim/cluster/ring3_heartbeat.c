@@ -235,6 +235,12 @@ void heartbeat_set_sight(struct heartbeat *heartbeat, struct lun_sight sight)
     heartbeat->machine.sight = sight;
 }
 
+void heartbeat_set_io_bound(struct heartbeat *heartbeat, const struct lease_config *lease)
+{
+    heartbeat->machine.config.lease.io_max_ns = lease->io_max_ns;
+    heartbeat->machine.config.lease.is_unbounded = lease->is_unbounded;
+}
+
 void heartbeat_set_geometry(struct heartbeat *heartbeat, const struct geometry *geometry)
 {
     CHECK(geometry == heartbeat->machine.config.geometry); // all run on the core here

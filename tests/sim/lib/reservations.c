@@ -4,10 +4,16 @@
 #include <errno.h>
 #include <stddef.h>
 
+static unsigned owner_of(const struct sim_reservations *reservations, uint64_t nexus)
+{
+    return reservations->same_as[nexus] != 0 ? reservations->same_as[nexus] : (unsigned)nexus;
+}
+
 bool sim_reservations_admit(const struct sim_reservations *reservations, unsigned nexus)
 {
     bool is_reserved = reservations->is_reserved || reservations->is_foreign;
-    return !is_reserved || reservations->keys[nexus] != 0;
+    return !is_reserved || (reservations->keys[owner_of(reservations, nexus)] != 0 &&
+                            !reservations->is_refused[nexus]);
 }
 
 // With the last registration the reservation goes.
@@ -37,7 +43,7 @@ static int list_paths(void *context, uint64_t paths[RESERVATION_PATHS_MAX])
 static int register_key(void *context, uint64_t path, uint64_t old_key, uint64_t key, bool replaces)
 {
     struct sim_host *host = context;
-    uint64_t *mine = &host->reservations->keys[path];
+    uint64_t *mine = &host->reservations->keys[owner_of(host->reservations, path)];
     if (is_down(host, path))
         return -ENOLINK;
     if (replaces && (host->rejects >> path & 1) != 0)
@@ -46,6 +52,8 @@ static int register_key(void *context, uint64_t path, uint64_t old_key, uint64_t
         host->registers(host->context, (unsigned)path);
     if (!replaces && *mine != old_key)
         return -EBADE;
+    if (*mine == 0)
+        host->reservations->is_refused[path] = false;
     *mine = key;
     settle(host->reservations);
     return 0;
@@ -57,7 +65,8 @@ static int reserve(void *context, uint64_t path, uint64_t key)
     struct sim_reservations *reservations = host->reservations;
     if (is_down(host, path))
         return -ENOLINK;
-    if (reservations->keys[path] != key || reservations->is_foreign)
+    if (reservations->keys[owner_of(reservations, path)] != key || reservations->is_foreign ||
+        !sim_reservations_admit(reservations, (unsigned)path))
         return -EBADE;
     reservations->is_reserved = true;
     return 0;
@@ -70,7 +79,9 @@ static int preempt(void *context, uint64_t path, uint64_t key, uint64_t victim)
     bool is_any = false;
     if (is_down(host, path))
         return -ENOLINK;
-    if (reservations->keys[path] != key)
+    if (reservations->lacks_preempt)
+        return -EOPNOTSUPP;
+    if (reservations->keys[owner_of(reservations, path)] != key)
         return -EBADE;
     for (unsigned nexus = 1; nexus < SIM_NEXUS_MAX; nexus++) {
         uint64_t *theirs = &reservations->keys[nexus];
@@ -94,9 +105,12 @@ static int report(void *context, uint64_t path, struct reservation_report *found
                   : reservations->is_reserved ? RESERVATION_TYPE_ALL_REGISTRANTS
                                               : RESERVATION_TYPE_NONE;
     found->key_count = 0;
-    for (unsigned nexus = 1; nexus < SIM_NEXUS_MAX; nexus++) {
-        if (reservations->keys[nexus] != 0)
-            found->keys[found->key_count++] = reservations->keys[nexus];
+    for (unsigned nexus = 1; nexus < SIM_NEXUS_MAX && (host->astray >> path & 1) == 0; nexus++) {
+        uint64_t key =
+            reservations
+                ->keys[reservations->lists_shared_twice ? owner_of(reservations, nexus) : nexus];
+        if (key != 0)
+            found->keys[found->key_count++] = key;
     }
     return 0;
 }

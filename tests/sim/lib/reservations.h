@@ -13,6 +13,10 @@ enum { SIM_NEXUS_NONE, SIM_NEXUS_MAX = 65 }; // numbers from 1; NONE: a host tha
 
 struct sim_reservations {
     uint64_t keys[SIM_NEXUS_MAX]; // 0: not registered
+    // Not in the standards' simplest form, but in arrays:
+    uint8_t same_as[SIM_NEXUS_MAX]; // this nexus shares the registration of that one; 0: of none
+    bool is_refused[SIM_NEXUS_MAX]; // although it has a key, until it registers anew
+    bool lists_shared_twice, lacks_preempt;
     bool is_reserved;
     bool is_foreign; // by somebody, in another way: nobody else may reserve
 };
@@ -28,6 +32,7 @@ struct sim_host {
     // Called before a path gets a key in place of whatever it had; may be NULL.
     void (*registers)(void *context, unsigned nexus);
     void *context;
+    uint32_t astray;     // a bit for each nexus that reports another LUN, which has no keys
     uint32_t rejects;    // a bit for each nexus on which a new registration fails with -EIO
     unsigned timeouts;   // how many commands were sent to a nexus that is down
     uint32_t down, idle; // a bit for each nexus that fails all commands, or carries no I/O

@@ -201,6 +201,71 @@ static void test_fence_while_a_path_is_added(void **state)
     assert_int_equal(world.lun.keys[N1_PATH] | world.lun.keys[N1_OTHER_PATH], 0);
 }
 
+// Two adapters with two paths each. The array keeps one registration for an adapter.
+static void test_shared_registration_is_no_witness(void **state)
+{
+    enum { FIRST = 8 };
+    for (int round = 0; round < 8; round++) {
+        bool is_fenced = round & 1;
+        setup(state);
+        world.n1.first = FIRST;
+        world.n1.count = 4;
+        world.lun.same_as[FIRST + 1] = FIRST;
+        world.lun.same_as[FIRST + 3] = FIRST + 2;
+        world.lun.lists_shared_twice = round & 2;
+        world.n1.down = 3 << (FIRST + 2);
+        form_cluster();
+        world.n1.down = round & 4 ? 3 << FIRST : 0;
+        world.n1.registers = is_fenced ? fence_n1_now : NULL;
+        assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0),
+                         is_fenced ? RESERVATION_UNVERIFIED : 0);
+        assert_int_equal(sim_reservations_admit(&world.lun, FIRST + 3), !is_fenced);
+    }
+}
+
+static void test_refused_path_is_registered_anew(void **state)
+{
+    (void)state;
+    form_cluster();
+    world.lun.is_refused[N1_OTHER_PATH] = true;
+    assert_int_equal(act(&world.n1, RESERVATION_REPAIR, 11, 0), RESERVATION_PATH_LACKS_KEY);
+    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), 0);
+    assert_true(sim_reservations_admit(&world.lun, N1_OTHER_PATH));
+    world.lun.is_refused[N1_PATH] = true;
+    assert_int_equal(act(&world.n1, RESERVATION_RENEW, 11, 0), 0);
+    assert_true(sim_reservations_admit(&world.lun, N1_PATH));
+}
+
+static void test_path_to_another_lun_gets_no_key(void **state)
+{
+    (void)state;
+    form_cluster();
+    world.lun.keys[N1_OTHER_PATH] = 0;
+    world.n1.astray = 1 << N1_OTHER_PATH;
+    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), RESERVATION_PATH_ASTRAY);
+    assert_int_equal(world.lun.keys[N1_OTHER_PATH], 0);
+    assert_int_equal(world.n1.idle, 1 << N1_OTHER_PATH);
+}
+
+static void test_lun_that_cannot_preempt_keeps_no_key(void **state)
+{
+    (void)state;
+    world.lun.lacks_preempt = true;
+    assert_int_equal(act(&world.n1, RESERVATION_REGISTER, 11, 0), RESERVATION_CANNOT_PREEMPT);
+    assert_int_equal(world.lun.keys[N1_PATH] | world.lun.keys[N1_OTHER_PATH], 0);
+}
+
+static void test_twin_is_recognised(void **state)
+{
+    (void)state;
+    form_cluster();
+    assert_int_equal(act(&world.n3, RESERVATION_IS_TWIN, 0, 22), -ENOENT);
+    world.lun.same_as[N3_PATH] = N2_PATH;
+    assert_int_equal(act(&world.n3, RESERVATION_IS_TWIN, 0, 22), 0);
+    assert_int_equal(act(&world.n3, RESERVATION_IS_TWIN, 0, 11), -ENOENT);
+    assert_int_equal(world.lun.keys[N2_PATH], 22);
+}
+
 static void lose_path(void *context, unsigned nexus)
 {
     (void)context;
@@ -342,6 +407,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_keys_name_lives, setup),
+        cmocka_unit_test(test_shared_registration_is_no_witness),
+        cmocka_unit_test_setup(test_refused_path_is_registered_anew, setup),
+        cmocka_unit_test_setup(test_path_to_another_lun_gets_no_key, setup),
+        cmocka_unit_test_setup(test_lun_that_cannot_preempt_keeps_no_key, setup),
+        cmocka_unit_test_setup(test_twin_is_recognised, setup),
         cmocka_unit_test_setup(test_fenced_life_is_refused, setup),
         cmocka_unit_test_setup(test_key_that_is_gone, setup),
         cmocka_unit_test_setup(test_founder_clears_all_others, setup),

@@ -18,7 +18,8 @@
 #include "fs/volume/gated_device.h"
 #include "tests/sim/lib/reservations.h"
 
-enum { PATH_A = 1, PATH_B, PEER_PATH, NODE_ID = 1, INCARNATION = 7, PEER_KEY = 22 };
+enum { PATH_A = 1, PATH_B, PEER_PATH, NODE_ID = 1, INCARNATION = 7 };
+enum { PEER_ID = 2, PEER_INCARNATION = 9, PEER_KEY = PEER_INCARNATION << 8 | PEER_ID };
 enum { COMMAND_S = 30, STALL_TIMEOUT_S = 600 };
 
 #define SECOND_NS ((uint64_t)1000000000)
@@ -34,7 +35,8 @@ static struct world {
     struct sim_reservations lun;
     struct sim_host host, peer;
     struct guard_message answer; // to a request of cluster_keys.c, not yet delivered
-    uint64_t now_ns;
+    uint64_t now_ns, lease_until_ns;
+    uint32_t peer_beats;
     unsigned core_in_flight;
     bool has_lane_io;
     bool fences_at_registration;
@@ -128,7 +130,52 @@ struct heartbeat *presence_heartbeat(struct presence *presence)
 void heartbeat_status_get(struct heartbeat *heartbeat, struct heartbeat_status *status)
 {
     (void)heartbeat;
-    *status = (struct heartbeat_status){.mailbox_rounds = world.now_ns / SECOND_NS};
+    if (sim_reservations_admit(&world.lun, PATH_A))
+        world.lease_until_ns = world.now_ns;
+    *status = (struct heartbeat_status){.mailbox_rounds = world.now_ns / SECOND_NS,
+                                        .lease_until_ns = world.lease_until_ns};
+}
+
+void heartbeat_slot_get(struct heartbeat *heartbeat, uint32_t slot,
+                        struct heartbeat_slot_info *info)
+{
+    (void)heartbeat, (void)slot;
+    if (sim_reservations_admit(&world.lun, PEER_PATH))
+        world.peer_beats = (uint32_t)(world.now_ns / SECOND_NS);
+    *info = (struct heartbeat_slot_info){.sighting.incarnation = PEER_INCARNATION,
+                                         .change_count = world.peer_beats};
+}
+
+struct cluster_peer *cluster_peer_find(struct cluster *cluster, uint32_t node_id,
+                                       uint64_t incarnation)
+{
+    (void)incarnation;
+    return cluster->peer_count > 0 && node_id == PEER_ID ? &cluster->peers[0] : NULL;
+}
+
+const char *cluster_node_name(const struct cluster *cluster, uint32_t node_id)
+{
+    (void)cluster;
+    return node_id == NODE_ID ? "n1" : "n2";
+}
+
+bool presence_is_stalled(const struct presence *presence)
+{
+    (void)presence;
+    return false;
+}
+
+bool presence_is_unbounded(const struct presence *presence)
+{
+    (void)presence;
+    return false;
+}
+
+void fence_means_to_text(const struct fence *fence, bool by_reservation, bool by_lease,
+                         struct text *text)
+{
+    (void)fence, (void)by_lease;
+    text_add(text, "%s", by_reservation ? "reservation" : "");
 }
 
 uint32_t cluster_node_id(const struct cluster *cluster)
@@ -278,6 +325,7 @@ static unsigned run_for(unsigned seconds)
     for (uint64_t ns = 0; ns < seconds * SECOND_NS; ns += CLUSTER_TICK_NS) {
         world.now_ns += CLUSTER_TICK_NS;
         cluster_keys_tick(&world.cluster);
+        cluster_proof_tick(&world.cluster);
         closed += !may_write();
         if (world.cluster.keys.asked != 0)
             cluster_guard_answered(&world.cluster, &world.answer);
@@ -366,6 +414,90 @@ static void test_failing_registration_is_logged(void **state)
     assert_int_equal(world.cluster.failure, 0);
 }
 
+// --- proofs (rule 77) ----------------------------------------------------------------------------
+
+static void know_peer(void)
+{
+    world.cluster.peers[world.cluster.peer_count++] = (struct cluster_peer){
+        .node = {.node_id = PEER_ID, .slot = 1, .incarnation = PEER_INCARNATION},
+        .is_in_view = true};
+}
+
+static bool claims_reservation(void)
+{
+    TEXT(means, 64);
+    cluster_fence_means_to_text(&world.cluster, &means);
+    return means.length > 0;
+}
+
+static void test_node_that_writes_without_its_key_ends(void **state)
+{
+    (void)state;
+    become_member();
+    run_for(6);
+    world.lun.keys[PATH_A] = world.lun.keys[PATH_B] = PEER_KEY;
+    run_for(8);
+    assert_int_equal(world.cluster.failure, -ERROR_SHARED_IDENTITY);
+}
+
+static void test_fenced_nodes_are_not_taken_for_twins(void **state)
+{
+    (void)state;
+    become_member();
+    know_peer();
+    run_for(6);
+    world.lun.keys[PEER_PATH] = 0;
+    run_for(30);
+    assert_true(claims_reservation());
+    world.lun.keys[PATH_A] = world.lun.keys[PATH_B] = 0;
+    run_for(30);
+    assert_int_equal(world.cluster.failure, 0);
+}
+
+static void test_member_without_a_key_is_reported(void **state)
+{
+    (void)state;
+    become_member();
+    know_peer();
+    run_for(6);
+    world.lun.keys[PEER_PATH] = 99;
+    run_for(10);
+    assert_false(claims_reservation());
+    assert_true(cluster_proof_is_keyless(&world.cluster, &world.cluster.peers[0].node));
+    assert_non_null(strstr(world.logged, "n2 writes without a key of its own"));
+    world.lun.keys[PEER_PATH] = PEER_KEY;
+    run_for(10);
+    assert_true(claims_reservation());
+    assert_non_null(strstr(world.logged, "can be fenced again"));
+}
+
+static void test_commands_that_stop_working_are_reported(void **state)
+{
+    (void)state;
+    become_member();
+    run_for(6);
+    world.outage_error = -EOPNOTSUPP;
+    world.outage_until_ns = world.now_ns + 10 * SECOND_NS;
+    run_for(9);
+    assert_false(claims_reservation());
+    assert_non_null(strstr(world.logged, "reservation commands fail"));
+    run_for(3);
+    assert_true(claims_reservation());
+}
+
+static void test_twin_does_not_register(void **state)
+{
+    (void)state;
+    assert_int_equal(peer_acts(RESERVATION_REGISTER, 0), 0);
+    world.lun.same_as[PATH_B] = PEER_PATH;
+    world.cluster.survey.slot_count = 1;
+    world.cluster.survey.slots[0].is_in_use = true;
+    world.cluster.survey.slots[0].heartbeat = (struct heartbeat_content){
+        .node_id = PEER_ID, .incarnation = PEER_INCARNATION, .node_name = "n2"};
+    assert_int_equal(cluster_reservation_register(&world.cluster), -ERROR_SHARED_IDENTITY);
+    assert_int_equal(world.lun.keys[PEER_PATH], PEER_KEY);
+}
+
 // --- a mount -------------------------------------------------------------------------------------
 
 static void test_mount_waits_out_a_fail_over(void **state)
@@ -429,6 +561,11 @@ int main(void)
         cmocka_unit_test_setup(test_gate_stays_closed_without_a_result, setup),
         cmocka_unit_test_setup(test_lost_keys_are_restored_behind_the_gate, setup),
         cmocka_unit_test_setup(test_failing_registration_is_logged, setup),
+        cmocka_unit_test_setup(test_node_that_writes_without_its_key_ends, setup),
+        cmocka_unit_test_setup(test_fenced_nodes_are_not_taken_for_twins, setup),
+        cmocka_unit_test_setup(test_member_without_a_key_is_reported, setup),
+        cmocka_unit_test_setup(test_commands_that_stop_working_are_reported, setup),
+        cmocka_unit_test_setup(test_twin_does_not_register, setup),
         cmocka_unit_test(test_mount_waits_out_a_fail_over),
         cmocka_unit_test_setup(test_mount_fails_after_the_stall_timeout, setup),
         cmocka_unit_test_setup(test_working_lun_that_rejects_keys_is_mounted_without, setup),

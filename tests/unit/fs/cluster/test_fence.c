@@ -123,7 +123,6 @@ static void start_with(bool allows_lease, uint64_t reservation_key)
     int sockets[2];
     struct fence_config config = {.environment = &world.environment,
                                   .log = &world.log,
-                                  .allows_lease = allows_lease,
                                   .command_ns = COMMAND_NS,
                                   .lease_ns = LEASE_NS,
                                   .context = &world,
@@ -316,6 +315,25 @@ static void test_key_that_was_gone_is_drained(void **state)
     expect_fenced_by_next_beat();
 }
 
+static void test_key_that_never_stopped_it_proves_nothing(void **state)
+{
+    struct fence_victim victim = {.slot = VICTIM_SLOT,
+                                  .node_id = VICTIM_NODE,
+                                  .incarnation = VICTIM_INCARNATION,
+                                  .wrote_without_key = true};
+    (void)state;
+    start_with(true, OWN_KEY);
+    fence_cancel(world.fence, VICTIM_SLOT, VICTIM_INCARNATION);
+    fence_start(world.fence, &victim);
+    timer_fire(0);
+    answer(-ENOENT);
+    assert_null(world.timer);
+    assert_int_equal(world.fenced_count, 0);
+    assert_true(fence_confirm(world.fence, VICTIM_NODE));
+    assert_int_equal(world.fenced_count, 1);
+    end();
+}
+
 static void test_founder_counts_the_command_timeout_from_its_boot(void **state)
 {
     struct fence_victim victim = {.slot = VICTIM_SLOT,
@@ -388,11 +406,11 @@ static void test_ways_are_named(void **state)
     TEXT(without, 64);
     (void)state;
     start_with(true, OWN_KEY);
-    fence_means_to_text(world.fence, &with);
+    fence_means_to_text(world.fence, true, true, &with);
     assert_string_equal(with.bytes, "reservation");
     end();
     start(true);
-    fence_means_to_text(world.fence, &without);
+    fence_means_to_text(world.fence, true, true, &without);
     assert_string_equal(without.bytes, "lease");
     end();
 }
@@ -408,6 +426,7 @@ int main(void)
         cmocka_unit_test(test_lease_does_not_count_beside_reservations),
         cmocka_unit_test(test_key_that_was_gone_leaves_time_to_land),
         cmocka_unit_test(test_key_that_was_gone_is_drained),
+        cmocka_unit_test(test_key_that_never_stopped_it_proves_nothing),
         cmocka_unit_test(test_founder_counts_the_command_timeout_from_its_boot),
         cmocka_unit_test(test_failed_reservation_is_tried_again),
         cmocka_unit_test(test_who_is_shut_out_itself_fences_nobody),

@@ -22,6 +22,29 @@ static bool is_whole(const char *path, const struct lun_label *label)
     return result;
 }
 
+// A LUN that was replaced, and a snapshot, have the right contents but old data. Their stamps tell.
+static int check_stamp(struct block_device *first, const char *path, const struct lun_label *label,
+                       struct text *why)
+{
+    struct block_device *device;
+    struct lun_stamp stamp;
+    if (block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED,
+                               &device) != 0)
+        return 0;
+    int descriptor = block_device_file_descriptor(device);
+    bool is_stale =
+        lun_stamp_read(descriptor, label->format_id, &stamp) == 0 && stamp.label.lun_id != 0 &&
+        lun_stamp_compare(block_device_file_descriptor(first), descriptor, label) == -ESTALE;
+    block_device_close(device);
+    if (is_stale)
+        text_add(
+            why,
+            "LUN %016llx of the volume was not found: %s looks like it, but was replaced or is a "
+            "snapshot (see 'lunfs device accept')",
+            (ull)label->lun_id, path);
+    return is_stale ? -ESTALE : 0;
+}
+
 static int find(struct volume_file_finder *finder, struct block_device *device,
                 const struct geometry *geometry, uint32_t number, char path[PATH_MAX],
                 struct text *why)
@@ -37,6 +60,9 @@ static int find(struct volume_file_finder *finder, struct block_device *device,
     if ((result != 0 && result != -ESTALE) || is_whole(path, &label))
         return result;
     why->bytes[why->length = length] = '\0'; // the stamp may have gone with the label
+    result = check_stamp(device, path, &label, why);
+    if (result != 0)
+        return result;
     text_copy(labels->first, sizeof(labels->first), device->name);
     memcpy(labels->damaged[labels->damaged_count].path, path, PATH_MAX);
     labels->damaged[labels->damaged_count++].label = label;

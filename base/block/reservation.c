@@ -16,7 +16,8 @@ struct job {
     uint64_t paths[RESERVATION_PATHS_MAX];
     bool has_key[RESERVATION_PATHS_MAX]; // after register_paths
     int path_count;
-    bool has_preempted_own;           // an earlier key of this node
+    bool has_preempted_own; // an earlier key of this node
+    bool has_stray_path;
     int reader;                       // index of the path that is asked first for a report
     struct reservation_report report; // the latest
 };
@@ -36,7 +37,7 @@ static int job_init(struct job *job, const struct reservation_commands *commands
     job->context = commands->context;
     job->key = key;
     job->reader = 0;
-    job->has_preempted_own = false;
+    job->has_preempted_own = job->has_stray_path = false;
     job->path_count = commands->list_paths(commands->context, job->paths);
     return job->path_count > 0 ? 0 : job->path_count == 0 ? -ENOLINK : job->path_count;
 }
@@ -64,12 +65,27 @@ static int count_of(const struct job *job, uint64_t key)
     return count;
 }
 
-// 0 if the LUN lists our key for some path.
-static int find_own_key(struct job *job)
+// A path that does not list our key, while another does, leads to another LUN.
+static int read_own_report(struct job *job)
 {
-    int result = read_report(job);
-    if (result != 0)
+    int result = read_report(job), first = job->reader;
+    if (result != 0 || count_of(job, job->key) > 0)
         return result;
+    for (job->reader = 0; job->reader < job->path_count; job->reader++) {
+        if (job->reader != first &&
+            job->commands->report(job->context, job->paths[job->reader], &job->report) == 0 &&
+            count_of(job, job->key) > 0) {
+            job->has_stray_path = true;
+            return 0;
+        }
+    }
+    job->reader = first;
+    return job->path_count > 1 ? read_report(job) : 0;
+}
+
+// 0 if the latest report lists our key for some path.
+static int judge_own_key(const struct job *job)
+{
     if (job->report.type == RESERVATION_TYPE_FOREIGN)
         return -EBADE;
     if (count_of(job, job->key) > 0)
@@ -77,9 +93,15 @@ static int find_own_key(struct job *job)
     return job->report.type == RESERVATION_TYPE_NONE ? -ENOKEY : -EBADE;
 }
 
+static int find_own_key(struct job *job)
+{
+    int result = read_own_report(job);
+    return result != 0 ? result : judge_own_key(job);
+}
+
 static int find_key(struct job *job, uint64_t key)
 {
-    int result = read_report(job);
+    int result = job->key != 0 ? read_own_report(job) : read_report(job);
     return result == 0 && count_of(job, key) == 0 ? -ENOENT : result;
 }
 
@@ -117,7 +139,7 @@ static bool is_refused(struct job *job, uint64_t path)
 // For a host that has no member yet, so that there is no fence to undo.
 static void renew_refused_paths(struct job *job)
 {
-    if (read_report(job) != 0)
+    if (read_own_report(job) != 0)
         return;
     for (int i = 0; i < job->path_count; i++) {
         uint64_t path = job->paths[i];
@@ -173,7 +195,7 @@ static bool has_kept_key(struct job *job, const struct evidence *evidence)
         if (answer == 0 || answer == -EBADE)
             return answer == 0;
     }
-    return read_report(job) == 0 && count_of(job, job->key) > evidence->entry_count;
+    return read_own_report(job) == 0 && count_of(job, job->key) > evidence->entry_count;
 }
 
 // Removes a registration that could not be verified; `registered` is its result. A command that
@@ -257,7 +279,8 @@ static int check(struct job *job, bool asks_each_path, uint64_t other)
     int result = find_own_key(job);
     if (result != 0)
         return result;
-    bool probes = asks_each_path || count_of(job, job->key) < job->path_count;
+    bool probes =
+        asks_each_path || job->has_stray_path || count_of(job, job->key) < job->path_count;
     for (int i = 0; probes && i < job->path_count; i++) {
         bool has_key;
         int answer =
@@ -277,7 +300,9 @@ static int check(struct job *job, bool asks_each_path, uint64_t other)
 // after they see the key, so no other path is asked between registering and verifying.
 static int restore(struct job *job)
 {
-    int result = find_own_key(job);
+    int result = read_report(job); // the check before has asked every path
+    if (result == 0)
+        result = judge_own_key(job);
     if (result != -ENOKEY)
         return result;
     int first = job->reader;
@@ -387,7 +412,7 @@ static int clear(struct job *job)
 // The victim may have been in the middle of add_path or restore.
 static int confirm_absent(struct job *job, uint64_t victim)
 {
-    int result = read_report(job);
+    int result = read_own_report(job);
     return result == 0 && count_of(job, victim) > 0 ? -EAGAIN : result;
 }
 

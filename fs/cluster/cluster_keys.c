@@ -99,6 +99,20 @@ static void find_next_member(struct cluster *cluster)
     ask(cluster, RESERVATION_FIND, reservation_key(member->node_id, member->incarnation));
 }
 
+static void compare_next_member(struct cluster *cluster)
+{
+    uint64_t key = cluster_proof_uncompared_key(cluster);
+    if (key != 0)
+        ask(cluster, RESERVATION_IS_TWIN, key);
+}
+
+static void compared(struct cluster *cluster, int result)
+{
+    cluster_proof_compared(cluster, result);
+    if (result == -ENOENT && !atomic_load(&cluster->config.volume->gate->has_conflict))
+        compare_next_member(cluster);
+}
+
 static void note_state(struct cluster *cluster, int result)
 {
     struct cluster_keys *keys = &cluster->keys;
@@ -160,6 +174,7 @@ static void checked(struct cluster *cluster, enum reservation_action action, int
         find_next_member(cluster);
     } else if (result == 0) {
         log_success(cluster);
+        compare_next_member(cluster);
     } else if (action == RESERVATION_CHECK && result == -EBADE) {
         cluster->keys.seeks_own_key = true;
         ask(cluster, RESERVATION_FIND, cluster->reservation_key);
@@ -203,6 +218,8 @@ void cluster_keys_answered(struct cluster *cluster, int result)
         return;
     if (seeks_own_key)
         cluster_proof_own_key(cluster, result);
+    else if (action == RESERVATION_IS_TWIN)
+        compared(cluster, result);
     else if (action == RESERVATION_CHECK || action == RESERVATION_REPAIR)
         checked(cluster, action, result);
     else if (action == RESERVATION_ADD_PATHS || action == RESERVATION_RESTORE)

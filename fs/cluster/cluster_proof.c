@@ -60,6 +60,30 @@ static void note_member(struct cluster *cluster, bool is_listed)
     proof->is_missing = !is_listed && !peer->is_keyless;
 }
 
+// Hosts that mount at the same moment find no slot in use, and so do not refuse each other.
+uint64_t cluster_proof_uncompared_key(struct cluster *cluster)
+{
+    for (uint32_t i = 0; i < cluster->peer_count && !cluster->proof.is_missing; i++) {
+        const struct cluster_peer *peer = &cluster->peers[i];
+        if (peer->is_in_view && !peer->is_compared) {
+            cluster->proof.sought = peer->node;
+            return reservation_key(peer->node.node_id, peer->node.incarnation);
+        }
+    }
+    return 0;
+}
+
+void cluster_proof_compared(struct cluster *cluster, int result)
+{
+    struct cluster_peer *peer = sought_peer(cluster);
+    if (peer == NULL || (result != 0 && result != -ENOENT))
+        return;
+    peer->is_compared = true;
+    peer->is_twin = result == 0;
+    if (peer->is_twin && cluster->incarnation > peer->node.incarnation)
+        cluster_fail(cluster, -ERROR_SHARED_IDENTITY, "a member has this host's initiator name");
+}
+
 bool cluster_proof_is_keyless(struct cluster *cluster, const struct membership_node *node)
 {
     const struct cluster_peer *peer = cluster_peer_find(cluster, node->node_id, node->incarnation);
@@ -116,7 +140,8 @@ void cluster_proof_own_key(struct cluster *cluster, int result)
 static const struct cluster_peer *find_keyless(const struct cluster *cluster)
 {
     for (uint32_t i = 0; i < cluster->peer_count; i++) {
-        if (cluster->peers[i].is_keyless && cluster->peers[i].is_in_view)
+        if ((cluster->peers[i].is_keyless || cluster->peers[i].is_twin) &&
+            cluster->peers[i].is_in_view)
             return &cluster->peers[i];
     }
     return NULL;
@@ -148,10 +173,11 @@ static void warn_of_reservations(const struct cluster *cluster, struct text *tex
         text_add(text, "the LUN is not reserved until all members have registered their keys: a "
                        "node that was fenced earlier can write to it");
     if (keyless != NULL)
-        text_add(new_line(text),
-                 "%s writes without a key of its own and cannot be fenced: it shares its NVMe "
-                 "host ID or iSCSI name with another host",
-                 cluster_node_name(cluster, keyless->node.node_id));
+        text_add(
+            new_line(text),
+            "%s has no identity of its own on the LUN and cannot be fenced: it shares its NVMe "
+            "host ID or iSCSI name with another host",
+            cluster_node_name(cluster, keyless->node.node_id));
     if (proof->error_count >= ERRORS_MAX && proof->error == -EBADE)
         text_add(new_line(text), "a LUN has lost this node's key, or other software has reserved "
                                  "it: this node cannot fence by reservation");

@@ -40,7 +40,7 @@ static int send_request(struct cluster *cluster, enum reservation_action action,
         .status = action,
         .node_id = cluster_node_id(cluster),
         .incarnation = cluster->incarnation,
-        .key = key,
+        .key = action == RESERVATION_IS_TWIN ? 0 : key, // there is none yet
         .victim_key = action == RESERVATION_IS_TWIN ? key : 0,
         .lun = lun,
         .name = "this node",

@@ -48,10 +48,11 @@ struct cluster_peer {
     uint64_t stall_reported_ns; // its latest stall report; 0: none
     uint64_t blocking_since_ns; // since when those say that it blocks others; 0: they do not
     bool is_stalled;
-    bool lacks_further_lun; // as its latest report says
-    bool was_expelled;      // asked for, once
-    bool is_replayed_here;  // this node replays its journal
-    bool is_keyless;        // it has written while the LUN did not list its key
+    bool lacks_further_lun;    // as its latest report says
+    bool was_expelled;         // asked for, once
+    bool is_replayed_here;     // this node replays its journal
+    bool is_compared, is_twin; // whether the LUN takes it for this host
+    bool is_keyless;           // it has written while the LUN did not list its key
 };
 
 // The state of cluster_keys.c.
@@ -273,6 +274,10 @@ uint64_t cluster_proof_next_key(struct cluster *cluster);
 void cluster_proof_checked(struct cluster *cluster, enum reservation_action action, int result);
 // Takes the answer whether the first LUN lists this node's key. May end the incarnation.
 void cluster_proof_own_key(struct cluster *cluster, int result);
+// After a good check: the key of a member that has not been compared with this host yet, or 0.
+uint64_t cluster_proof_uncompared_key(struct cluster *cluster);
+// Takes the answer of that comparison. May end the incarnation.
+void cluster_proof_compared(struct cluster *cluster, int result);
 bool cluster_proof_is_keyless(struct cluster *cluster, const struct membership_node *node);
 // Logs a change of the warnings below, and records it as an event.
 void cluster_proof_tick(struct cluster *cluster);

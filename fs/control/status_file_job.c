@@ -14,7 +14,7 @@ static const char *reason_of(int error)
         return "the file is the disk of a VM on another node: run the command on that node";
     if (error == -ETXTBSY)
         return "a node that was writing the file has failed, and may return for its last writes: "
-               "wait for it, or start the VM on another node";
+               "wait for it, or open the file for reading and writing, as the start of a VM does";
     if (error == -ENOSPC)
         return "the volume is nearly full";
     if (error == -EBADF)

@@ -21,6 +21,10 @@ enum {
     TURNS_PER_CHECK = 4,
     // A late write of a fenced node can set one counter back for one turn.
     MISMATCHES_MAX = 3,
+    // A node that cannot stamp lets another do it, for which a joiner may be waiting.
+    BARREN_TURNS_MAX = 6,
+    RESTING_TURNS = 20,
+    LONG_WAIT_LOOKS = 100,
 };
 static const uint64_t turn_ns = 500000000, look_ns = 50000000;
 
@@ -32,8 +36,9 @@ struct worker_stamps {
     struct range_lock_request request;
     int lock_result; // 1: not answered yet
     struct wait_queue moved;
-    bool is_stamper, is_busy, is_turning;
-    unsigned turn, mismatches;
+    _Atomic bool is_stamper;
+    bool is_busy, is_turning;
+    unsigned turn, mismatches, barren_turns, resting_turns;
     uint64_t counter_at_open;
     // What the errands work on.
     struct lun_stamp first;
@@ -84,6 +89,8 @@ static int raise_all(void *argument)
         result = lun_stamp_write(
             stamps->descriptors[i],
             &(struct lun_stamp){.label = label_of(stamps, i), .counter = first->counter + 1});
+    if (result == 0 && !stamps->is_stamper)
+        result = -ECANCELED;
     if (result == 0) {
         first->counter++;
         first->covered_count = stamps->count;
@@ -127,10 +134,18 @@ static int run(struct worker_stamps *stamps, int (*errand)(void *argument))
 static void stamp(struct worker_stamps *stamps)
 {
     struct freeze *freeze = stamps->volume->freeze;
-    if (volume_check(stamps->volume) != 0 || !freeze_try_enter(freeze))
-        return;
-    run(stamps, raise_all);
-    freeze_leave(freeze);
+    bool may_stamp = volume_check(stamps->volume) == 0 && freeze_try_enter(freeze);
+    if (!may_stamp || run(stamps, raise_all) == 0)
+        stamps->barren_turns = 0;
+    if (may_stamp)
+        freeze_leave(freeze);
+}
+
+static void resign(struct worker_stamps *stamps)
+{
+    stamps->is_stamper = false;
+    stamps->resting_turns = RESTING_TURNS;
+    stamps->locks->operations->release_handle(stamps->locks, FORMAT_LUN_STAMP_BLOCK, 1);
 }
 
 static void check(struct worker_stamps *stamps)
@@ -159,8 +174,10 @@ static void on_answer(struct range_lock_request *request, int result)
 // No file has the stamp's block number as its inode number.
 static void try_lock(struct worker_stamps *stamps)
 {
-    if (stamps->volume->journal == NULL)
+    if (stamps->volume->journal == NULL || stamps->resting_turns > 0)
         return;
+    stamps->knows_counter = false;
+    stamps->barren_turns = 0;
     stamps->lock_result = 1;
     stamps->request = (struct range_lock_request){
         .lock = {.inode = FORMAT_LUN_STAMP_BLOCK, .owner = 1, .handle = 1, .is_exclusive = true},
@@ -198,7 +215,13 @@ static void timer_fires(struct environment_timer *timer)
     bool is_due =
         stamps->is_stamper || stamps->mismatches > 0 || ++stamps->turn % TURNS_PER_CHECK == 0;
     arm(stamps);
-    if (stamps->is_turning || !is_due || volume_check(stamps->volume) != 0 || !list_luns(stamps))
+    stamps->resting_turns -= stamps->resting_turns > 0;
+    if (volume_check(stamps->volume) != 0 ||
+        geometry_used_lun_count(&stamps->volume->geometry) == 0)
+        return;
+    if (stamps->is_stamper && ++stamps->barren_turns > BARREN_TURNS_MAX)
+        resign(stamps);
+    if (stamps->is_turning || !is_due || !list_luns(stamps))
         return;
     stamps->is_turning = true;
     coroutine_start(stamps->volume->scheduler, "LUN stamps", take_turn, stamps);
@@ -210,7 +233,11 @@ static int prove(struct worker_stamps *stamps)
 {
     struct volume *volume = stamps->volume;
     bool has_risen = volume->journal == NULL;
-    while (!has_risen && !stamps->is_stamper && volume_check(volume) == 0) {
+    for (unsigned looks = 0; !has_risen && !stamps->is_stamper && volume_check(volume) == 0;
+         looks++) {
+        if (looks == LONG_WAIT_LOOKS)
+            log_notice(volume->log, "%s: waiting for another node to stamp the LUNs",
+                       volume->device->name);
         has_risen =
             run(stamps, read_first) == 0 && stamps->first.counter != stamps->counter_at_open;
         if (!has_risen)
@@ -271,7 +298,7 @@ void worker_stamps_stop(struct worker_stamps *stamps)
         return;
     stamp(stamps);
     if (volume_check(stamps->volume) == 0)
-        stamps->locks->operations->release_handle(stamps->locks, FORMAT_LUN_STAMP_BLOCK, 1);
+        resign(stamps);
 }
 
 bool worker_stamps_is_busy(const struct worker_stamps *stamps)

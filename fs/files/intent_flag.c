@@ -60,6 +60,7 @@ static int write_flag(struct inode *inode, bool is_set)
 
 int intent_flag_raise(struct open_inode *open, struct inode *inode)
 {
+    open->may_have_flag |= open->receipts != NULL;
     if (open->receipts == NULL || inode_is_claimed(inode) || intent_flag_is_set(inode) ||
         SABOTAGE(resume_without_flag))
         return 0;

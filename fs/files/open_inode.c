@@ -168,8 +168,7 @@ static bool has_due_access(const struct open_inode *open, const struct cluster_l
 
 static bool has_own_flag(const struct open_inode *open, const struct cluster_lock *lock)
 {
-    return open->has_written && open->receipt_round > 0 &&
-           cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
+    return open->has_written && open->may_have_flag && cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
 }
 
 // The last handle was closed.

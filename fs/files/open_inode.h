@@ -78,6 +78,7 @@ struct open_inode {
     uint64_t owed_ticket;   // as `ticket`, but of those that receipts cannot repeat
     uint64_t recorded_size; // the newest size that has a record; 0: none
     uint64_t tail_size;     // at which the last, partial block got a record of its own; 0: none
+    bool may_have_flag;     // the last close must look
     bool has_written;       // since this node got LOCK_INODE: the intent flag is its own
     struct spare_batch spare_batch;
 

@@ -49,20 +49,21 @@ static bool is_settled(const struct receipts *receipts, uint32_t index)
 }
 
 // Sizes only rise between two flushes. Without the flag another node has written the file since,
-// perhaps where the appended bytes were.
+// perhaps where the appended bytes were, and whatever the size is now.
 static int restore_size(struct open_inode *open, struct inode *inode)
 {
     const struct receipts *receipts = open->receipts;
     const struct receipt *last = NULL;
     for (uint32_t i = 0; i < receipts->count; i++) {
-        if ((receipts->all[i].flags & RECEIPT_SIZE) != 0 && is_settled(receipts, i) &&
-            receipts->all[i].file_block > open_inode_size(open, inode))
+        if ((receipts->all[i].flags & RECEIPT_SIZE) != 0 && is_settled(receipts, i))
             last = &receipts->all[i];
     }
     if (last == NULL || SABOTAGE(resume_size_forgotten))
         return 0;
     if (!intent_flag_is_set(inode) || last->file_block > FORMAT_FILE_BYTES_MAX)
         return -ESTALE;
+    if (last->file_block <= open_inode_size(open, inode))
+        return 0;
     open->has_size = true;
     open->size = last->file_block;
     pass_grow(&open->pass, open->size);

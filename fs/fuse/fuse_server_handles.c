@@ -121,11 +121,9 @@ static void attach_receipts(struct fuse_server *server, struct fuse_handle *hand
     server->uses_receipt_table[index] = false;
 }
 
-int fuse_handle_prepare_change(struct fuse_server *server, struct fuse_handle *handle)
+static int mark_file(struct fuse_server *server, struct fuse_handle *handle)
 {
     struct holder_mark mark;
-    if (atomic_load(&handle->has_marked))
-        return 0;
     int result = operation_mark_holder(server->volume, handle->file, &server->state->views,
                                        HOLDER_WRITER, &mark);
     if (result != 0)
@@ -133,6 +131,11 @@ int fuse_handle_prepare_change(struct fuse_server *server, struct fuse_handle *h
     handle->record->resume.seen = mark;
     atomic_store(&handle->has_marked, true);
     return 0;
+}
+
+int fuse_handle_prepare_change(struct fuse_server *server, struct fuse_handle *handle)
+{
+    return atomic_load(&handle->has_marked) ? 0 : mark_file(server, handle);
 }
 
 // The table of another descriptor serves this one too, as long as that is open.
@@ -173,7 +176,8 @@ int fuse_handle_begin_settling(struct fuse_server *server, struct fuse_handle *h
 {
     fuse_handle_end_youth(server, handle);
     atomic_store(&handle->settles_changes, true);
-    return settle(server, handle);
+    int result = mark_file(server, handle); // a new file has got none yet
+    return result != 0 ? result : settle(server, handle);
 }
 
 // A program that asks for direct I/O keeps its file open, as a hypervisor or a database does.

@@ -19,6 +19,7 @@
 #include "fs/files/file_map.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"
@@ -295,8 +296,17 @@ static int finish(struct allocating *a, int mode)
     return transaction_run(&t, change_times, inode);
 }
 
+// Growth zeroes what follows the end, where a node that is away may have appended (rule 76).
+static bool may_meet_appends(struct allocating *a, int mode)
+{
+    return (mode & FALLOC_FL_KEEP_SIZE) == 0 && a->end > open_inode_size(a->open, a->inode) &&
+           intent_flag_is_foreign(a->open, a->inode);
+}
+
 static int allocate_loaded(struct allocating *a, int mode)
 {
+    if (may_meet_appends(a, mode))
+        return -ETXTBSY;
     int result = file_size_settle(a->inode);
     if (result == 0)
         result = file_is_inline(a->inode);

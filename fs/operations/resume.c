@@ -5,6 +5,7 @@
 #include <fcntl.h>
 
 #include "base/sabotage.h"
+#include "fs/files/intent_flag.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"
@@ -66,7 +67,8 @@ static int attach_locked(struct open_inode *open, struct inode *inode, struct re
         return -EEXIST;
     open_inode_drain(open);
     open->receipts = receipts;
-    open->has_written |= receipts->count > 0;
+    open->has_written = true;
+    open->may_have_flag |= intent_flag_is_set(inode);
     open->lacks_receipts = !written_ranges_is_empty(&open->written);
     int result = redeem(open, inode);
     if (result == 0)
@@ -96,7 +98,8 @@ void operation_detach_receipts(struct volume *volume, struct open_file *file)
     int result = 0;
     write_offers_end(open);
     while (result == 0 && volume_check(volume) == 0 &&
-           (!written_ranges_is_empty(&open->written) || write_offers_have_results(open))) {
+           (!written_ranges_is_empty(&open->written) || open->has_size ||
+            write_offers_have_results(open))) {
         result = open_inode_flush_unlocked(open);
         write_offers_end(open);
     }

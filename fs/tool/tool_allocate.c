@@ -18,10 +18,13 @@ static int give_up(const struct tool_file *file, bool is_new, int error)
 {
     if (is_new)
         path_named_unlink(file->name);
-    return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", file->name,
-                     error == ENOSPC   ? "not enough free space on the volume"
-                     : error == EDQUOT ? "the size exceeds a quota (see 'lunfs quota report')"
-                                       : strerror(error));
+    return tool_fail(
+        TOOL_EXIT_FAILURE, "%s: %s", file->name,
+        error == ENOSPC ? "not enough free space on the volume"
+        : error == ETXTBSY
+            ? "a node that was writing it has failed, and may return for its last writes"
+        : error == EDQUOT ? "the size exceeds a quota (see 'lunfs quota report')"
+                          : strerror(error));
 }
 
 static int allocate(struct tool_file *file, bool is_new, uint64_t bytes, bool is_zeroed)

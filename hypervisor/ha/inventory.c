@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/host_report.h"
 #include "hypervisor/cluster/host_request.h"
@@ -18,7 +19,6 @@
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/status/run_record.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_names.h"
 
 _Static_assert((int)NODES_MAX <= (int)MODEL_HOSTS_MAX, "a bit for each node");
 

@@ -8,10 +8,10 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/host/local_vms.h"
-#include "hypervisor/vm/vm_names.h"
 
 enum { LOOK_EVERY_MS = 1000, ANSWER_MS = 3000, AT_ONCE = 128 };
 

@@ -12,10 +12,10 @@
 #include "base/host/local_socket.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_names.h"
 
 enum { NS_PER_MS = 1000000, LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000 };
 

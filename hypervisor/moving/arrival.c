@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/host/path_beneath.h"
+#include "hypervisor/catalog/snapshot.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/saved_msrs.h"
@@ -15,7 +16,6 @@
 #include "hypervisor/moving/step.h"
 #include "hypervisor/moving/streams.h"
 #include "hypervisor/vm/disk_exports.h"
-#include "hypervisor/vm/snapshot.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_drives.h"
 

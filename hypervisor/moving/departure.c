@@ -8,13 +8,13 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "hypervisor/catalog/snapshot.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/moving/hand_over.h"
 #include "hypervisor/moving/link.h"
 #include "hypervisor/moving/precopy.h"
 #include "hypervisor/moving/step.h"
 #include "hypervisor/nvram/nvram_file.h"
-#include "hypervisor/vm/snapshot.h"
 
 static const uint64_t skew_ns_max = 2000000000; // by so much a guest's clock may jump
 enum { MEASURES_A_SECOND = 5 };

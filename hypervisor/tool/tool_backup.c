@@ -13,13 +13,13 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/file_identity.h"
+#include "hypervisor/catalog/snapshot.h"
+#include "hypervisor/catalog/vm_names.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/files/new_file.h"
 #include "hypervisor/storage/backup_chain.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"
-#include "hypervisor/vm/snapshot.h"
-#include "hypervisor/vm/vm_names.h"
-#include "hypervisor/vm/vm_uses.h"
 
 // Closes `file`.
 static bool write_to(int file, const struct vm *vm, const struct tool_options *options,

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/escape.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool_protected.h"
@@ -16,7 +17,6 @@
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_remains.h"
-#include "hypervisor/vm/vm_uses.h"
 
 enum { WHY_BYTES = PATH_MAX + 600 };
 

@@ -7,10 +7,10 @@
 #include "base/host/stop_request.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/moving/nodes.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_names.h"
 
 struct leaver {
     struct vm *vm;

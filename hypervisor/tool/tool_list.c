@@ -7,6 +7,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/cluster/parallel_map.h"
 #include "hypervisor/cluster/vm_survey.h"
 #include "hypervisor/files/vm_notes.h"
@@ -14,7 +15,6 @@
 #include "hypervisor/ha/vm_status.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_names.h"
 
 // Fewer VMs are asked one by one, which is as fast as a survey and needs no listener.
 enum { SURVEY_FROM_VMS = 8 };

@@ -13,6 +13,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/storage/disk_switch.h"
@@ -22,7 +23,6 @@
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_parts.h"
-#include "hypervisor/vm/vm_uses.h"
 
 enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
 

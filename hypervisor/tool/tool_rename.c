@@ -11,12 +11,12 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/name_lock.h"
-#include "hypervisor/vm/vm_uses.h"
 
 enum {
     NAME_BYTES_MAX = 240, // leaves room for .NAME.partial

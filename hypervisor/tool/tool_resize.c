@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
@@ -19,7 +20,6 @@
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_parts.h"
-#include "hypervisor/vm/vm_uses.h"
 
 static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes, struct text *why)
 {

@@ -10,12 +10,12 @@
 #include "base/cli/table.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
+#include "hypervisor/catalog/snapshot.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/moving/saved_state.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/program.h"
-#include "hypervisor/vm/snapshot.h"
 #include "hypervisor/vm/vm_drives.h"
 
 enum { WHY_BYTES = PATH_MAX + 500 };

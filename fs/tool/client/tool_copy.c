@@ -68,7 +68,19 @@ static bool would_take(const struct lun_search *search, struct block_device *dev
     return is_named && lun_stamp_compare(descriptor, sought->candidate, sought->label) != -ESTALE;
 }
 
-static int check_unclaimed(struct block_device *first, const char *path,
+// Whether the volume on `owner` has a LUN with this label besides `path`.
+static bool has_another(const char *owner, const char *path, const struct lun_label *label)
+{
+    char found[PATH_MAX];
+    struct stat one, other;
+    TEXT(ignored, 1);
+    int result = lun_find(owner, label, found, &ignored);
+    return result == -ENOTUNIQ || (result == 0 && stat(found, &one) == 0 &&
+                                   stat(path, &other) == 0 && !lun_is_same_device(&one, &other));
+}
+
+// Of two LUNs that are alike, the administrator may choose one.
+static int check_unclaimed(struct block_device *first, const char *path, bool is_named,
                            const struct lun_label *label, struct text *why)
 {
     struct owner_search owners = {.search.is_wanted = would_take, .label = label};
@@ -80,10 +92,12 @@ static int check_unclaimed(struct block_device *first, const char *path,
     fstat(block_device_file_descriptor(first), &owners.own);
     lun_search(&owners.search, first->name);
     block_device_close(candidate);
-    if (owners.search.count == 0)
+    if (owners.search.count == 0 || (is_named && has_another(owners.search.found, path, label)))
         return 0;
-    text_add(why, "%s may belong to the volume on %s: name all LUNs of the copy", path,
-             owners.search.found);
+    text_add(why,
+             "%s belongs to the volume on %s too: present all LUNs of the copy to this host, "
+             "and name them",
+             path, owners.search.found);
     return -ENOTUNIQ;
 }
 
@@ -110,8 +124,8 @@ static int find(struct volume_file_finder *finder, struct block_device *device,
     struct lun_label label = volume_file_label(geometry, number);
     int result = separation->named_count > 0 ? find_named(separation, &label, path, why)
                                              : lun_find(device->name, &label, path, why);
-    if (result == 0 && separation->named_count == 0)
-        result = check_unclaimed(device, path, &label, why);
+    if (result == 0)
+        result = check_unclaimed(device, path, separation->named_count > 0, &label, why);
     if (result == 0)
         text_copy(separation->paths[number], PATH_MAX, path);
     return result;

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <strings.h>
 #include <sys/random.h>
-#include <time.h>
 
 #include "base/block/block_device_file.h"
 #include "base/cleanup.h"
@@ -35,7 +34,6 @@ enum {
     SAMPLE_BYTES = 65536,
     EDGE_SAMPLES = 64, // 4 MiB at each end
     SPREAD_SAMPLES = 256,
-    RECENT_S = 60,
     FIRST_USER_WAIT_MS = 3000, // for a mount that was waiting for our vote to appear
 };
 
@@ -287,11 +285,10 @@ bool setup_volume_has_other_user(const struct setup_volume *volume, const struct
         return false;
     int result = slot_survey_read(survey, device, NULL, &volume->geometry, &block);
     block_device_close(device);
-    int64_t after_s = since_s != 0 ? since_s : time(NULL) - RECENT_S;
     for (uint32_t i = 0; result == 0 && i < survey->slot_count; i++) {
         const struct heartbeat_content *user = &survey->slots[i].heartbeat;
         if (user->node_id != 0 && !lists_id(list, user->node_id) &&
-            user->wall_ns / 1000000000 > after_s) {
+            user->wall_ns / 1000000000 > since_s) {
             text_copy(name, FORMAT_NODE_NAME_BYTES, user->node_name);
             return true;
         }

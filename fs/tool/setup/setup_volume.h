@@ -40,8 +40,8 @@ void setup_volume_finish(const struct setup *setup);
 bool setup_volume_read(const char *device, struct setup_volume *volume);
 // The volume with this UUID: on `device` or, if that is NULL, on any block device.
 bool setup_volume_find(const char *device, const uint8_t uuid[16], struct setup_volume *volume);
-// Whether a host that is not in `list` has had the volume mounted after `since_s`, or in the last
-// minute if that is 0. Then `name` is that host's.
+// Whether a host that is not in `list` has had the volume mounted after `since_s`.
+// Then `name` is that host's.
 bool setup_volume_has_other_user(const struct setup_volume *volume, const struct node_list *list,
                                  int64_t since_s, char name[FORMAT_NODE_NAME_BYTES]);
 // Needs quorum. Fails if other hosts use the volume but their heartbeats do not arrive on this

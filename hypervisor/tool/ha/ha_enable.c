@@ -7,6 +7,7 @@
 #include "base/cli/value.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/ha/agent.h"
@@ -14,7 +15,6 @@
 #include "hypervisor/status/run_record.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 #include "hypervisor/vm/program.h"
-#include "hypervisor/vm/vm_names.h"
 
 // --- checks --------------------------------------------------------------------------------------
 

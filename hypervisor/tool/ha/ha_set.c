@@ -4,13 +4,13 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/ha/policy.h"
 #include "hypervisor/placement/layout.h"
 #include "hypervisor/placement/rules.h"
 #include "hypervisor/status/run_record.h"
 #include "hypervisor/tool/ha/ha_commands.h"
-#include "hypervisor/vm/vm_names.h"
 
 enum { VALUE_BYTES = 32, RULE_KINDS = 3 };
 

@@ -12,6 +12,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/files/vm_notes.h"
 #include "hypervisor/import/readers/charset.h"
 #include "hypervisor/nvram/uefi_files.h"
@@ -20,7 +21,6 @@
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/machine_files.h"
-#include "hypervisor/vm/vm_names.h"
 
 #define STAGING ".import"
 

@@ -7,6 +7,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/host_report.h"
 #include "hypervisor/cluster/host_request.h"
@@ -17,7 +18,6 @@
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/moving/nodes.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/vm_names.h"
 
 enum { REPORT_MS = 3000, WHY_BYTES = 2 * PATH_MAX };
 

@@ -10,8 +10,8 @@
 #include "base/cli/table.h"
 #include "base/host/mount_type.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/vm_uses.h"
 
 static bool add_row(void *rows, const struct vm_use *use)
 {

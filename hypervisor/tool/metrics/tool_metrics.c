@@ -10,12 +10,12 @@
 #include "base/cli/metrics.h"
 #include "base/host/cached_result.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/ha/vm_status.h"
 #include "hypervisor/metrics/host_counters.h"
 #include "hypervisor/tool/metrics/local_usage.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_names.h"
 
 enum {
     SUPERVISORS_MS = 1500,

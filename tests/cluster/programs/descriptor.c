@@ -7,7 +7,7 @@
 //   write OFFSET LETTER (4096 of them)          read OFFSET (answers the letter, or 0)
 //   truncate SIZE                               sync
 //   store OFFSET LETTER (one, into a mapping)   cached OFFSET (answers y or n)
-//   clone PATH (as a group of one, into FILE)
+//   clone PATH (as a group of one, into FILE)    append LETTER (one)
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
@@ -86,6 +86,8 @@ static int run(int file, const char *line)
         return take_lock(file, "wait", 'w', first, second);
     if (sscanf(line, "write %lld %c", &first, &letter) == 2)
         return pwrite(file, memset(block, letter, BLOCK), BLOCK, first) == BLOCK ? 0 : -1;
+    if (sscanf(line, "append %c", &letter) == 1)
+        return write(file, &letter, 1) == 1 ? 0 : -1;
     if (sscanf(line, "read %lld", &first) == 1)
         return pread(file, block, BLOCK, first) < 0 ? -1 : block[0] != 0 ? block[0] : '0';
     if (sscanf(line, "truncate %lld", &first) == 1)

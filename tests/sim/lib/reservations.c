@@ -123,6 +123,12 @@ static int drain(void *context, uint64_t path, bool follows_preempt)
     return host->drain != NULL ? host->drain(host->context, follows_preempt) : 0;
 }
 
+static bool has_name_of(void *context, uint64_t path, uint64_t key)
+{
+    (void)path, (void)key;
+    return ((const struct sim_host *)context)->has_name_of_all;
+}
+
 static int set_path_idle(void *context, uint64_t path, bool is_idle)
 {
     struct sim_host *host = context;
@@ -139,6 +145,7 @@ struct reservation_commands sim_host_commands(struct sim_host *host)
         .preempt = preempt,
         .report = report,
         .drain = drain,
+        .has_name_of = has_name_of,
         .set_path_idle = set_path_idle,
         .context = host,
     };

@@ -32,10 +32,11 @@ struct sim_host {
     // Called before a path gets a key in place of whatever it had; may be NULL.
     void (*registers)(void *context, unsigned nexus);
     void *context;
-    uint32_t astray;     // a bit for each nexus that reports another LUN, which has no keys
-    uint32_t rejects;    // a bit for each nexus on which a new registration fails with -EIO
-    unsigned timeouts;   // how many commands were sent to a nexus that is down
-    uint32_t down, idle; // a bit for each nexus that fails all commands, or carries no I/O
+    bool has_name_of_all; // every key was registered under its initiator name
+    uint32_t astray;      // a bit for each nexus that reports another LUN, which has no keys
+    uint32_t rejects;     // a bit for each nexus on which a new registration fails with -EIO
+    unsigned timeouts;    // how many commands were sent to a nexus that is down
+    uint32_t down, idle;  // a bit for each nexus that fails all commands, or carries no I/O
 };
 
 struct reservation_commands sim_host_commands(struct sim_host *host);

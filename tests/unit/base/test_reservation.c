@@ -238,13 +238,17 @@ static void test_refused_path_is_registered_anew(void **state)
 
 static void test_path_to_another_lun_gets_no_key(void **state)
 {
-    (void)state;
-    form_cluster();
-    world.lun.keys[N1_OTHER_PATH] = 0;
-    world.n1.astray = 1 << N1_OTHER_PATH;
-    assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), RESERVATION_PATH_ASTRAY);
-    assert_int_equal(world.lun.keys[N1_OTHER_PATH], 0);
-    assert_int_equal(world.n1.idle, 1 << N1_OTHER_PATH);
+    for (unsigned stray = N1_PATH; stray <= N1_OTHER_PATH; stray++) {
+        setup(state);
+        form_cluster();
+        world.lun.keys[stray] = 0;
+        world.n1.astray = 1u << stray;
+        assert_int_equal(act(&world.n1, RESERVATION_CHECK, 11, 0), RESERVATION_PATH_LACKS_KEY);
+        assert_int_equal(act(&world.n1, RESERVATION_FIND, 11, 22), 0);
+        assert_int_equal(act(&world.n1, RESERVATION_ADD_PATHS, 11, 0), RESERVATION_PATH_ASTRAY);
+        assert_int_equal(world.lun.keys[stray], 0);
+        assert_int_equal(world.n1.idle, 1u << stray);
+    }
 }
 
 static void test_lun_that_cannot_preempt_keeps_no_key(void **state)

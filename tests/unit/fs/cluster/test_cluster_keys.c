@@ -464,7 +464,7 @@ static void test_member_without_a_key_is_reported(void **state)
     run_for(10);
     assert_false(claims_reservation());
     assert_true(cluster_proof_is_keyless(&world.cluster, &world.cluster.peers[0].node));
-    assert_non_null(strstr(world.logged, "n2 writes without a key of its own"));
+    assert_non_null(strstr(world.logged, "n2 has no identity of its own"));
     world.lun.keys[PEER_PATH] = PEER_KEY;
     run_for(10);
     assert_true(claims_reservation());
@@ -483,6 +483,21 @@ static void test_commands_that_stop_working_are_reported(void **state)
     assert_non_null(strstr(world.logged, "reservation commands fail"));
     run_for(3);
     assert_true(claims_reservation());
+}
+
+static void test_later_twin_ends(void **state)
+{
+    (void)state;
+    become_member();
+    know_peer();
+    world.host.has_name_of_all = true;
+    run_for(2);
+    assert_false(claims_reservation());
+    assert_int_equal(world.cluster.failure, 0);
+    world.cluster.incarnation = PEER_INCARNATION + 1;
+    world.cluster.peers[0].is_compared = false;
+    run_for(6);
+    assert_int_equal(world.cluster.failure, -ERROR_SHARED_IDENTITY);
 }
 
 static void test_twin_does_not_register(void **state)
@@ -565,6 +580,7 @@ int main(void)
         cmocka_unit_test_setup(test_fenced_nodes_are_not_taken_for_twins, setup),
         cmocka_unit_test_setup(test_member_without_a_key_is_reported, setup),
         cmocka_unit_test_setup(test_commands_that_stop_working_are_reported, setup),
+        cmocka_unit_test_setup(test_later_twin_ends, setup),
         cmocka_unit_test_setup(test_twin_does_not_register, setup),
         cmocka_unit_test(test_mount_waits_out_a_fail_over),
         cmocka_unit_test_setup(test_mount_fails_after_the_stall_timeout, setup),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/vm/vm_names.h"
+#include "hypervisor/catalog/vm_names.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -10,10 +10,10 @@
 
 #include "base/host/mount_type.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_search.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_remains.h"
-#include "hypervisor/vm/vm_search.h"
 
 #define MACHINES "/" VM_FOLDER
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/vm/vm_search.h"
+#include "hypervisor/catalog/vm_search.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/vm/vm_uses.h"
+#include "hypervisor/catalog/vm_uses.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,8 +11,8 @@
 #include "base/host/mount_type.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_search.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_search.h"
 #include "vhd/host/file_posix.h"
 #include "vhd/host/name.h"
 
@@ -23,6 +24,8 @@ const char *vm_use_kind_name(enum vm_use_kind kind)
     };
     return names[kind];
 }
+
+enum { UNREADABLE_BYTES_MAX = 1 << 20 };
 
 // --- one VM --------------------------------------------------------------------------------------
 
@@ -147,15 +150,43 @@ static bool is_same_directory(const char *one, const char *other)
            a.st_ino == b.st_ino;
 }
 
-static bool ask_vm(const char *directory, struct finding *finding)
+// A description that cannot be loaded still shows which names it has, and so which files it may
+// mean. The parents of its images are unknown.
+static bool may_mean(const char *directory, const char *path)
+{
+    struct stat status;
+    TEXT(name, PATH_MAX);
+    text_add(&name, "%s/" VM_DESCRIPTION, directory);
+    CLEANUP_CLOSE int file = open(name.bytes, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    CLEANUP_FREE char *text = memory_new(UNREADABLE_BYTES_MAX);
+    CLEANUP_FREE char *real = realpath(path, NULL);
+    if (real == NULL || stat(directory, &status) != 0)
+        return false;
+    if (file < 0 || read(file, text, UNREADABLE_BYTES_MAX - 1) < 0)
+        return find_on_way(&status, real) != NULL;
+    enum vhd_format format = vhd_format_of_name(real);
+    return strstr(text, strrchr(real, '/') + 1) != NULL ||
+           ((format == VHD_FORMAT_VHD || format == VHD_FORMAT_VHDX) &&
+            strcasestr(text, ".vhd") != NULL);
+}
+
+// False ends the search; with a sentence in `cause` if this VM may use the path.
+static bool ask_vm(const char *directory, const char *path, struct finding *finding,
+                   struct text *cause)
 {
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
-    TEXT(ignored, 1);
-    if (!vm_load(vm, directory, &ignored))
-        return list_description(&(struct listing){directory, visit_if_reached, finding});
-    bool continues = vm_uses_list(vm, visit_if_reached, finding);
-    vm_unload(vm);
-    return continues;
+    TEXT(why, 512);
+    if (vm_load(vm, directory, &why)) {
+        bool continues = vm_uses_list(vm, visit_if_reached, finding);
+        vm_unload(vm);
+        return continues;
+    }
+    CLEANUP_FREE char *real = realpath(directory, NULL);
+    if (real != NULL && find_on_way(&finding->wanted, real) == NULL && may_mean(directory, path)) {
+        text_add(cause, "%s", why.bytes);
+        return false;
+    }
+    return list_description(&(struct listing){directory, visit_if_reached, finding});
 }
 
 bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void *context,
@@ -175,16 +206,14 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
         mount_type_list_volumes(&mounted);
     for (size_t i = 0; i < volumes->count && cause.length == 0; i++)
         vm_search(volumes->each[i], &vms, &cause);
-    if (cause.length > 0) {
-        text_add(why, "cannot tell whether a VM uses %s: %s", query->path, cause.bytes);
-        return false;
-    }
-    for (size_t i = 0; i < vms.count; i++) {
+    for (size_t i = 0; i < vms.count && cause.length == 0; i++) {
         if ((query->except == NULL || !is_same_directory(vms.each[i], query->except->directory)) &&
-            !ask_vm(vms.each[i], &finding))
+            !ask_vm(vms.each[i], query->path, &finding, &cause))
             break;
     }
-    return true;
+    if (cause.length > 0)
+        text_add(why, "cannot tell whether a VM uses %s: %s", query->path, cause.bytes);
+    return cause.length == 0;
 }
 
 struct checking {

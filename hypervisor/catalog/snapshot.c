@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/vm/snapshot.h"
+#include "hypervisor/catalog/snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,12 +11,12 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_access.h"
-#include "hypervisor/vm/vm_uses.h"
 
 bool snapshot_is_name(const char *name)
 {

@@ -155,7 +155,7 @@ static int rehearse_fence(struct job *job)
     int first = 0;
     while (!job->has_key[first])
         first++;
-    uint64_t nobody = job->key | UINT64_C(1) << 63;
+    uint64_t nobody = job->key ^ UINT64_C(1) << 63;
     if (job->commands->preempt(job->context, job->paths[first], job->key, nobody) != -EOPNOTSUPP)
         return 0;
     register_paths(job, job->key, 0, false);

@@ -36,8 +36,7 @@ struct worker_stamps {
     struct range_lock_request request;
     int lock_result; // 1: not answered yet
     struct wait_queue moved;
-    _Atomic bool is_stamper;
-    bool is_busy, is_turning;
+    bool is_stamper, must_realign, is_busy, is_turning;
     unsigned turn, mismatches, barren_turns, resting_turns;
     uint64_t counter_at_open;
     // What the errands work on.
@@ -79,26 +78,47 @@ static int compare_all(void *argument)
     return result;
 }
 
+// The further LUNs first.
+static int write_all(struct worker_stamps *stamps, uint64_t counter)
+{
+    struct lun_stamp *first = &stamps->first;
+    int result = 0;
+    for (uint32_t i = 0; i < stamps->count && result == 0; i++)
+        result =
+            lun_stamp_write(stamps->descriptors[i],
+                            &(struct lun_stamp){.label = label_of(stamps, i), .counter = counter});
+    first->counter = counter;
+    first->covered_count = stamps->count;
+    memcpy(first->covered_ids, stamps->ids, sizeof(stamps->ids));
+    return result != 0 ? result : lun_stamp_write(lun_map_first(stamps->luns), first);
+}
+
 // After a failure the first LUN's counter is read again, so that no other gets two ahead of it.
 static int raise_all(void *argument)
 {
     struct worker_stamps *stamps = argument;
-    struct lun_stamp *first = &stamps->first;
     int result = stamps->knows_counter ? 0 : read_first(stamps);
-    for (uint32_t i = 0; i < stamps->count && result == 0; i++)
-        result = lun_stamp_write(
-            stamps->descriptors[i],
-            &(struct lun_stamp){.label = label_of(stamps, i), .counter = first->counter + 1});
-    if (result == 0 && !stamps->is_stamper)
-        result = -ECANCELED;
-    if (result == 0) {
-        first->counter++;
-        first->covered_count = stamps->count;
-        memcpy(first->covered_ids, stamps->ids, sizeof(stamps->ids));
-        result = lun_stamp_write(lun_map_first(stamps->luns), first);
-    }
+    if (result == 0)
+        result = write_all(stamps, stamps->first.counter + 1);
     stamps->knows_counter = result == 0;
     return result;
+}
+
+// The writes of a node that has resigned may have landed late, and set counters back.
+static int realign_all(void *argument)
+{
+    struct worker_stamps *stamps = argument;
+    int result = read_first(stamps);
+    uint64_t highest = stamps->first.counter;
+    for (uint32_t i = 0; i < stamps->count && result == 0; i++) {
+        struct lun_stamp its;
+        result = lun_stamp_read(stamps->descriptors[i], stamps->first.label.format_id, &its);
+        highest = its.counter > highest ? its.counter : highest;
+    }
+    if (result != 0 || compare_all(stamps) == 0)
+        return result;
+    result = write_all(stamps, highest);
+    return result != 0 ? result : compare_all(stamps);
 }
 
 // --- steps ---------------------------------------------------------------------------------------
@@ -135,7 +155,9 @@ static void stamp(struct worker_stamps *stamps)
 {
     struct freeze *freeze = stamps->volume->freeze;
     bool may_stamp = volume_check(stamps->volume) == 0 && freeze_try_enter(freeze);
-    if (!may_stamp || run(stamps, raise_all) == 0)
+    if (may_stamp && stamps->must_realign)
+        stamps->must_realign = run(stamps, realign_all) != 0;
+    else if (!may_stamp || run(stamps, raise_all) == 0)
         stamps->barren_turns = 0;
     if (may_stamp)
         freeze_leave(freeze);
@@ -144,6 +166,7 @@ static void stamp(struct worker_stamps *stamps)
 static void resign(struct worker_stamps *stamps)
 {
     stamps->is_stamper = false;
+    stamps->must_realign = stamps->is_busy;
     stamps->resting_turns = RESTING_TURNS;
     stamps->locks->operations->release_handle(stamps->locks, FORMAT_LUN_STAMP_BLOCK, 1);
 }
@@ -199,11 +222,12 @@ static void arm(struct worker_stamps *stamps)
 static void take_turn(void *argument)
 {
     struct worker_stamps *stamps = argument;
-    if (!stamps->is_stamper)
+    bool writes = stamps->is_stamper || stamps->must_realign;
+    if (!writes)
         check(stamps);
-    if (!stamps->is_stamper && stamps->mismatches == 0 && volume_check(stamps->volume) == 0)
+    if (!writes && stamps->mismatches == 0 && volume_check(stamps->volume) == 0)
         try_lock(stamps);
-    if (stamps->is_stamper)
+    if (stamps->is_stamper || stamps->must_realign)
         stamp(stamps);
     stamps->is_turning = false;
     wait_queue_wake_all(stamps->volume->scheduler, &stamps->moved);
@@ -212,8 +236,8 @@ static void take_turn(void *argument)
 static void timer_fires(struct environment_timer *timer)
 {
     struct worker_stamps *stamps = (struct worker_stamps *)timer;
-    bool is_due =
-        stamps->is_stamper || stamps->mismatches > 0 || ++stamps->turn % TURNS_PER_CHECK == 0;
+    bool is_due = stamps->is_stamper || stamps->must_realign || stamps->mismatches > 0 ||
+                  ++stamps->turn % TURNS_PER_CHECK == 0;
     arm(stamps);
     stamps->resting_turns -= stamps->resting_turns > 0;
     if (volume_check(stamps->volume) != 0 ||
@@ -294,10 +318,9 @@ void worker_stamps_stop(struct worker_stamps *stamps)
     environment_timer_disarm(stamps->volume->environment, &stamps->timer);
     while (stamps->is_turning)
         wait_queue_wait(stamps->volume->scheduler, &stamps->moved);
-    if (!stamps->is_stamper)
-        return;
-    stamp(stamps);
-    if (volume_check(stamps->volume) == 0)
+    if (stamps->is_stamper || stamps->must_realign)
+        stamp(stamps);
+    if (stamps->is_stamper && volume_check(stamps->volume) == 0)
         resign(stamps);
 }
 

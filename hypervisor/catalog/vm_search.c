@@ -24,6 +24,7 @@ struct search {
     struct paths pending; // directories whose entries are still to be read, in order
     void *seen;           // a tree of directory_id
     dev_t device;
+    size_t top_length; // of the folder that is searched
     bool descends;
     struct text *why;
 };
@@ -66,6 +67,14 @@ static bool is_named_vms(const char *folder)
     return realpath(folder, real) != NULL && strcmp(strrchr(real, '/'), "/" VM_FOLDER) == 0;
 }
 
+static unsigned depth_of(const struct search *search, const char *path)
+{
+    unsigned depth = 0;
+    for (const char *at = path + search->top_length; *at != '\0'; at++)
+        depth += *at == '/';
+    return depth;
+}
+
 static bool visit(struct search *search, const char *folder, const struct dirent *entry,
                   bool follows_links)
 {
@@ -89,7 +98,7 @@ static bool visit(struct search *search, const char *folder, const struct dirent
         paths_add(search->vms, path.bytes);
     // Each subdirectory is a link to its parent, so a directory of files need not be read.
     if (search->descends && !is_link && error != EACCES && status.st_dev == search->device &&
-        status.st_nlink != 2)
+        status.st_nlink != 2 && depth_of(search, path.bytes) < VM_SEARCH_DEPTH_MAX)
         paths_add(&search->pending, path.bytes);
     return true;
 }
@@ -141,7 +150,8 @@ static bool run(struct search *search, const char *folder)
 
 static bool search_in(const char *folder, bool descends, struct paths *vms, struct text *why)
 {
-    struct search search = {.vms = vms, .descends = descends, .why = why};
+    struct search search = {
+        .vms = vms, .top_length = strlen(folder), .descends = descends, .why = why};
     bool is_whole = run(&search, folder);
     paths_deinit(&search.pending);
     tdestroy(search.seen, free);

@@ -150,6 +150,17 @@ static bool is_same_directory(const char *one, const char *other)
            a.st_ino == b.st_ino;
 }
 
+// As a whole part of a path in a JSON string, where a slash may be escaped.
+static bool has_name(const char *text, const char *name)
+{
+    size_t length = strlen(name);
+    for (const char *at = text; length > 0 && (at = strstr(at, name)) != NULL; at++) {
+        if (at > text && strchr("\"/", at[-1]) != NULL && strchr("\"/\\", at[length]) != NULL)
+            return true;
+    }
+    return false;
+}
+
 // A description that cannot be loaded still shows which names it has, and so which files it may
 // mean. The parents of its images are unknown.
 static bool may_mean(const char *directory, const char *path)
@@ -165,7 +176,7 @@ static bool may_mean(const char *directory, const char *path)
     if (file < 0 || read(file, text, UNREADABLE_BYTES_MAX - 1) < 0)
         return find_on_way(&status, real) != NULL;
     enum vhd_format format = vhd_format_of_name(real);
-    return strstr(text, strrchr(real, '/') + 1) != NULL ||
+    return has_name(text, strrchr(real, '/') + 1) ||
            ((format == VHD_FORMAT_VHD || format == VHD_FORMAT_VHDX) &&
             strcasestr(text, ".vhd") != NULL);
 }

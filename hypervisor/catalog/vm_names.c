@@ -207,17 +207,18 @@ static void find_remains(const struct paths *volumes, const char *name, struct p
     }
 }
 
-static void explain_not_found(const struct paths *volumes, const char *name, struct text *why)
+// False if no usual place of that name is closed to this user.
+static bool explain_denial(const struct paths *volumes, const char *name, struct text *why)
 {
     for (size_t i = 0; i < volumes->count * FOLDERS; i++) {
         TEXT(folder, PATH_MAX);
         text_add(&folder, "%s%s", volumes->each[i / FOLDERS], folders[i % FOLDERS]);
         if (is_denied(folder.bytes, name)) {
             text_add(why, "%s/%s: permission denied: run as root", folder.bytes, name);
-            return;
+            return true;
         }
     }
-    text_add(why, "%s: no such VM; `lunvm list` shows the VMs", name);
+    return false;
 }
 
 bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX], struct text *why)
@@ -243,10 +244,11 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
     if (found.count == 0)
         find_remains(&volumes, name, &found);
     // Last, so that a copy in some folder neither makes a name ambiguous nor takes it.
-    if (found.count == 0 && !vm_names_find_anywhere(&volumes, name, &found, why))
+    if (found.count == 0 && (explain_denial(&volumes, name, why) ||
+                             !vm_names_find_anywhere(&volumes, name, &found, why)))
         return false;
     if (found.count == 0)
-        explain_not_found(&volumes, name, why);
+        text_add(why, "%s: no such VM; `lunvm list` shows the VMs", name);
     else if (found.count > 1)
         text_add(why, "%s: the name is ambiguous; give the path, %s or %s", name, found.each[0],
                  found.each[1]);

@@ -18,28 +18,29 @@ enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
 // Moves the backup that follows the one before `place` to that place.
 static bool find_next(struct backup_chain *chain, size_t place)
 {
-    struct backup_input *inputs = chain->inputs, *next = NULL;
+    struct backup_input *inputs = chain->inputs;
+    size_t next = chain->count;
     const char *base = place > 0 ? inputs[place - 1].snapshot : "", *advice = "";
     for (size_t i = place; i < chain->count; i++) {
         if (!backup_input_follows(&inputs[i], base)) {
             advice = *advice != '\0' ? advice : backup_input_advice(&inputs[i], base);
             continue;
         }
-        if (next != NULL)
+        if (next < chain->count)
             return section_stream_fail(&inputs[i].stream, "%s %s; give only one of them",
                                        place > 0 ? "it has the same base as"
                                                  : "it is a full backup, and so is",
-                                       next->stream.name);
-        next = &inputs[i];
+                                       inputs[next].stream.name);
+        next = i;
     }
-    if (next == NULL)
+    if (next == chain->count)
         return section_stream_fail(&inputs[place].stream,
                                    "this incremental backup needs snapshot %s, and the other "
                                    "backups do not lead to it%s",
                                    inputs[place].since, advice);
     struct backup_input displaced = inputs[place];
-    inputs[place] = *next;
-    *next = displaced;
+    inputs[place] = inputs[next];
+    inputs[next] = displaced;
     return true;
 }
 

@@ -30,8 +30,8 @@ static int take_cluster(const struct cli_call *call, struct node_list *list)
                           "invalid cluster name '%s': use up to %d letters, digits, '.', '_' or "
                           "'-', and not '" COROSYNC_STOCK_NAME "'",
                           name, NODE_NAME_BYTES - 1);
-    if (cli_has(call, "destroy") && !cli_has(call, "force"))
-        return cli_refuse(call, "--destroy needs --force");
+    if (cli_has(call, "erase") && !cli_has(call, "force"))
+        return cli_refuse(call, "--erase needs --force");
     if (cli_has(call, "force") && cli_has(call, "use-existing"))
         return cli_refuse(call, "--force and --use-existing exclude each other");
     return TOOL_EXIT_OK;
@@ -96,7 +96,7 @@ static bool set_up(const struct cli_call *call, const struct node_list *list,
                                            .directory = host->invitation.directory,
                                            .label = cli_value(call, "label"),
                                            .is_forced = cli_has(call, "force"),
-                                           .doomed = cli_value(call, "destroy"),
+                                           .doomed = cli_value(call, "erase"),
                                            .uses_existing = cli_has(call, "use-existing")};
     struct corosync_host *corosync = &host->corosync;
     bool is_new = corosync->conf.origin == COROSYNC_NONE;

@@ -146,7 +146,7 @@ static bool check_doomed(const struct format_request *request, const char *devic
     if (names->uuid[0] != '\0')
         text_add(&what, ", UUID %s", names->uuid);
     if (word == NULL)
-        return setup_fail("--force would destroy what %s holds: %s. To confirm, add --destroy with "
+        return setup_fail("--force would destroy what %s holds: %s. To confirm, add --erase with "
                           "its label or UUID",
                           device, what.bytes);
     if (word[0] == '\0' || (strcmp(word, names->label) != 0 && strcasecmp(word, names->uuid) != 0))
@@ -189,11 +189,10 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
     if (volume->exists && !setup_fstab_check(volume, request->directory))
         return false;
     if (volume->exists && !request->is_forced)
-        return setup_fail(
-            "%s already holds a lunfs volume (UUID %s). If another host has set it "
-            "up, run 'lunfs cluster join' here with that host's token. Otherwise "
-            "--use-existing keeps its files, and --force --destroy UUID destroys them",
-            volume->device, volume->uuid);
+        return setup_fail("%s already holds a lunfs volume (UUID %s). If another host has set it "
+                          "up, run 'lunfs cluster join' here with that host's token. Otherwise "
+                          "--use-existing keeps its files, and --force --erase UUID destroys them",
+                          volume->device, volume->uuid);
     return plan_format(request, volume);
 }
 

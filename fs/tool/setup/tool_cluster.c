@@ -168,7 +168,7 @@ static const struct cli_option init_options[] = {
      .help = "Format DEVICE even if it holds data",
      .details = "A volume that a host has mounted, or whose UUID is in this host's /etc/fstab, is "
                 "never formatted."},
-    {.name = "destroy",
+    {.name = "erase",
      .value = "LABEL|UUID",
      .help = "With --force: the label or UUID of what DEVICE holds",
      .details = "It is required if that has a label or a UUID. Without it, the command names them "

@@ -132,7 +132,9 @@ static bool check_users(const struct tool_directory *directory,
         return true;
     CLEANUP_FREE char *path = realpath(tool_path_of_fd(directory->fd).bytes, NULL);
     const char *const arguments[] = {"lunvm", "users", "--json", "--same-volume", "--", path, NULL};
-    struct json_object *rows = path != NULL ? program_ask(arguments) : NULL;
+    if (path == NULL)
+        return tool_tree_fail(why, directory, NULL, "cannot resolve it");
+    struct json_object *rows = program_ask(arguments);
     bool is_free = json_object_is_type(rows, json_type_array) ||
                    tool_tree_refuse(why, directory, NULL,
                                     "cannot tell whether a VM uses its files; --ignore-vms "

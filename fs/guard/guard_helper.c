@@ -166,8 +166,10 @@ static int ask_lun(const struct helper *helper, const struct guard_message *requ
                    uint32_t number)
 {
     CLEANUP_CLOSE int lun = open_lun(helper, number);
+    if (lun == -EXDEV) // an indirect LUN has no keys
+        return request->status == RESERVATION_IS_TWIN ? -ENOENT : 0;
     if (lun < 0)
-        return lun == -EXDEV ? 0 : lun;
+        return lun;
     struct reservation_commands commands = reservation_device_commands(lun);
     // A member may not have a key yet on a LUN that is being added.
     bool seeks_other = number == 0 || request->status != RESERVATION_CHECK;

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # shellcheck disable=SC2016 # scripts for other shells
-# Ten linked clones of a Linux guest that has booted, on one host.
+# Linked clones of a Linux guest that has booted, on one host. CLONES=...: 2 to 10; 10 without it.
+last_clone=$((${CLONES:-10} + 1))
 
 # The guest gives each new card the address that its MAC ends with.
 is_saved() {
@@ -18,26 +19,26 @@ available_mib() { on n1 awk '/^MemAvailable:/ { print int($2 / 1024) }' /proc/me
 
 are_cloned() {
     local number first_mib
-    for number in {2..11}; do
+    for number in $(seq 2 "$last_clone"); do
         machine n1 clone 1 "$VOLUME/guest$number" --linked
         machine n1 restore "$number"
         machine n1 attach "$number" --net "$(printf 'tap%d,02:00:00:00:02:%02d' "$number" "$number")"
         wait_until 120 "clone $number to answer" in_guest "$number" "echo $number > /who && cp /who /data/ && sync"
         [ "$number" -gt 2 ] || first_mib=$(available_mib)
     done
-    echo "$(((first_mib - $(available_mib)) / 9)) MiB for each but the first"
+    echo "$(((first_mib - $(available_mib)) / (last_clone - 2))) MiB for each but the first"
 }
 
 are_their_own() {
     local number
-    for number in {2..11}; do
+    for number in $(seq 2 "$last_clone"); do
         expect_equal "clone $number" "$(in_guest "$number" 'cat /who; dd if=/data/who bs=4k iflag=direct status=none' | xargs)" "$number $number"
     done
-    in_guest 11 'test -s /data/sum && md5sum < /kept | cmp - /data/sum && ! dmesg | grep -E "BUG|Oops|I/O error" &&
+    in_guest "$last_clone" 'test -s /data/sum && md5sum < /kept | cmp - /data/sum && ! dmesg | grep -E "BUG|Oops|I/O error" &&
         fio --max-jobs=4 --name=verify --filename=/data/fio --size=16M --direct=1 --ioengine=libaio --iodepth=32 --rw=randwrite
             --bsrange=4k-1M --verify=crc32c --verify_fatal=1' | grep 'err= 0'
 }
 
 step "a guest is saved" is_saved
-step "ten clones of it go on, and get cards" are_cloned
+step "its clones continue, and get NICs" are_cloned
 step "each has its own memory and disk; fio verifies through a bounce region" are_their_own

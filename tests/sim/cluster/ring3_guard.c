@@ -54,7 +54,7 @@ static void command_ends(struct world_event *event)
         (struct ring3_guard *)(void *)((char *)event - offsetof(struct ring3_guard, command));
     struct ring3 *ring3 = guard->life->ring3;
     if (ring3_machine_is_still(guard->life->machine)) {
-        world_event_arm(ring3->world, event, guard->life->machine->still_until_ns);
+        world_event_put_off(ring3->world, event, &guard->life->machine->still_until_ns);
         return;
     }
     struct ring3_machine *victim = ring3_machine_of(ring3, guard->fence.node_id);
@@ -145,7 +145,7 @@ static void step(struct world_event *event)
         (struct ring3_guard *)(void *)((char *)event - offsetof(struct ring3_guard, step));
     struct ring3_life *life = guard->life;
     if (ring3_machine_is_still(life->machine)) {
-        world_event_arm(life->ring3->world, event, life->machine->still_until_ns);
+        world_event_put_off(life->ring3->world, event, &life->machine->still_until_ns);
         return;
     }
     hear(guard);

@@ -52,7 +52,7 @@ static void posted(struct world_event *event)
     if (life->is_killed)
         return;
     if (ring3_life_is_paused(life)) {
-        world_event_arm(life->ring3->world, event, life->world_node.paused_until_ns);
+        world_event_put_off(life->ring3->world, event, &life->world_node.paused_until_ns);
         return;
     }
     bool has_ended = heartbeat->end_is_due, has_changed = heartbeat->change_is_due;
@@ -148,7 +148,7 @@ static void woken(struct world_event *event)
         (struct heartbeat *)(void *)((char *)event - offsetof(struct heartbeat, wake));
     const struct ring3_life *life = heartbeat->life;
     if (!life->is_killed && ring3_life_is_paused(life))
-        world_event_arm(life->ring3->world, event, life->world_node.paused_until_ns);
+        world_event_put_off(life->ring3->world, event, &life->world_node.paused_until_ns);
     else
         go_on(heartbeat);
 }

@@ -167,7 +167,7 @@ static void fires(struct world_event *event)
     struct ring3_life *life = request->life;
     const struct ring3_machine *machine = life->machine;
     if (ring3_machine_is_still(machine)) {
-        world_event_arm(life->ring3->world, event, machine->still_until_ns);
+        world_event_put_off(life->ring3->world, event, &machine->still_until_ns);
         return;
     }
     if (request->is_done || !machine->is_up) {

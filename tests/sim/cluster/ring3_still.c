@@ -89,6 +89,7 @@ void ring3_machine_wake(struct ring3_machine *machine)
     world_event_disarm(world, &machine->heard);
     if (was_still) {
         clocks_go_on(machine);
+        world_pause_cut_short(world, &machine->still_until_ns);
         if (machine->life != NULL)
             ring3_life_pause(machine->life, 0);
     }

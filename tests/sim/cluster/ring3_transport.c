@@ -135,7 +135,7 @@ static void cut_fires(struct world_event *event)
     struct peer *peer = (struct peer *)(void *)((char *)event - offsetof(struct peer, cut));
     const struct ring3_life *life = peer->transport->life;
     if (ring3_life_is_paused(life))
-        world_event_arm(life->ring3->world, event, life->world_node.paused_until_ns);
+        world_event_put_off(life->ring3->world, event, &life->world_node.paused_until_ns);
     else
         close_both(peer);
 }

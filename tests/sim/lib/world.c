@@ -64,8 +64,30 @@ void world_event_arm(struct world *world, struct world_event *event, uint64_t at
     }
     event->at_ns = at_ns < world->now_ns ? world->now_ns : at_ns;
     event->order = world->next_order++;
+    event->pause_end_ns = NULL;
     world->heap_count++;
     move_up(world, world->heap_count, event);
+}
+
+void world_event_put_off(struct world *world, struct world_event *event, const uint64_t *end_ns)
+{
+    world_event_arm(world, event, *end_ns);
+    event->pause_end_ns = end_ns;
+}
+
+void world_pause_cut_short(struct world *world, const uint64_t *end_ns)
+{
+    for (;;) {
+        struct world_event *first = NULL;
+        for (size_t slot = 1; slot <= world->heap_count; slot++) {
+            struct world_event *event = world->heap[slot];
+            if (event->pause_end_ns == end_ns && (first == NULL || is_before(event, first)))
+                first = event;
+        }
+        if (first == NULL)
+            return;
+        world_event_arm(world, first, world->now_ns);
+    }
 }
 
 // --- the world -----------------------------------------------------------------------------------

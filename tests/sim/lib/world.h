@@ -21,8 +21,9 @@
 struct world_event {
     void (*fire)(struct world_event *event); // may arm it again
     uint64_t at_ns;
-    uint64_t order;   // among those of one instant
-    size_t heap_slot; // 1 and up; 0: not armed
+    uint64_t order;               // among those of one instant
+    size_t heap_slot;             // 1 and up; 0: not armed
+    const uint64_t *pause_end_ns; // set by world_event_put_off
 };
 
 struct world_timer;
@@ -44,6 +45,11 @@ void world_deinit(struct world *world);
 
 void world_event_arm(struct world *world, struct world_event *event, uint64_t at_ns);
 void world_event_disarm(struct world *world, struct world_event *event);
+// Arms the event for the end of a pause. The pause is identified by the variable that holds its
+// end.
+void world_event_put_off(struct world *world, struct world_event *event, const uint64_t *end_ns);
+// The pause ends earlier than planned: the events that wait for it fire now, in their order.
+void world_pause_cut_short(struct world *world, const uint64_t *end_ns);
 
 // Runs what is ready, then the earliest event and what it made ready; false if there was no event.
 bool world_step(struct world *world);

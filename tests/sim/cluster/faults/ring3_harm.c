@@ -67,6 +67,7 @@ void ring3_life_pause(struct ring3_life *life, uint64_t until_ns)
         world_event_arm(life->ring3->world, &life->wake, until_ns);
     } else {
         world_event_disarm(life->ring3->world, &life->wake);
+        world_pause_cut_short(life->ring3->world, &life->world_node.paused_until_ns);
         ring3_life_goes_on(life);
     }
 }

@@ -177,7 +177,7 @@ static void mount(struct world_event *event)
     struct ring3_machine *machine =
         (struct ring3_machine *)(void *)((char *)event - offsetof(struct ring3_machine, mount));
     if (ring3_machine_is_still(machine))
-        world_event_arm(machine->ring3->world, event, machine->still_until_ns);
+        world_event_put_off(machine->ring3->world, event, &machine->still_until_ns);
     else if (ring3_reservation_is_asked(machine)) // who asks holds the run lock
         ring3_machine_mount_in(machine, 100 * RING3_MS);
     else if (machine->is_up && machine->life == NULL && !machine->ring3->is_unmounting)

@@ -72,3 +72,17 @@ void mount_type_list_volumes(struct paths *volumes)
     }
     fclose(mounts);
 }
+
+void mount_type_find_volume(const char *path, struct paths *volumes)
+{
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    struct statx file, root;
+    mount_type_list_volumes(&all);
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_SYMLINK_NOFOLLOW, 0, &file) != 0)
+        return;
+    for (size_t i = 0; i < all.count; i++) {
+        if (statx(AT_FDCWD, all.each[i], AT_STATX_DONT_SYNC, 0, &root) == 0 &&
+            root.stx_dev_major == file.stx_dev_major && root.stx_dev_minor == file.stx_dev_minor)
+            paths_add(volumes, all.each[i]);
+    }
+}

@@ -13,3 +13,5 @@ struct paths;
 bool mount_type_is_foreign(const char *path);
 // Adds where volumes are mounted: each once, and only as a whole.
 void mount_type_list_volumes(struct paths *volumes);
+// Adds the one of these that has `path`, if any. Asks no daemon, since one may be suspended.
+void mount_type_find_volume(const char *path, struct paths *volumes);

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/plan/copies.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/plan/child.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -167,6 +170,31 @@ bool copies_send(const struct site *site, bool overwrites, struct text *why)
     return is_done;
 }
 
+struct volume_of_plan {
+    const struct plan *plan;
+    const char *path; // real
+};
+
+static bool stays_behind(const void *context, const struct vm_use *use)
+{
+    const struct volume_of_plan *volume = context;
+    size_t length = strlen(volume->path);
+    CLEANUP_FREE char *vm = realpath(use->vm, NULL);
+    bool is_member = vm != NULL && strncmp(vm, volume->path, length) == 0 && vm[length] == '/' &&
+                     plan_has_member(volume->plan, vm + length + 1);
+    return !is_member && plan_has_member(volume->plan, use->below);
+}
+
+bool copies_check_users(const struct site *site, struct text *why)
+{
+    const char *named = site->plan->sites[site->side].volume;
+    CLEANUP_FREE char *real = realpath(named, NULL);
+    const struct volume_of_plan volume = {site->plan, real != NULL ? real : named};
+    const struct vm_uses_query query = {
+        .path = volume.path, .counts = stays_behind, .context = &volume};
+    return vm_uses_check_none(&query, why);
+}
+
 bool copies_hand_over(const struct site *site, struct text *why)
 {
     CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
@@ -176,7 +204,7 @@ bool copies_hand_over(const struct site *site, struct text *why)
         if (!copy_has_role(copy, "primary") && !copy_has_role(copy, "demoting"))
             continue;
         CLEANUP_JSON_OBJECT struct json_object *result =
-            replicate(site, member, "handover", NULL, why);
+            replicate(site, member, "handover", "--ignore-vms", why);
         if (result == NULL)
             return false;
         site_say(site, "%s: handed over to the %s site", member->name,

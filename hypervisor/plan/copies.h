@@ -19,6 +19,8 @@ bool copy_find_state(const struct site *site, const struct plan_member *member,
 bool copy_add_job(const struct site *site, const struct plan_member *member, struct text *why);
 // Transfers each member that is primary here. With `overwrites`, also over a primary there.
 bool copies_send(const struct site *site, bool overwrites, struct text *why);
+// Before copies_hand_over: no VM outside the plan uses a file of a member (rule 75).
+bool copies_check_users(const struct site *site, struct text *why);
 // Makes the other site the primary of each member, after a last transfer. The VMs are off.
 bool copies_hand_over(const struct site *site, struct text *why);
 // Makes this site the primary of the member, without the other site.

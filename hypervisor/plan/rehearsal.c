@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/plan/rehearsal.h"
+#include "hypervisor/catalog/vm_uses.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -70,6 +71,9 @@ bool rehearsal_clean(const struct site *site, struct text *why)
 {
     char directory[PATH_MAX], path[PATH_MAX];
     bool exists = rehearsal_find(site, directory);
+    // The clones are in a hidden directory, so they do not count themselves.
+    if (exists && !vm_uses_check_none(&(struct vm_uses_query){.path = directory}, why))
+        return false;
     for (size_t i = site->plan->member_count; exists && i > 0; i--) {
         clone_path(site, &site->plan->members[i - 1], path);
         if (site->plan->members[i - 1].is_vm && !remove_vm(path, why))

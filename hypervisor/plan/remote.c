@@ -236,7 +236,8 @@ static struct json_object *serve_step(struct json_object *request, enum remote_s
         break;
     case REMOTE_RELEASE:
         is_done = open_same_plan(&site, request, side, true, why) &&
-                  power_stop_in_order(&site, false, why) && copies_hand_over(&site, why);
+                  copies_check_users(&site, why) && power_stop_in_order(&site, false, why) &&
+                  copies_hand_over(&site, why);
         break;
     default: // It must work while a step hangs, and with a plan that was changed in the emergency.
         is_done = site_load(&site, why) && check_side(&site, side, why) &&

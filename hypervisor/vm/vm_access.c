@@ -13,6 +13,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/vm/vm_original.h"
 
 // Followed by a checksum of the path. The value is the path.
 #define GRANT "trusted.lunvm.grant."
@@ -212,7 +213,10 @@ static enum vm_access check_users_path(const struct vm *vm, const char *path, st
 
 enum vm_access vm_access_check(const struct vm *vm, const char *path, struct text *why)
 {
-    return is_trusted(vm) ? VM_ACCESS_GRANTED : check_users_path(vm, path, why);
+    enum vm_access access = is_trusted(vm) ? VM_ACCESS_GRANTED : check_users_path(vm, path, why);
+    return access == VM_ACCESS_DENIED || vm_original_check_untouched(vm, path, why)
+               ? access
+               : VM_ACCESS_DENIED;
 }
 
 bool vm_access_check_bridge(const struct vm *vm, const struct card_options *card, struct text *why)

@@ -8,6 +8,8 @@
 //   - a regular file of that user on the same volume, or
 //   - granted: the administrator has named it in a lunvm command.
 //
+// A VM on a copy of a volume never gets a disk of the original (vm_original.h).
+//
 // A bridge, with its VLAN, must be granted too: it may lead to any network of the host.
 //
 // A grant is an extended attribute of the directory in the `trusted` namespace, which only root can

@@ -21,7 +21,7 @@ enum tool_exit {
 
 struct tool_options {
     const struct cli_call *call;
-    bool is_json, is_fixed, is_repair, is_shrink, is_relink, is_delete, is_quiet;
+    bool is_json, is_fixed, is_repair, is_shrink, is_relink, is_delete, is_quiet, ignores_vms;
     enum vhd_format from, format; // of the existing and the new image; VHD_FORMAT_AUTO: not given
     uint64_t block_bytes, sector_bytes;
     char *const *arguments; // as many as the table says
@@ -80,6 +80,14 @@ struct tool_link {
 int tool_link_init(struct tool_link *link, const struct vhd_file *child, const char *child_path,
                    const struct vhd_image *parent, const char *parent_path);
 void tool_link_deinit(struct tool_link *link);
+
+// --- the VMs that use an image ---------------------------------------------------------------
+
+// Both return 0, or the exit code after a message.
+int tool_check_not_parent(const struct tool_options *options, const char *path);
+// Only the VMs that use the image at `path` use its parent; with --delete, none does.
+int tool_check_merge(const struct tool_options *options, const char *path,
+                     struct vhd_image *parent);
 
 // --- progress --------------------------------------------------------------------------------
 

@@ -28,6 +28,9 @@ int tool_resize(struct tool_options *options)
                               "discard the data beyond the new end",
                               path, (unsigned long long)old_bytes);
     } else {
+        exit_code = tool_check_not_parent(options, path);
+    }
+    if (exit_code == TOOL_EXIT_OK) {
         int result = vhd_resize(image, bytes, &why);
         if (result < 0)
             exit_code = tool_fail_file(path, result, &why);

@@ -61,6 +61,7 @@ static int run(const struct cli_call *call)
         .is_relink = cli_has(call, "relink"),
         .is_delete = cli_has(call, "delete"),
         .is_quiet = cli_has(call, "quiet"),
+        .ignores_vms = cli_has(call, "ignore-vms"),
         .arguments = call->operands,
     };
     TEXT(why, VALUE_WHY_BYTES);
@@ -109,6 +110,11 @@ static const struct cli_option from_options[] = {
 
 static const struct cli_option quiet_options[] = {
     {.name = "quiet", .letters = "q", .help = "Do not show progress"},
+    {0},
+};
+
+static const struct cli_option ignore_vms_options[] = {
+    {.name = "ignore-vms", .help = "Do not ask lunvm whether a VM depends on the image"},
     {0},
 };
 
@@ -178,7 +184,7 @@ static const struct cli_command resize = {
     .notes = "A SIZE that starts with + is added to the present size.",
     .options = {CLI_OPTIONS({.name = "shrink",
                              .help = "Allow a smaller size; the data beyond the new end is lost"}),
-                format_options},
+                format_options, ignore_vms_options},
     .examples = "lunvhd resize disk.vhdx 200G\n"
                 "lunvhd resize disk.vhdx +50G\n",
     .run = run,
@@ -220,7 +226,8 @@ static const struct cli_command coalesce = {
     .operands = "CHILD",
     .summary = "Merge a differencing image into its parent",
     .notes = "Other children of that parent can no longer be opened afterwards.",
-    .options = {CLI_OPTIONS({.name = "delete", .help = "Remove CHILD afterwards"}), quiet_options},
+    .options = {CLI_OPTIONS({.name = "delete", .help = "Remove CHILD afterwards"}), quiet_options,
+                ignore_vms_options},
     .examples = "lunvhd coalesce disk-1.vhdx --delete\n",
     .run = run,
     .id = COALESCE,

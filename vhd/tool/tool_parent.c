@@ -25,6 +25,9 @@ static int merge(struct tool_options *options, const char *path)
         exit_code = tool_fail(TOOL_EXIT_FAILURE, "%s: the image has no parent", path);
         return tool_close(image, path, exit_code);
     }
+    exit_code = tool_check_merge(options, path, vhd_image_parent(image));
+    if (exit_code != TOOL_EXIT_OK)
+        return tool_close(image, path, exit_code);
     tool_progress_init(&progress, options, "merging");
     int result = vhd_merge(image, &progress.progress, &why);
     tool_progress_end(&progress);

@@ -140,6 +140,8 @@ static bool admit(struct receiver *receiver)
         return replicated_refuse(target, "it is %s; `lunfs replicate run --overwrite` replaces it",
                                  is_replica ? "a replica of another source"
                                             : "primary, and may have changes of its own");
+    if (has_files && !tool_flag(receiver->hello, "ignore_vms") && !roles_check_users(target))
+        return false;
     if (has_files && !roles_demote_keeping(target))
         return false;
     if (!has_files && has_states && !is_ours && !keep_foreign_state(target, names_last(states)))

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/file_users.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/event_post.h"
@@ -18,6 +19,7 @@
 #include "fs/tool/replicate/states.h"
 #include "fs/tool/trees/tool_attributes.h"
 #include "fs/tool/trees/tool_clone_tree.h"
+#include "fs/tool/trees/tool_snapshot_vm.h"
 
 static bool exists(const struct tool_directory *directory, const char *name)
 {
@@ -92,6 +94,34 @@ static bool set_aside(struct replicated *replicated, const char *name, const cha
         text_add(why, "; its files are still in " TOOL_SNAPSHOTS "/%s: %s", name, cause.bytes);
     replicated->why = why;
     return false;
+}
+
+static bool is_within(const char *path, const char *directory)
+{
+    size_t length = strlen(directory);
+    return strncmp(path, directory, length) == 0 && (path[length] == '\0' || path[length] == '/');
+}
+
+// A VM in a replicated directory is expected to follow its files to the other site.
+static bool stays_behind(const void *context, struct json_object *row, const char *directory)
+{
+    struct json_object *records = (struct json_object *)context;
+    const char *vm = file_users_text(row, "directory");
+    if (is_within(vm, directory))
+        return false;
+    for (size_t i = 0; i < json_object_array_length(records); i++) {
+        if (is_within(vm, tool_text(json_object_array_get_idx(records, i), "directory")))
+            return false;
+    }
+    return true;
+}
+
+bool roles_check_users(const struct replicated *replicated)
+{
+    CLEANUP_JSON struct json_object *records =
+        replicated_list(replicated->volume.name, replicated->why);
+    return records != NULL && tool_snapshot_vm_check_users(&replicated->directory, stays_behind,
+                                                           records, replicated->why);
 }
 
 bool roles_demote_keeping(struct replicated *replicated)

@@ -16,3 +16,5 @@ bool roles_demote_keeping(struct replicated *replicated);
 bool roles_demote_unchanged(struct replicated *replicated, const char *state);
 // Gives a replica the files of `state`, and makes it primary.
 bool roles_promote(struct replicated *replicated, const char *state, bool is_forced);
+// Before a demotion: no VM that stays at this site uses one of the directory's files (rule 75).
+bool roles_check_users(const struct replicated *replicated);

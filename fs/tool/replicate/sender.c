@@ -129,6 +129,7 @@ static bool send_all(struct replicated *source, struct transfer *transfer)
     struct json_object *hello = json_object_new_object();
     status_add_flag(hello, "seed", transfer->seeds);
     status_add_flag(hello, "overwrite", transfer->overwrites);
+    status_add_flag(hello, "ignore_vms", transfer->ignores_vms);
     if (!remote_open(&remote, source, "send", hello))
         return false;
     replicated_set(source, "host", remote.host);
@@ -198,7 +199,8 @@ bool sender_hand_over(struct replicated *source, struct transfer *transfer)
     struct remote remote;
     if (tool_text(source->record, "handover")[0] == '\0' &&
         !(check_job(source) && contents_check_idle(source, &source->directory) &&
-          sender_run(source, transfer) && roles_demote_unchanged(source, transfer->state.bytes)))
+          (transfer->ignores_vms || roles_check_users(source)) && sender_run(source, transfer) &&
+          roles_demote_unchanged(source, transfer->state.bytes)))
         return false;
     text_copy(transfer->state.bytes, sizeof(transfer->state.bytes),
               tool_text(source->record, "handover"));

@@ -6,7 +6,7 @@
 #include "fs/tool/replicate/states.h"
 
 struct transfer {
-    bool seeds, overwrites; // the administrator's word
+    bool seeds, overwrites, ignores_vms; // the administrator's word
     // Results.
     struct state_name state, base;
     uint64_t read_bytes, sent_bytes;

@@ -153,7 +153,8 @@ enum { RUN, HANDOVER };
 static int run_transfer(const struct cli_call *call)
 {
     struct transfer transfer = {.seeds = cli_has(call, "seed"),
-                                .overwrites = cli_has(call, "overwrite")};
+                                .overwrites = cli_has(call, "overwrite"),
+                                .ignores_vms = cli_has(call, "ignore-vms")};
     bool hands_over = call->command->id == HANDOVER;
     TEXT(why, TOOL_TREE_WHY_BYTES);
     TEXT(sent, 32);
@@ -365,6 +366,12 @@ static const struct cli_command remove_command = {
     .run = run_remove,
 };
 
+static const struct cli_option ignore_vms_options[] = {
+    {.name = "ignore-vms",
+     .help = "Continue even if a VM that is not replicated would lose a file"},
+    {0},
+};
+
 static const struct cli_command run_command = {
     .name = "run",
     .operands = "DIRECTORY",
@@ -375,7 +382,7 @@ static const struct cli_command run_command = {
                     {.name = "overwrite",
                      .help = "Make the target a replica even if it is primary",
                      .details = "Its files are kept there as a snapshot."}),
-                wait_options, cli_json_options},
+                ignore_vms_options, wait_options, cli_json_options},
     .run = run_transfer,
     .id = RUN,
 };
@@ -413,7 +420,7 @@ static const struct cli_command handover_command = {
     .notes = "Run it at the source, after stopping what uses the directory. After a failure, "
              "repeat it.",
     .examples = "lunfs replicate handover /vm/guest1\n",
-    .options = {wait_options, cli_json_options},
+    .options = {ignore_vms_options, wait_options, cli_json_options},
     .run = run_transfer,
     .id = HANDOVER,
 };

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/file_users.h"
 #include "base/host/path_beneath.h"
-#include "base/host/program_answer.h"
 #include "base/text.h"
 #include "fs/tool/trees/tool_path.h"
 
@@ -97,68 +97,41 @@ bool tool_snapshot_vm_has_nic(const struct tool_directory *directory)
 
 // --- the files that VMs use ----------------------------------------------------------------------
 
-static bool has_lunvm(void)
+bool tool_snapshot_vm_check_users(const struct tool_directory *directory, tool_use_filter *counts,
+                                  const void *context, struct text *why)
 {
-    const char *search = getenv("PATH");
-    for (const char *next = search != NULL ? search : "/bin:/usr/bin"; *next != '\0';) {
-        int length = (int)strcspn(next, ":");
-        TEXT(path, PATH_MAX);
-        text_add(&path, "%.*s/lunvm", length, next);
-        if (access(path.bytes, X_OK) == 0)
-            return true;
-        next += length + (next[length] == ':');
-    }
-    return false;
-}
-
-static const char *text_of(struct json_object *row, const char *name)
-{
-    const char *text = json_object_get_string(json_object_object_get(row, name));
-    return text != NULL ? text : "";
-}
-
-static bool is_replaced(struct json_object *row, const char *directory,
-                        const struct tool_directory *snapshot)
-{
-    CLEANUP_CLOSE int copy = path_beneath_open(snapshot->fd, text_of(row, "below"), O_PATH, 0);
-    return copy != -ENOENT && strcmp(text_of(row, "directory"), directory) != 0;
-}
-
-// `snapshot`: only the files count that a revert to it replaces. May be NULL.
-static bool check_users(const struct tool_directory *directory,
-                        const struct tool_directory *snapshot, struct text *why)
-{
-    if (!has_lunvm())
-        return true;
     CLEANUP_FREE char *path = realpath(tool_path_of_fd(directory->fd).bytes, NULL);
-    const char *const arguments[] = {"lunvm", "users", "--json", "--same-volume", "--", path, NULL};
     if (path == NULL)
         return tool_tree_fail(why, directory, NULL, "cannot resolve it");
-    struct json_object *rows = program_ask(arguments);
-    bool is_free = json_object_is_type(rows, json_type_array) ||
-                   tool_tree_refuse(why, directory, NULL,
-                                    "cannot tell whether a VM uses its files; --ignore-vms "
-                                    "continues without this check");
+    struct json_object *rows = file_users_ask(path);
+    bool is_free = rows != NULL || tool_tree_refuse(why, directory, NULL, FILE_USERS_UNKNOWN);
     for (size_t i = 0; is_free && i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        if (snapshot == NULL || is_replaced(row, path, snapshot))
-            is_free = tool_tree_refuse(why, directory, text_of(row, "below"),
-                                       "the VM %s uses this file (%s); see `lunvm users`, or add "
-                                       "--ignore-vms",
-                                       text_of(row, "vm"), text_of(row, "use"));
+        if (counts == NULL || counts(context, row, path))
+            is_free = tool_tree_refuse(why, directory, file_users_text(row, "below"),
+                                       "the VM %s uses this file (%s); " FILE_USERS_ADVICE,
+                                       file_users_text(row, "vm"), file_users_text(row, "use"));
     }
     json_object_put(rows);
     return is_free;
 }
 
+static bool is_replaced(const void *context, struct json_object *row, const char *directory)
+{
+    const struct tool_directory *snapshot = context;
+    CLEANUP_CLOSE int copy =
+        path_beneath_open(snapshot->fd, file_users_text(row, "below"), O_PATH, 0);
+    return copy != -ENOENT && strcmp(file_users_text(row, "directory"), directory) != 0;
+}
+
 bool tool_snapshot_vm_check_unused(const struct tool_directory *snapshot, struct text *why)
 {
-    return check_users(snapshot, NULL, why);
+    return tool_snapshot_vm_check_users(snapshot, NULL, NULL, why);
 }
 
 bool tool_snapshot_vm_check_revert(const struct tool_directory *directory,
                                    const struct tool_directory *snapshot, struct text *why)
 {
     return faccessat(snapshot->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) != 0 ||
-           check_users(directory, snapshot, why);
+           tool_snapshot_vm_check_users(directory, is_replaced, snapshot, why);
 }

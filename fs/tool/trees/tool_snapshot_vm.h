@@ -13,6 +13,12 @@ bool tool_snapshot_vm_has_nic(const struct tool_directory *directory);
 
 // These ask lunvm, if it is installed, about the VMs of this volume (rule 75).
 
+// Whether a row of base/host/file_users.h counts. `directory` is the real path that was asked for.
+struct json_object;
+typedef bool tool_use_filter(const void *context, struct json_object *row, const char *directory);
+// No VM uses a file in the directory in a way that counts. `counts` may be NULL.
+bool tool_snapshot_vm_check_users(const struct tool_directory *directory, tool_use_filter *counts,
+                                  const void *context, struct text *why);
 // No VM uses a file in the snapshot.
 bool tool_snapshot_vm_check_unused(const struct tool_directory *snapshot, struct text *why);
 // If the snapshot is of a VM: no other VM uses a file that the revert would replace. A revert of

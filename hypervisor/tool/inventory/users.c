@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm users: the VMs that use a file, for administrators and for `lunfs snapshot`.
 #include <errno.h>
-#include <fcntl.h>
 #include <json-c/json.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -39,21 +38,6 @@ static void print_rows(struct json_object *rows)
     cli_table_finish(&table, stdout);
 }
 
-// Another volume may be suspended, so it is not touched.
-static void find_volume(const char *path, struct paths *volumes)
-{
-    CLEANUP_PATHS struct paths all = {.count = 0};
-    struct statx file, root;
-    mount_type_list_volumes(&all);
-    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_SYMLINK_NOFOLLOW, 0, &file) != 0)
-        return;
-    for (size_t i = 0; i < all.count; i++) {
-        if (statx(AT_FDCWD, all.each[i], AT_STATX_DONT_SYNC, 0, &root) == 0 &&
-            root.stx_dev_major == file.stx_dev_major && root.stx_dev_minor == file.stx_dev_minor)
-            paths_add(volumes, all.each[i]);
-    }
-}
-
 static int run_users(const struct cli_call *call)
 {
     CLEANUP_PATHS struct paths volume = {.count = 0};
@@ -63,7 +47,7 @@ static int run_users(const struct cli_call *call)
     if (lstat(query.path, &found) != 0)
         return tool_fail("%s: %s", query.path, strerror(errno));
     if (cli_has(call, "same-volume")) {
-        find_volume(query.path, &volume);
+        mount_type_find_volume(query.path, &volume);
         query.volumes = &volume;
     }
     struct json_object *rows = json_object_new_array();

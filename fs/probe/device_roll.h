@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// Which block devices answer. A read from a device without a path, or from a disk that a stopped
-// lunfs mount serves, can block for minutes. So a child process reads each one first.
+// Reads many block devices at once. A read from a device without a path, or from a disk that a
+// stopped lunfs mount serves, can block for minutes. So a child process reads each one.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct paths;
 
+enum { DEVICE_ROLL_FINDING_BYTES = 64 };
+
 struct device_roll {
-    // For each device that has answered, with data or with an error. True: it is one that is
-    // sought.
-    bool (*answered)(struct device_roll *roll, const char *path);
-    void (*silent)(struct device_roll *roll, const char *path);
-    unsigned patience_ms; // for silent devices while none is found; a few seconds after that
+    // In the child. It may fill `finding`, which is zeroed.
+    void (*read)(const struct device_roll *roll, const char *path, void *finding);
+    // In the caller, with the device's index. `finding` is NULL if the device was silent.
+    void (*heard)(struct device_roll *roll, size_t index, const void *finding);
+    // The devices that are left count as silent when none has answered for so long. `heard` may
+    // change it.
+    unsigned patience_ms;
 };
 
-// Calls one of the two functions for each device, in the order of their answers.
+// Calls `heard` once for each device, in the order of their answers.
 void device_roll_call(struct device_roll *roll, const struct paths *devices);

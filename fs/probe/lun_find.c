@@ -3,9 +3,11 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/block/block_device_file.h"
 #include "base/error.h"
@@ -59,21 +61,40 @@ static bool consider(struct lun_search *search, const char *path)
 // --- block devices ---------------------------------------------------------------------------
 
 // Together less than the worker waits for the helper's answer (fs/guard/guard_luns.h).
-enum { PATIENCE_MS = 20000, GUEST_PATIENCE_MS = 5000 };
+// RIVALS_MS: for a second device with the same label, which would make the first one ambiguous.
+enum { PATIENCE_MS = 20000, GUEST_PATIENCE_MS = 5000, RIVALS_MS = 2000 };
 
 struct search_roll {
     struct device_roll roll; // first
     struct lun_search *search;
+    const struct paths *devices;
 };
 
-static bool has_answered(struct device_roll *roll, const char *path)
+// Any answer will do, also an error: the caller then examines the device itself.
+static void read_first_block(const struct device_roll *roll, const char *path, void *finding)
 {
-    return consider(((struct search_roll *)roll)->search, path);
+    (void)roll, (void)finding;
+    _Alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
+    int device = open(path, O_RDONLY | O_DIRECT | O_NONBLOCK | O_CLOEXEC);
+    ssize_t ignored = pread(device, block, sizeof(block), 0);
+    (void)ignored;
+    close(device);
 }
 
-static void is_silent(struct device_roll *roll, const char *path)
+static void heard(struct device_roll *roll, size_t index, const void *finding)
 {
-    note_unreadable(((struct search_roll *)roll)->search, path, -ETIMEDOUT);
+    const struct search_roll *call = (const struct search_roll *)roll;
+    if (finding == NULL)
+        note_unreadable(call->search, call->devices->each[index], -ETIMEDOUT);
+    else if (consider(call->search, call->devices->each[index]))
+        roll->patience_ms = RIVALS_MS;
+}
+
+static void search_devices(struct lun_search *search, const struct paths *devices,
+                           unsigned patience_ms)
+{
+    struct search_roll call = {{read_first_block, heard, patience_ms}, search, devices};
+    device_roll_call(&call.roll, devices);
 }
 
 // Guests' disks come last: the daemon that serves one may be waiting for this very search.
@@ -82,7 +103,6 @@ static void search_partitions(struct lun_search *search, const char *directory,
 {
     CLEANUP_PATHS struct paths devices = {.count = 0};
     CLEANUP_PATHS struct paths guest_disks = {.count = 0};
-    struct search_roll call = {{has_answered, is_silent, PATIENCE_MS}, search};
     char line[256], name[LUN_NAME_BYTES], path[PATH_MAX];
     FILE *list = fopen(partitions, "re");
     while (list != NULL && fgets(line, sizeof(line), list) != NULL) {
@@ -92,10 +112,9 @@ static void search_partitions(struct lun_search *search, const char *directory,
     }
     if (list != NULL)
         fclose(list);
-    device_roll_call(&call.roll, &devices);
-    call.roll.patience_ms = GUEST_PATIENCE_MS;
+    search_devices(search, &devices, PATIENCE_MS);
     if (search->count == 0)
-        device_roll_call(&call.roll, &guest_disks);
+        search_devices(search, &guest_disks, GUEST_PATIENCE_MS);
 }
 
 // --- files -----------------------------------------------------------------------------------

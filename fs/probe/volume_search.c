@@ -3,37 +3,36 @@
 // of what another host wrote, and silently pick one of two devices that look alike. Each device is
 // read by a process of its own, so that an unrelated LUN that does not answer cannot stop a mount.
 #include <errno.h>
-#include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/block/block_device_file.h"
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/paths.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/format/format_find.h"
+#include "fs/probe/device_roll.h"
 #include "fs/probe/lun_stack.h"
 #include "fs/probe/volume_probe.h"
 
 enum { SILENCE_MS = 5000, NAMED_MAX = 3 };
 
 struct finding {
-    uint32_t index; // of the candidate
     int result;     // of reading it
     bool is_wanted; // it has the label or UUID, whatever `result` is
     uint8_t uuid[16];
 };
 
+_Static_assert(sizeof(struct finding) <= DEVICE_ROLL_FINDING_BYTES, "it fits into an answer");
+
 struct candidate {
     char name[LUN_NAME_BYTES];
     bool is_covered;
-    pid_t reader; // 0: none is running
     struct finding finding;
 };
 
@@ -60,33 +59,28 @@ static bool has_tag(const struct geometry *geometry, const char *what)
     return strcasecmp(uuid.bytes, value) == 0;
 }
 
-static struct finding read_candidate(const struct search *search, uint32_t index)
+struct search_roll {
+    struct device_roll roll; // first
+    const char *what;
+    struct candidate **candidates; // of the devices that are read
+};
+
+static void read_candidate(const struct device_roll *roll, const char *path, void *answer)
 {
-    struct finding finding = {.index = index};
+    struct finding *finding = answer;
     struct format_superblock_finding found;
     struct block_device *device;
-    char path[PATH_MAX];
-    lun_stack_path(search->directory, search->candidates[index].name, path);
-    finding.result =
+    finding->result =
         block_device_file_open(path, BLOCK_DEVICE_READ_ONLY | BLOCK_DEVICE_ALLOW_BUFFERED, &device);
-    if (finding.result != 0)
-        return finding;
-    finding.result = format_superblock_find(device, NULL, &found);
+    if (finding->result != 0)
+        return;
+    finding->result = format_superblock_find(device, NULL, &found);
     block_device_close(device);
     if (found.chosen >= 0) {
-        finding.is_wanted = has_tag(&found.places[found.chosen].geometry, search->what);
-        memcpy(finding.uuid, found.places[found.chosen].geometry.uuid, sizeof(finding.uuid));
+        const struct geometry *geometry = &found.places[found.chosen].geometry;
+        finding->is_wanted = has_tag(geometry, ((const struct search_roll *)roll)->what);
+        memcpy(finding->uuid, geometry->uuid, sizeof(finding->uuid));
     }
-    return finding;
-}
-
-// A reader that is stuck must not keep its caller's pipes open.
-static _Noreturn void become_reader(const struct search *search, uint32_t index, int results)
-{
-    dup2(results, STDIN_FILENO);
-    close_range(STDIN_FILENO + 1, ~0u, 0);
-    struct finding finding = read_candidate(search, index);
-    _exit(write(STDIN_FILENO, &finding, sizeof(finding)) == sizeof(finding) ? 0 : 1);
 }
 
 // --- reading all of them ---------------------------------------------------------------------
@@ -109,48 +103,29 @@ static void list_candidates(struct search *search, const char *partitions)
     fclose(list);
 }
 
-static void collect(struct search *search, int results)
+static void heard(struct device_roll *roll, size_t index, const void *answer)
 {
-    struct pollfd news = {.fd = results, .events = POLLIN};
-    struct finding finding;
-    while (poll(&news, 1, SILENCE_MS) == 1 &&
-           read(results, &finding, sizeof(finding)) == sizeof(finding)) {
-        CHECK(finding.index < search->count);
-        struct candidate *candidate = &search->candidates[finding.index];
-        candidate->finding = finding;
-        waitpid(candidate->reader, NULL, 0);
-        candidate->reader = 0;
-    }
-    for (uint32_t i = 0; i < search->count; i++) {
-        struct candidate *candidate = &search->candidates[i];
-        if (candidate->reader == 0)
-            continue;
-        kill(candidate->reader, SIGKILL);
-        candidate->reader = 0;
-        candidate->finding.result = -ETIMEDOUT;
-    }
+    struct finding *finding = &((struct search_roll *)roll)->candidates[index]->finding;
+    if (answer != NULL)
+        memcpy(finding, answer, sizeof(*finding));
+    else
+        finding->result = -ETIMEDOUT;
 }
 
 static void read_candidates(struct search *search, bool are_covered)
 {
-    int results[2];
-    bool has_pipe = pipe2(results, O_CLOEXEC) == 0;
+    CLEANUP_PATHS struct paths devices = {.count = 0};
+    CLEANUP_FREE struct candidate **chosen = memory_new((search->count + 1) * sizeof(*chosen));
+    struct search_roll call = {{read_candidate, heard, SILENCE_MS}, search->what, chosen};
+    char path[PATH_MAX];
     for (uint32_t i = 0; i < search->count; i++) {
         if (search->candidates[i].is_covered != are_covered)
             continue;
-        pid_t reader = has_pipe ? fork() : -1;
-        if (reader == 0)
-            become_reader(search, i, results[1]);
-        if (reader > 0)
-            search->candidates[i].reader = reader;
-        else
-            search->candidates[i].finding = read_candidate(search, i);
+        chosen[devices.count] = &search->candidates[i];
+        lun_stack_path(search->directory, search->candidates[i].name, path);
+        paths_add(&devices, path);
     }
-    if (!has_pipe)
-        return;
-    close(results[1]);
-    collect(search, results[0]);
-    close(results[0]);
+    device_roll_call(&call.roll, &devices);
 }
 
 // --- the verdict -----------------------------------------------------------------------------

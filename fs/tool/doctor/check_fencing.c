@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/cluster/fencing/fence.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/doctor/check.h"
 #include "fs/tool/doctor/lun_paths.h"
@@ -46,10 +47,14 @@ static void check_reservations(const struct host_facts *host, const struct volum
                                  ? CHECK_WARNING
                                  : CHECK_NOTE;
     (void)host;
-    // Without any method, the daemon's warning repeats fencing.method.
-    unsigned count = has_method(volume) ? tool_count(nodes, "warnings") : 0;
-    for (unsigned i = 0; i < count; i++)
-        check_finding(level, "%s", json_object_get_string(tool_element(nodes, "warnings", i)));
+    unsigned count = 0;
+    for (unsigned i = 0; i < tool_count(nodes, "warnings"); i++) {
+        const char *warning = json_object_get_string(tool_element(nodes, "warnings", i));
+        if (strcmp(warning, FENCE_NONE_IS_SAFE) == 0) // fencing.method says that
+            continue;
+        check_finding(level, "%s", warning);
+        count++;
+    }
     if (count == 0 && !are_used && is_san && volume->options.reservations != RESERVATIONS_OFF)
         check_finding(level, "persistent reservations are not in use");
     if (are_used) {

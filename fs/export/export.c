@@ -433,12 +433,12 @@ static void wait_for_server(struct export *export)
 }
 
 // A device that stays, for whatever reason, keeps its claim and its state.
-static int end_block(struct export *export, enum ublk_fate fate)
+static int end_block(struct export *export, enum blockdev_fate fate)
 {
     export->is_ending = export->served.core.is_ending = true;
     export_block_end(export, fate);
     wait_for_server(export);
-    export->keeps = export_block_free(export) || fate == UBLK_KEEP_DEVICE;
+    export->keeps = export_block_free(export) || fate == BLOCKDEV_KEEP_DEVICE;
     return export_free(export);
 }
 
@@ -489,7 +489,7 @@ static int create(struct exports *exports, const struct export_options *options,
     // left.
     export->keeps = resumed != NULL ? !is_lost(result) : options->after != 0 && result != -ESTALE;
     if (export->block != NULL)
-        end_block(export, UBLK_REMOVE_DEVICE);
+        end_block(export, BLOCKDEV_REMOVE_DEVICE);
     else
         export_free(export);
     return result;
@@ -595,7 +595,7 @@ void exports_restore(struct exports *exports, int depot)
 static int end(struct export *export)
 {
     if (export->block != NULL)
-        return end_block(export, export->keeps ? UBLK_KEEP_DEVICE : UBLK_REMOVE_DEVICE);
+        return end_block(export, export->keeps ? BLOCKDEV_KEEP_DEVICE : BLOCKDEV_REMOVE_DEVICE);
     export->is_ending = export->served.core.is_ending = true;
     if (!export->keeps)
         atomic_store(&export->served.disk.space.is_waited_for, false);
@@ -745,7 +745,7 @@ void exports_fail(struct exports *exports)
     LIST_FOREACH (export, &exports->all, link) {
         export->served.core.is_ending = true;
         if (export->block != NULL && export_has_server(export))
-            export_block_end(export, UBLK_KEEP_DEVICE);
+            export_block_end(export, BLOCKDEV_KEEP_DEVICE);
         if (export->server == NULL)
             continue;
         remember_access(export);
@@ -764,7 +764,7 @@ static void stop(struct export *export)
     struct exports *exports = export->exports;
     if (export->block != NULL) {
         bool keeps = exports->keeps_all || volume_check(exports->volume) != 0;
-        end_block(export, keeps ? UBLK_KEEP_DEVICE : UBLK_KEEP_DEVICE_IF_OPEN);
+        end_block(export, keeps ? BLOCKDEV_KEEP_DEVICE : BLOCKDEV_KEEP_DEVICE_IF_OPEN);
         return;
     }
     export->keeps = exports->keeps_all || vhost_server_is_connected(export->server) ||

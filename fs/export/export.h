@@ -18,6 +18,7 @@
 #include "base/cli/value_shares.h"
 #include "base/host/device_users.h"
 #include "base/host/local_socket.h"
+#include "fs/export/blockdev/blockdev_node.h"
 #include "fs/export/export_format.h"
 #include "fs/export/queue/virtio_block.h"
 #include "fs/volume/request_wait.h"
@@ -49,7 +50,7 @@ struct exports_config {
     void (*needs_io_threshold)(void *context);
     void *context;
     struct ublk_spare_ring *rings; // for block exports, one for each I/O thread; not owned
-    int block_helper;              // the socket of fs/export/ublk/ublk_helper.h; not owned
+    int block_helper;              // the socket of fs/export/blockdev/blockdev_helper.h; not owned
 };
 
 // The parents that an image had when it was last opened, the nearest first. Its directory or theirs
@@ -94,8 +95,9 @@ struct export_options {
     char block[EXPORT_LINK_BYTES];
     bool has_no_image_lock; // its QEMU takes none, so another node's write moves the disk
     // Chosen by the daemon, and saved for the next worker:
+    enum blockdev_kind block_kind;
     uint32_t block_number, block_tag; // of the device; EXPORT_NO_BLOCK_NUMBER: there is none yet
-    struct process_identity writer;   // of a migratable one (fs/export/ublk/ublk_users.h)
+    struct process_identity writer;   // of a migratable one (fs/export/blockdev/blockdev_users.h)
     bool writer_uses_locks;
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/export/export_block.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <semaphore.h>
 #include <stdio.h>
@@ -9,31 +10,32 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/export/blockdev/blockdev_transport.h"
 #include "fs/export/export_block_owner.h"
 #include "fs/export/export_private.h"
 #include "fs/export/export_state.h"
-#include "fs/export/ublk/ublk_abi.h"
+#include "fs/export/ublk/ublk_driver.h"
 #include "fs/export/ublk/ublk_ring.h"
 #include "fs/locks/lock_watch.h"
 #include "fs/operations/claim_request.h"
 #include "fs/volume/volume.h"
 
 static_assert((int)EXPORT_LANES_MAX == (int)UBLK_RINGS_MAX, "each I/O thread has a ring");
-static_assert((int)EXPORT_LINK_BYTES == (int)UBLK_LINK_BYTES, "the helper gets the whole link");
+static_assert((int)EXPORT_LINK_BYTES == (int)BLOCKDEV_LINK_BYTES, "the helper gets the whole link");
 
 struct export_block {
-    struct ublk_host host; // first
+    struct blockdev_host host; // first
     struct export *export;
-    struct ublk_server *server;
+    struct blockdev_server *server;
     struct lock_watcher watcher;
     bool is_resumed, is_served;
-    struct ublk_report start; // its result is -EINPROGRESS until the server has reported
+    struct blockdev_report start; // its result is -EINPROGRESS until the server has reported
     int resize_result;
 
     // The report that the server's thread waits for.
     struct environment_post post;
     sem_t handled;
-    const struct ublk_report *report;
+    const struct blockdev_report *report;
     int result;
 };
 
@@ -75,27 +77,28 @@ static const char *explain_failure(const struct export_block *block)
     return exports->why;
 }
 
-static int handle_report(struct export_block *block, const struct ublk_report *report)
+static int handle_report(struct export_block *block, const struct blockdev_report *report)
 {
     struct export *export = block->export;
     struct exports *exports = export->exports;
     switch (report->event) {
-    case UBLK_ADDED:
+    case BLOCKDEV_ADDED:
         export->options.block_number = report->number;
         return export_state_save(exports->run_id, &export->options, &export->claim);
-    case UBLK_STARTED:
+    case BLOCKDEV_STARTED:
         block->start = *report;
         if (report->result != 0 && block->is_resumed && !export->is_ending)
             log_error(exports->volume->log, 0, "export %s: %s; delete the export",
                       export->options.block, explain_failure(block));
         break;
-    case UBLK_RESIZED:
+    case BLOCKDEV_RESIZED:
         if (report->size_bytes == export->served.disk.block.size_bytes)
             block->resize_result = report->result;
         break;
-    case UBLK_NOT_REMOVED:
-        log_error(exports->volume->log, 0, "export %s: cannot remove " UBLK_BLOCK_PREFIX "%u: %s",
-                  export->options.block, report->number, error_text(report->result));
+    case BLOCKDEV_NOT_REMOVED:
+        log_error(exports->volume->log, 0, "export %s: cannot remove %s: %s", export->options.block,
+                  blockdev_node_of(export->options.block_kind, report->number).path,
+                  error_text(report->result));
         break;
     default:
         return export_block_owner_handle(export, report);
@@ -119,7 +122,7 @@ static void on_post(struct environment_post *post)
 }
 
 // On the server's thread.
-static int post_report(struct ublk_host *host, const struct ublk_report *report)
+static int post_report(struct blockdev_host *host, const struct blockdev_report *report)
 {
     struct export_block *block = (struct export_block *)host;
     block->report = report;
@@ -133,14 +136,15 @@ static void on_asked(struct lock_watcher *watcher)
 {
     struct export_block *block =
         (struct export_block *)((char *)watcher - offsetof(struct export_block, watcher));
-    ublk_server_tell_wanted(block->server);
+    blockdev_server_tell_wanted(block->server);
 }
 
 // --- life ----------------------------------------------------------------------------------------
 
-static struct ublk_order order_of(const struct export_options *options)
+static struct blockdev_order order_of(const struct export_options *options)
 {
-    struct ublk_order order = {
+    struct blockdev_order order = {
+        .kind = options->block_kind,
         .number = options->block_number,
         .tag = options->block_tag,
         .is_read_only = options->is_read_only,
@@ -152,9 +156,10 @@ static struct ublk_order order_of(const struct export_options *options)
 static int start_server(struct export_block *block, void (*ended)(void *context, bool is_abandoned))
 {
     struct export *export = block->export;
-    const struct ublk_server_config config = {
-        .requests = export->queues[0],
-        .spare = &export->exports->config.rings[export->first_lane % export->lane_count],
+    const struct blockdev_server_config config = {
+        .driver = &ublk_driver,
+        .queue = {.requests = export->queues[0],
+                  .spare = &export->exports->config.rings[export->first_lane % export->lane_count]},
         .helper = export->exports->config.block_helper,
         .device = order_of(&export->options),
         .resumes = export->options.block_number != EXPORT_NO_BLOCK_NUMBER,
@@ -165,7 +170,7 @@ static int start_server(struct export_block *block, void (*ended)(void *context,
         .ended = ended,
         .context = export,
     };
-    return ublk_server_start(&config, &block->server);
+    return blockdev_server_start(&config, &block->server);
 }
 
 static struct export_block *block_new(struct export *export, bool resumes)
@@ -192,7 +197,7 @@ int export_block_start(struct export *export, bool resumes,
 {
     struct volume *volume = export->exports->volume;
     uint64_t size_bytes = export->served.disk.block.size_bytes;
-    if (!resumes && (size_bytes == 0 || size_bytes % UBLK_SECTOR_BYTES != 0)) {
+    if (!resumes && (size_bytes == 0 || size_bytes % BLOCKDEV_SECTOR_BYTES != 0)) {
         *why = "a block device needs a file whose size is a multiple of 512 bytes, and not 0: "
                "extend the file with truncate, a qcow2 image to the size that it may grow to";
         return -EINVAL;
@@ -222,16 +227,16 @@ bool export_block_is_served(const struct export *export)
     return export->block->is_served || export->block->is_resumed;
 }
 
-void export_block_end(struct export *export, enum ublk_fate fate)
+void export_block_end(struct export *export, enum blockdev_fate fate)
 {
-    ublk_server_end(export->block->server, fate);
+    blockdev_server_end(export->block->server, fate);
 }
 
 bool export_block_free(struct export *export)
 {
     if (export->migration != NULL)
         operation_watch_claim(export->exports->volume, export->options.inode, NULL);
-    bool has_device = ublk_server_free(export->block->server);
+    bool has_device = blockdev_server_free(export->block->server);
     block_free(export->block);
     export->block = NULL;
     return has_device;
@@ -239,28 +244,28 @@ bool export_block_free(struct export *export)
 
 void export_block_abandon(const struct exports *exports, const struct export_options *options)
 {
-    struct ublk_order order = order_of(options);
-    order.action = UBLK_DO_REMOVE;
+    struct blockdev_order order = order_of(options);
+    order.action = BLOCKDEV_DO_REMOVE;
     if (options->block_number != EXPORT_NO_BLOCK_NUMBER)
-        ublk_helper_tell(exports->config.block_helper, &order);
+        blockdev_helper_tell(exports->config.block_helper, &order);
 }
 
 // --- size ----------------------------------------------------------------------------------------
 
 int export_block_check_size(const struct export *export, uint64_t size_bytes)
 {
-    const struct ublk_report *start = &export->block->start;
+    const struct blockdev_report *start = &export->block->start;
     if (start->result != 0)
         return start->result == -EINPROGRESS ? -EAGAIN : -EIO;
-    if ((start->features & UBLK_FEATURE_UPDATE_SIZE) == 0)
+    if (!start->can_resize)
         return -ENOTTY;
-    return size_bytes % UBLK_SECTOR_BYTES == 0 ? 0 : -EDOM;
+    return size_bytes % BLOCKDEV_SECTOR_BYTES == 0 ? 0 : -EDOM;
 }
 
 void export_block_tell_size(struct export *export)
 {
     export->block->resize_result = -EINPROGRESS;
-    ublk_server_tell_size(export->block->server);
+    blockdev_server_tell_size(export->block->server);
 }
 
 int export_block_resize_result(const struct export *export)

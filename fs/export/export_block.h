@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // An export as a block device, on the metadata thread: starts and ends its server
-// (ublk/ublk_server.h), and handles what that reports.
+// (blockdev/blockdev_server.h), and handles what that reports.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/export/ublk/ublk_server.h"
+#include "fs/export/blockdev/blockdev_server.h"
 
 struct export;
 struct exports;
@@ -23,7 +23,7 @@ int export_block_start(struct export *export, bool resumes,
 // False while export_block_start waits.
 bool export_block_is_served(const struct export *export);
 // Does not wait. `ended` is called later.
-void export_block_end(struct export *export, enum ublk_fate fate);
+void export_block_end(struct export *export, enum blockdev_fate fate);
 // After `ended`. Returns whether the device is still there for the next worker.
 bool export_block_free(struct export *export);
 

@@ -3,12 +3,12 @@
 
 #include <errno.h>
 
+#include "fs/export/blockdev/blockdev_host.h"
 #include "fs/export/export_block.h"
 #include "fs/export/export_file.h"
 #include "fs/export/export_migration.h"
 #include "fs/export/export_private.h"
 #include "fs/export/export_state.h"
-#include "fs/export/ublk/ublk_host.h"
 #include "fs/files/open_file.h"
 #include "fs/operations/claim_request.h"
 #include "fs/volume/volume.h"
@@ -64,22 +64,22 @@ static int prepare_reads(struct export *export)
     return result;
 }
 
-int export_block_owner_handle(struct export *export, const struct ublk_report *report)
+int export_block_owner_handle(struct export *export, const struct blockdev_report *report)
 {
     switch (report->event) {
-    case UBLK_IS_OWNER:
+    case BLOCKDEV_IS_OWNER:
         return !atomic_load(&export->served.disk.is_standby);
-    case UBLK_PREPARE_READS:
+    case BLOCKDEV_PREPARE_READS:
         return prepare_reads(export);
-    case UBLK_SAVE_WRITER:
+    case BLOCKDEV_SAVE_WRITER:
         export->options.writer = report->writer.process;
         export->options.writer_uses_locks = report->writer.uses_locks;
         return export_state_save(export->exports->run_id, &export->options, &export->claim);
-    case UBLK_TAKE_DISK:
+    case BLOCKDEV_TAKE_DISK:
         return take_disk(export, report->is_final);
-    case UBLK_OFFER_DISK:
+    case BLOCKDEV_OFFER_DISK:
         return run_event(export, VHOST_STOPPED, BLOCK_OFFER, false);
-    case UBLK_RELEASE_DISK:
+    case BLOCKDEV_RELEASE_DISK:
         return run_event(export, VHOST_HUNG_UP, NO_OFFER, false);
     default:
         return -EINVAL;

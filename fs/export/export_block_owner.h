@@ -4,7 +4,7 @@
 #pragma once
 
 struct export;
-struct ublk_report;
+struct blockdev_report;
 
-// Handles the events of ublk_host.h that concern ownership. On the metadata thread; waits.
-int export_block_owner_handle(struct export *export, const struct ublk_report *report);
+// Handles the events of blockdev_host.h that concern ownership. On the metadata thread; waits.
+int export_block_owner_handle(struct export *export, const struct blockdev_report *report);

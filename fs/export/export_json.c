@@ -5,19 +5,18 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "fs/export/blockdev/blockdev_node.h"
 #include "fs/export/export.h"
-#include "fs/export/ublk/ublk_node.h"
 #include "fs/protocol/status_json.h"
 
 static void add_block(struct json_object *object, const struct export_options *options)
 {
-    char node[UBLK_NODE_PATH_BYTES];
     status_add_text(object, "block", options->block);
     status_add_flag(object, "no_image_lock", options->has_no_image_lock);
     if (options->block_number == EXPORT_NO_BLOCK_NUMBER)
         return;
-    ublk_node_path(options->block_number, node);
-    status_add_text(object, "block_device", node);
+    status_add_text(object, "block_device",
+                    blockdev_node_of(options->block_kind, options->block_number).path);
 }
 
 void status_export_add_options(struct json_object *object, const struct export_options *options)

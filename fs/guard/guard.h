@@ -62,7 +62,7 @@ struct worker_context {
     int guard_socket;
     int helper_socket;             // for guard_helper_mount
     int lun_socket;                // for guard_lun_find
-    int block_socket;              // for ublk_helper_ask
+    int block_socket;              // for blockdev_helper_ask
     struct ublk_spare_ring *rings; // UBLK_RINGS_MAX, made before the sandbox
     struct ring_set *fuse_rings;   // likewise; NULL without the option `uring`
     // For startup_send: 'live' (MOUNT_EXIT_OK) or why not. Once.

@@ -21,7 +21,8 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "fs/cluster/fencing/fence.h"
-#include "fs/export/ublk/ublk_helper.h"
+#include "fs/export/blockdev/blockdev_helper.h"
+#include "fs/export/ublk/ublk_driver.h"
 #include "fs/fuse/ring/ring_setup.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/guard/guard_luns.h"
@@ -334,16 +335,16 @@ static void hear_of_lun(struct helper *helper)
 // The child dies with the helper: its order must not reach a device that the next worker serves.
 static void hear_of_block(struct helper *helper)
 {
-    struct ublk_order order;
+    struct blockdev_order order;
     pid_t parent = getpid();
-    CLEANUP_CLOSE int reply = ublk_helper_hear(helper->blocks, &order);
+    CLEANUP_CLOSE int reply = blockdev_helper_hear(helper->blocks, &order);
     if (reply == -EPIPE)
         helper->blocks = -1;
     if (reply < 0 || fork_apart(helper) != 0)
         return;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() == parent)
-        ublk_helper_serve(reply, &order, helper->config->format_id);
+        blockdev_helper_serve(reply, &order, helper->config->format_id, &ublk_driver);
     _exit(0);
 }
 

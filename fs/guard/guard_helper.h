@@ -28,9 +28,9 @@ struct guard_helper_config {
     int run_lock;                    // fs/protocol/run_lock.h; -1: none
     bool is_mounted;                 // by an earlier incarnation
     int lun_socket;                  // where the worker asks for LUNs (fs/guard/guard_luns.h)
-    int block_socket;                // for block exports (fs/export/ublk/ublk_helper.h); -1: none
-    struct guard_luns *luns;         // that it has open
-    const uint8_t *format_id;        // of the volume
+    int block_socket;         // for block exports (fs/export/blockdev/blockdev_helper.h); -1: none
+    struct guard_luns *luns;  // that it has open
+    const uint8_t *format_id; // of the volume
 };
 
 // The helper's life, from the fork to the end of the guard; kills the fence commands that run then.

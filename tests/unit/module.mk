@@ -560,14 +560,14 @@ tests/unit/test_shares_SOURCES   := tests/unit/fs/export/test_shares.c tests/uni
 tests/unit/test_shares_LIBRARIES := fs/export/shares base
 tests/unit/test_shares_LDLIBS    := -lcmocka
 
-UNIT_TESTS += tests/unit/test_ublk_handover
-tests/unit/test_ublk_handover_SOURCES   := tests/unit/fs/export/test_ublk_handover.c fs/export/ublk/ublk_handover.c fs/export/ublk/ublk_users.c
-tests/unit/test_ublk_handover_LIBRARIES := base
-tests/unit/test_ublk_handover_LDLIBS    := -lcmocka
+UNIT_TESTS += tests/unit/test_blockdev_handover
+tests/unit/test_blockdev_handover_SOURCES   := tests/unit/fs/export/test_blockdev_handover.c fs/export/blockdev/blockdev_handover.c fs/export/blockdev/blockdev_users.c
+tests/unit/test_blockdev_handover_LIBRARIES := base
+tests/unit/test_blockdev_handover_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_ublk_ring
 tests/unit/test_ublk_ring_SOURCES   := tests/unit/fs/export/test_ublk_ring.c
-tests/unit/test_ublk_ring_LIBRARIES := fs/export/ublk fs/export/queue base
+tests/unit/test_ublk_ring_LIBRARIES := fs/export/ublk fs/export/blockdev fs/export/queue base
 tests/unit/test_ublk_ring_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_export_format

@@ -7,8 +7,8 @@
 
 enum { EXPORT_PIECES_MAX = 32 }; // extents that one request may touch on the lane
 
-// A source of requests that takes the place of the virtio ring (fs/export/ublk/ublk_queue.c). Its
-// vectors need not be backed by memory until `load`.
+// A source of requests that takes the place of the virtio ring
+// (fs/export/blockdev/blockdev_queue.c). Its vectors need not be backed by memory until `load`.
 struct export_front {
     // In the place of export_lane_submit.
     void (*submit)(struct export_request *request, struct export_transfer *transfer);

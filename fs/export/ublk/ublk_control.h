@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Commands to the kernel's ublk driver. They need CAP_SYS_ADMIN and may block, so the worker has
-// the helper send them (ublk_helper.h). Each function returns 0 or -errno unless it says otherwise.
+// the helper send them (blockdev_helper.h). Each function returns 0 or -errno unless it says
+// otherwise.
 #pragma once
 
 #include <stdbool.h>

@@ -13,8 +13,8 @@
 
 #include <cmocka.h>
 
+#include "fs/export/blockdev/blockdev_node.h"
 #include "fs/export/queue/export_lane.h"
-#include "fs/export/ublk/ublk_node.h"
 #include "fs/export/ublk/ublk_ring.h"
 
 static void make_ring(struct ublk_spare_ring *spare)
@@ -119,17 +119,18 @@ static void test_only_a_stale_link_is_replaced(void **state)
 {
     (void)state;
     char directory[] = "/tmp/lunfs-unit-XXXXXX", link[64];
+    const struct blockdev_node other = blockdev_node_of(BLOCKDEV_UBLK, UINT32_MAX);
     assert_non_null(mkdtemp(directory));
     snprintf(link, sizeof(link), "%s/disk", directory);
-    assert_int_equal(ublk_node_clear_link(link, UINT32_MAX), 0);
+    assert_int_equal(blockdev_node_clear_link(link, &other), 0);
     assert_int_equal(symlink("/dev/missing-disk", link), 0);
-    assert_int_equal(ublk_node_clear_link(link, UINT32_MAX), -EEXIST);
-    ublk_node_withdraw(99999999, link);
+    assert_int_equal(blockdev_node_clear_link(link, &other), -EEXIST);
+    blockdev_node_withdraw(&other, link);
     assert_int_equal(unlink(link), 0);
     assert_int_equal(symlink("/dev/ublkb99999999", link), 0);
-    assert_int_equal(ublk_node_clear_link(link, UINT32_MAX), 0);
+    assert_int_equal(blockdev_node_clear_link(link, &other), 0);
     assert_int_equal(rmdir(directory), 0);
-    assert_int_equal(ublk_node_clear_link(link, UINT32_MAX), -ENOENT);
+    assert_int_equal(blockdev_node_clear_link(link, &other), -ENOENT);
 }
 
 int main(void)

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/ublk/ublk_server.h"
+#include "fs/export/blockdev/blockdev_server.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -10,56 +9,55 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "base/text.h"
+#include "fs/export/blockdev/blockdev_queue.h"
 #include "fs/export/queue/export_queue_private.h"
-#include "fs/export/ublk/ublk_abi.h"
-#include "fs/export/ublk/ublk_queue.h"
 
 enum { RECOVER_MS_MIN = 5, RECOVER_MS_MAX = 320, NO_FATE = -1 };
 
-struct ublk_server {
-    struct ublk_server_config config;
+struct blockdev_server {
+    struct blockdev_server_config config;
     pthread_t thread;
     int attention; // eventfd
     atomic_int fate;
     atomic_bool is_resized, is_wanted;
-    struct ublk_queue *queue; // NULL: the device is not served
-    struct ublk_handover handover;
-    struct ublk_reply reply; // the last one
-    uint64_t features;       // of the device
-    bool has_device;
+    struct blockdev_queue *queue; // NULL: the device is not served
+    struct blockdev_handover handover;
+    struct blockdev_reply reply; // the last one
+    bool has_device, can_resize;
 };
 
-static bool must_end(const struct ublk_server *server)
+static bool must_end(const struct blockdev_server *server)
 {
     return atomic_load(&server->fate) != NO_FATE;
 }
 
-static int order(struct ublk_server *server, enum ublk_action action)
+static int order(struct blockdev_server *server, enum blockdev_action action)
 {
-    struct ublk_server_config *config = &server->config;
+    struct blockdev_server_config *config = &server->config;
     config->device.action = action;
     config->device.size_bytes =
-        __atomic_load_n(&config->requests->disk->block.size_bytes, __ATOMIC_RELAXED);
-    int result = ublk_helper_ask(config->helper, &config->device, &server->reply);
-    if (result == 0)
-        server->features = server->reply.features;
+        __atomic_load_n(&config->queue.requests->disk->block.size_bytes, __ATOMIC_RELAXED);
+    int result = blockdev_helper_ask(config->helper, &config->device, &server->reply);
+    if (result == 0) {
+        config->queue.features = server->reply.features;
+        server->can_resize = server->reply.can_resize;
+    }
     return result;
 }
 
-static int report(struct ublk_server *server, enum ublk_event event, int result)
+static int report(struct blockdev_server *server, enum blockdev_event event, int result)
 {
-    const struct ublk_report news = {.event = event,
-                                     .result = result,
-                                     .is_of_link = server->reply.is_of_link,
-                                     .number = server->config.device.number,
-                                     .size_bytes = server->config.device.size_bytes,
-                                     .features = server->features};
+    const struct blockdev_report news = {.event = event,
+                                         .result = result,
+                                         .is_of_link = server->reply.is_of_link,
+                                         .number = server->config.device.number,
+                                         .size_bytes = server->config.device.size_bytes,
+                                         .can_resize = server->can_resize};
     return server->config.host->handle(server->config.host, &news);
 }
 
 // `other` may be -1.
-static void wait_for_news(struct ublk_server *server, int other, int timeout_ms)
+static void wait_for_news(struct blockdev_server *server, int other, int timeout_ms)
 {
     struct pollfd news[] = {{.fd = server->attention, .events = POLLIN},
                             {.fd = other, .events = POLLIN}};
@@ -70,44 +68,37 @@ static void wait_for_news(struct ublk_server *server, int other, int timeout_ms)
 
 // --- starting ------------------------------------------------------------------------------------
 
-static int start_queue(struct ublk_server *server)
+static int start_queue(struct blockdev_server *server)
 {
-    const struct ublk_server_config *config = &server->config;
-    TEXT(path, 32);
-    text_add(&path, UBLK_QUEUE_PREFIX "%u", config->device.number);
-    const struct ublk_queue_config queue = {.requests = config->requests,
-                                            .spare = config->spare,
-                                            .device = open(path.bytes, O_RDWR | O_CLOEXEC),
-                                            .features = server->features,
-                                            .attention = server->attention};
-    if (queue.device < 0)
-        return -errno;
-    int result = ublk_queue_start(&queue, &server->queue);
+    struct blockdev_server_config *config = &server->config;
+    config->queue.number = config->device.number;
+    config->queue.attention = server->attention;
+    int result = config->driver->start_queue(&config->queue, &server->queue);
     if (result == 0 && !config->is_migratable)
-        ublk_queue_open(server->queue);
+        blockdev_queue_open(server->queue);
     return result;
 }
 
 // The number is saved before the device can be used, so that the next worker finds it.
-static int create_device(struct ublk_server *server)
+static int create_device(struct blockdev_server *server)
 {
-    int result = order(server, UBLK_DO_ADD);
+    int result = order(server, BLOCKDEV_DO_ADD);
     if (result != 0)
         return result;
     server->has_device = true;
     server->config.device.number = server->reply.number;
-    result = report(server, UBLK_ADDED, 0);
+    result = report(server, BLOCKDEV_ADDED, 0);
     if (result == 0)
         result = start_queue(server);
     if (result == 0)
-        result = order(server, UBLK_DO_START);
+        result = order(server, BLOCKDEV_DO_START);
     return result;
 }
 
-static int recover_device(struct ublk_server *server)
+static int recover_device(struct blockdev_server *server)
 {
     int result, pause_ms = RECOVER_MS_MIN;
-    while ((result = order(server, UBLK_DO_RECOVER)) == -EBUSY && !must_end(server)) {
+    while ((result = order(server, BLOCKDEV_DO_RECOVER)) == -EBUSY && !must_end(server)) {
         wait_for_news(server, -1, pause_ms);
         pause_ms = pause_ms < RECOVER_MS_MAX ? 2 * pause_ms : pause_ms;
     }
@@ -118,78 +109,78 @@ static int recover_device(struct ublk_server *server)
         result = start_queue(server);
     // The old worker may have died between growing the file and growing the device.
     atomic_store(&server->is_resized, true);
-    return result != 0 ? result : order(server, UBLK_DO_RESUME);
+    return result != 0 ? result : order(server, BLOCKDEV_DO_RESUME);
 }
 
 // --- serving -------------------------------------------------------------------------------------
 
-static int find_users(struct ublk_handover *handover, const struct process_identity *known,
-                      bool is_quick, struct ublk_users *users)
+static int find_users(struct blockdev_handover *handover, const struct process_identity *known,
+                      bool is_quick, struct blockdev_users *users)
 {
-    struct ublk_server *server = handover->context;
+    struct blockdev_server *server = handover->context;
     server->config.device.known = *known;
     server->config.device.is_quick = is_quick;
-    int result = order(server, UBLK_DO_FIND_USERS);
+    int result = order(server, BLOCKDEV_DO_FIND_USERS);
     *users = server->reply.users;
     return result;
 }
 
-static void resize(struct ublk_server *server)
+static void resize(struct blockdev_server *server)
 {
-    bool can_resize = (server->features & UBLK_FEATURE_UPDATE_SIZE) != 0;
-    report(server, UBLK_RESIZED, can_resize ? order(server, UBLK_DO_RESIZE) : 0);
+    report(server, BLOCKDEV_RESIZED, server->can_resize ? order(server, BLOCKDEV_DO_RESIZE) : 0);
 }
 
-static void serve(struct ublk_server *server)
+static void serve(struct blockdev_server *server)
 {
-    struct ublk_handover *handover = &server->handover;
-    ublk_handover_init(handover, server->config.host, server->queue, &server->config.writer);
+    struct blockdev_handover *handover = &server->handover;
+    blockdev_handover_init(handover, server->config.host, server->queue, &server->config.writer);
     handover->find_users = find_users;
     handover->context = server;
     handover->has_no_image_lock = server->config.has_no_image_lock;
     while (!must_end(server)) {
         int timeout_ms = -1;
         if (server->config.is_migratable)
-            timeout_ms = ublk_handover_step(handover, atomic_exchange(&server->is_wanted, false));
+            timeout_ms =
+                blockdev_handover_step(handover, atomic_exchange(&server->is_wanted, false));
         if (atomic_exchange(&server->is_resized, false))
             resize(server);
         wait_for_news(server, handover->writer_exit, timeout_ms);
     }
-    ublk_handover_deinit(handover);
+    blockdev_handover_deinit(handover);
 }
 
 // --- ending --------------------------------------------------------------------------------------
 
-static bool is_kept(struct ublk_server *server)
+static bool is_kept(struct blockdev_server *server)
 {
     int fate = atomic_load(&server->fate);
-    if (fate != UBLK_KEEP_DEVICE_IF_OPEN)
-        return fate == UBLK_KEEP_DEVICE;
+    if (fate != BLOCKDEV_KEEP_DEVICE_IF_OPEN)
+        return fate == BLOCKDEV_KEEP_DEVICE;
     server->config.device.is_quick = false;
-    return order(server, UBLK_DO_FIND_USERS) != 0 || server->reply.users.any.pid != 0;
+    return order(server, BLOCKDEV_DO_FIND_USERS) != 0 || server->reply.users.any.pid != 0;
 }
 
 // The kernel stops a device only when its requests have been answered.
-static void finish(struct ublk_server *server)
+static void finish(struct blockdev_server *server)
 {
     if (server->has_device && !is_kept(server)) {
         if (server->queue != NULL)
-            ublk_queue_fail_all(server->queue);
-        int result = order(server, UBLK_DO_REMOVE);
+            blockdev_queue_fail_all(server->queue);
+        int result = order(server, BLOCKDEV_DO_REMOVE);
         server->has_device = result != 0 && result != -ENODEV;
         if (server->has_device)
-            report(server, UBLK_NOT_REMOVED, result);
+            report(server, BLOCKDEV_NOT_REMOVED, result);
     }
     if (server->queue != NULL)
-        ublk_queue_stop(server->queue);
+        blockdev_queue_stop(server->queue);
 }
 
 static void *run(void *argument)
 {
-    struct ublk_server *server = argument;
+    struct blockdev_server *server = argument;
     pthread_setname_np(pthread_self(), "lunfs-export");
     int result = server->config.resumes ? recover_device(server) : create_device(server);
-    report(server, UBLK_STARTED, result);
+    report(server, BLOCKDEV_STARTED, result);
     if (result == 0)
         serve(server);
     while (!must_end(server))
@@ -201,12 +192,12 @@ static void *run(void *argument)
 
 // --- from other threads --------------------------------------------------------------------------
 
-int ublk_server_start(const struct ublk_server_config *config, struct ublk_server **out)
+int blockdev_server_start(const struct blockdev_server_config *config, struct blockdev_server **out)
 {
     int attention = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (attention < 0)
         return -errno;
-    struct ublk_server *server = memory_new(sizeof(*server));
+    struct blockdev_server *server = memory_new(sizeof(*server));
     server->config = *config;
     server->attention = attention;
     atomic_store(&server->fate, NO_FATE);
@@ -220,26 +211,26 @@ int ublk_server_start(const struct ublk_server_config *config, struct ublk_serve
     return 0;
 }
 
-void ublk_server_tell_size(struct ublk_server *server)
+void blockdev_server_tell_size(struct blockdev_server *server)
 {
     atomic_store(&server->is_resized, true);
     eventfd_write(server->attention, 1);
 }
 
-void ublk_server_tell_wanted(struct ublk_server *server)
+void blockdev_server_tell_wanted(struct blockdev_server *server)
 {
     atomic_store(&server->is_wanted, true);
     eventfd_write(server->attention, 1);
 }
 
-void ublk_server_end(struct ublk_server *server, enum ublk_fate fate)
+void blockdev_server_end(struct blockdev_server *server, enum blockdev_fate fate)
 {
     int none = NO_FATE;
     atomic_compare_exchange_strong(&server->fate, &none, (int)fate);
     eventfd_write(server->attention, 1);
 }
 
-bool ublk_server_free(struct ublk_server *server)
+bool blockdev_server_free(struct blockdev_server *server)
 {
     pthread_join(server->thread, NULL);
     bool has_device = server->has_device;

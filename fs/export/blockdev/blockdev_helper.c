@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/ublk/ublk_helper.h"
+#include "fs/export/blockdev/blockdev_helper.h"
 
 #include <errno.h>
 #include <string.h>
@@ -7,9 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
-#include "fs/export/ublk/ublk_abi.h"
-#include "fs/export/ublk/ublk_control.h"
-#include "fs/export/ublk/ublk_node.h"
+#include "fs/export/blockdev/blockdev_driver.h"
 
 // --- messages ------------------------------------------------------------------------------------
 
@@ -57,7 +55,7 @@ static int receive_message(int socket, struct iovec data, int flags, int *descri
 // --- the worker ----------------------------------------------------------------------------------
 
 // The socket on which the reply arrives, or -errno.
-static int send_order(int helper, struct ublk_order order)
+static int send_order(int helper, struct blockdev_order order)
 {
     int ends[2];
     order.worker = getpid();
@@ -71,7 +69,8 @@ static int send_order(int helper, struct ublk_order order)
     return result;
 }
 
-int ublk_helper_ask(int helper, const struct ublk_order *order, struct ublk_reply *reply)
+int blockdev_helper_ask(int helper, const struct blockdev_order *order,
+                        struct blockdev_reply *reply)
 {
     int descriptor; // a reply has none
     CLEANUP_CLOSE int socket = send_order(helper, *order);
@@ -79,11 +78,11 @@ int ublk_helper_ask(int helper, const struct ublk_order *order, struct ublk_repl
         socket < 0 ? socket
                    : receive_message(socket, (struct iovec){reply, sizeof(*reply)}, 0, &descriptor);
     if (result != 0)
-        *reply = (struct ublk_reply){.result = result};
+        *reply = (struct blockdev_reply){.result = result};
     return reply->result;
 }
 
-void ublk_helper_tell(int helper, const struct ublk_order *order)
+void blockdev_helper_tell(int helper, const struct blockdev_order *order)
 {
     int socket = send_order(helper, *order);
     cleanup_close_descriptor(&socket);
@@ -92,84 +91,72 @@ void ublk_helper_tell(int helper, const struct ublk_order *order)
 // --- the helper ----------------------------------------------------------------------------------
 
 struct job {
-    const struct ublk_order *order;
-    struct ublk_reply reply;
+    const struct blockdev_order *order;
+    const struct blockdev_driver *driver;
+    struct blockdev_node node;
+    struct blockdev_reply reply;
     uint64_t label;
-    struct ublk_info info;
 };
+
+static int obey(struct job *job)
+{
+    return job->driver->obey(job->order, job->label, &job->reply);
+}
+
+// The node and the link are touched only for a device of this volume.
+static int check_label(struct job *job)
+{
+    struct blockdev_order order = *job->order;
+    order.action = BLOCKDEV_DO_FIND_USERS;
+    return job->driver->obey(&order, job->label, &job->reply);
+}
 
 static int add(struct job *job)
 {
-    const struct ublk_order *order = job->order;
-    const struct ublk_disk disk = {job->label, order->size_bytes, order->is_read_only};
-    int result = ublk_node_clear_link(order->link, order->number);
+    int result = blockdev_node_clear_link(job->order->link, &job->node);
     job->reply.is_of_link = result != 0;
-    return result != 0 ? result : ublk_control_add(&disk, &job->info);
-}
-
-static int send_command(const struct job *job, unsigned command, uint64_t value)
-{
-    return ublk_control_send(command, job->order->number, NULL, 0, value);
+    return result != 0 ? result : obey(job);
 }
 
 static int publish(struct job *job)
 {
-    int result = ublk_node_publish(job->order->number, &job->order->access, job->order->link);
+    int result = blockdev_node_publish(&job->node, &job->order->access, job->order->link);
     job->reply.is_of_link = result != 0;
     return result;
 }
 
 static int start(struct job *job)
 {
-    int result = ublk_node_announce(job->order->number, &job->order->access);
+    int result = blockdev_node_announce(&job->node, &job->order->access);
     if (result == 0)
-        result = send_command(job, UBLK_START, (uint64_t)job->order->worker);
+        result = obey(job);
     return result != 0 ? result : publish(job);
-}
-
-// A device that was never started cannot be recovered. Linux 6.12 answers EINVAL if a worker has
-// died after this command and before its first fetch.
-static int recover(struct job *job)
-{
-    if (job->info.state == UBLK_STATE_DEAD) {
-        ublk_control_remove(job->order->number);
-        return -ENODEV;
-    }
-    int result = send_command(job, UBLK_START_RECOVERY, 0);
-    return result == -EINVAL && job->info.state == UBLK_STATE_QUIESCED ? 0 : result;
 }
 
 // An existing link shows that the device was published: a later chown stays.
 static int resume(struct job *job)
 {
-    int result = send_command(job, UBLK_END_RECOVERY, (uint64_t)job->order->worker);
+    int result = obey(job);
     return result != 0 || access(job->order->link, F_OK) == 0 ? result : publish(job);
-}
-
-static int resize(struct job *job)
-{
-    return send_command(job, UBLK_UPDATE_SIZE, job->order->size_bytes >> UBLK_SECTOR_SHIFT);
 }
 
 static int find_users(struct job *job)
 {
-    char node[UBLK_NODE_PATH_BYTES];
     struct stat found;
-    ublk_node_path(job->order->number, node);
-    if (stat(node, &found) != 0)
+    if (stat(job->node.path, &found) != 0)
         return -errno;
-    return ublk_users_find(S_IFBLK, found.st_rdev, &job->order->known, job->order->is_quick,
-                           &job->reply.users);
+    return blockdev_users_find(S_IFBLK, found.st_rdev, &job->order->known, job->order->is_quick,
+                               &job->reply.users);
 }
 
 // The link first: the device's number may be reused at once.
 static int remove_device(struct job *job)
 {
-    ublk_node_withdraw(job->order->number, job->order->link);
-    return ublk_control_remove(job->order->number);
+    blockdev_node_withdraw(&job->node, job->order->link);
+    return obey(job);
 }
 
-int ublk_helper_hear(int worker, struct ublk_order *order)
+int blockdev_helper_hear(int worker, struct blockdev_order *order)
 {
     int socket;
     int result =
@@ -178,31 +165,32 @@ int ublk_helper_hear(int worker, struct ublk_order *order)
         return result != 0 ? result : -EAGAIN;
     order->link[sizeof(order->link) - 1] = '\0';
     order->access.mode &= 0777;
-    if ((unsigned)order->action < UBLK_ACTION_COUNT)
+    if ((unsigned)order->action < BLOCKDEV_ACTION_COUNT &&
+        (unsigned)order->kind < BLOCKDEV_KIND_COUNT)
         return socket;
     close(socket);
     return -EAGAIN;
 }
 
-void ublk_helper_serve(int reply_socket, const struct ublk_order *order,
-                       const uint8_t format_id[16])
+void blockdev_helper_serve(int reply_socket, const struct blockdev_order *order,
+                           const uint8_t format_id[16], const struct blockdev_driver *driver)
 {
-    static int (*const actions[UBLK_ACTION_COUNT])(struct job * job) = {
-        [UBLK_DO_ADD] = add,
-        [UBLK_DO_START] = start,
-        [UBLK_DO_RECOVER] = recover,
-        [UBLK_DO_RESUME] = resume,
-        [UBLK_DO_RESIZE] = resize,
-        [UBLK_DO_FIND_USERS] = find_users,
-        [UBLK_DO_REMOVE] = remove_device,
+    static int (*const actions[BLOCKDEV_ACTION_COUNT])(struct job * job) = {
+        [BLOCKDEV_DO_ADD] = add,
+        [BLOCKDEV_DO_START] = start,
+        [BLOCKDEV_DO_RECOVER] = obey,
+        [BLOCKDEV_DO_RESUME] = resume,
+        [BLOCKDEV_DO_RESIZE] = obey,
+        [BLOCKDEV_DO_FIND_USERS] = find_users,
+        [BLOCKDEV_DO_REMOVE] = remove_device,
     };
     uint32_t volume;
     memcpy(&volume, format_id, sizeof(volume));
-    struct job job = {.order = order, .label = (uint64_t)volume << 32 | order->tag};
-    bool needs_device = order->action != UBLK_DO_ADD;
-    int result = needs_device ? ublk_control_find(order->number, job.label, &job.info) : 0;
+    struct job job = {.order = order,
+                      .driver = driver,
+                      .node = blockdev_node_of(order->kind, order->number),
+                      .label = (uint64_t)volume << 32 | order->tag};
+    int result = order->action != BLOCKDEV_DO_ADD ? check_label(&job) : 0;
     job.reply.result = result != 0 ? result : actions[order->action](&job);
-    job.reply.number = job.info.number;
-    job.reply.features = job.info.features;
     send_message(reply_socket, (struct iovec){&job.reply, sizeof(job.reply)}, -1);
 }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/ublk/ublk_users.h"
+#include "fs/export/blockdev/blockdev_users.h"
 
 #include "vhd/host/file_locks.h"
 
 struct search {
     const struct process_identity *known;
-    struct ublk_users *users;
+    struct blockdev_users *users;
 };
 
 static void note_user(void *context, const struct device_user *user)
 {
     const struct search *search = context;
-    struct ublk_users *users = search->users;
+    struct blockdev_users *users = search->users;
     bool is_known = process_is_same(&user->process, search->known);
     users->any = user->process;
     users->is_open_by_known |= is_known;
@@ -22,15 +22,15 @@ static void note_user(void *context, const struct device_user *user)
 }
 
 // The known process first: listing all descriptors of a busy host takes a tenth of a second.
-int ublk_users_find(mode_t type, dev_t device, const struct process_identity *known, bool is_quick,
-                    struct ublk_users *users)
+int blockdev_users_find(mode_t type, dev_t device, const struct process_identity *known,
+                        bool is_quick, struct blockdev_users *users)
 {
     struct search search = {known, users};
     struct device_query query = {.type = type,
                                  .device = device,
                                  .pid = known->pid,
                                  .lock_byte = VHD_LOCK_DOES + VHD_LOCK_WRITE};
-    *users = (struct ublk_users){0};
+    *users = (struct blockdev_users){0};
     if (known->pid > 0)
         device_users_visit(&query, note_user, &search);
     if (is_quick || users->locker.pid != 0)
@@ -40,8 +40,8 @@ int ublk_users_find(mode_t type, dev_t device, const struct process_identity *kn
 }
 
 // A QEMU that has its lock relies on what it reads, so its reads need the disk too.
-bool ublk_users_need_disk(const struct ublk_users *users, bool has_writes,
-                          struct ublk_writer *writer)
+bool blockdev_users_need_disk(const struct blockdev_users *users, bool has_writes,
+                              struct blockdev_writer *writer)
 {
     writer->uses_locks = users->locker.pid != 0;
     writer->process = writer->uses_locks ? users->locker : users->opener;
@@ -49,13 +49,14 @@ bool ublk_users_need_disk(const struct ublk_users *users, bool has_writes,
 }
 
 // A program without locks does not say when it has finished, except by closing the device.
-enum ublk_verdict ublk_users_judge(const struct ublk_users *users, struct ublk_writer *writer)
+enum blockdev_verdict blockdev_users_judge(const struct blockdev_users *users,
+                                           struct blockdev_writer *writer)
 {
     if (users->locker.pid != 0) {
-        *writer = (struct ublk_writer){users->locker, true};
-        return UBLK_KEEP;
+        *writer = (struct blockdev_writer){users->locker, true};
+        return BLOCKDEV_KEEP;
     }
     if (!users->is_open_by_known)
-        return UBLK_RELEASE;
-    return writer->uses_locks ? UBLK_OFFER : UBLK_KEEP;
+        return BLOCKDEV_RELEASE;
+    return writer->uses_locks ? BLOCKDEV_OFFER : BLOCKDEV_KEEP;
 }

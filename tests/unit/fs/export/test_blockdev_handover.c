@@ -13,14 +13,14 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "fs/export/ublk/ublk_handover.h"
-#include "fs/export/ublk/ublk_queue.h"
+#include "fs/export/blockdev/blockdev_handover.h"
+#include "fs/export/blockdev/blockdev_queue.h"
 
 static struct {
-    struct ublk_handover handover;
-    struct ublk_host host;
+    struct blockdev_handover handover;
+    struct blockdev_host host;
     struct process_identity qemu, other; // live processes, because they are watched
-    struct ublk_users users;
+    struct blockdev_users users;
     bool has_requests, has_writes;
     bool resumes_at_close; // QEMU takes its lock again at that moment
     int take_result;
@@ -28,14 +28,14 @@ static struct {
     struct text trace;
 } world;
 
-void ublk_queue_open(struct ublk_queue *queue)
+void blockdev_queue_open(struct blockdev_queue *queue)
 {
     (void)queue;
     world.has_requests = false;
     text_add(&world.trace, "open ");
 }
 
-void ublk_queue_close(struct ublk_queue *queue)
+void blockdev_queue_close(struct blockdev_queue *queue)
 {
     (void)queue;
     if (world.resumes_at_close)
@@ -43,33 +43,33 @@ void ublk_queue_close(struct ublk_queue *queue)
     text_add(&world.trace, "close ");
 }
 
-bool ublk_queue_survey(struct ublk_queue *queue, bool *has_writes)
+bool blockdev_queue_survey(struct blockdev_queue *queue, bool *has_writes)
 {
     (void)queue;
     *has_writes = world.has_writes;
     return world.has_requests;
 }
 
-void ublk_queue_admit(struct ublk_queue *queue, bool serves_reads)
+void blockdev_queue_admit(struct blockdev_queue *queue, bool serves_reads)
 {
     (void)queue;
     world.has_requests = false;
     text_add(&world.trace, "%s ", serves_reads ? "reads" : "fail");
 }
 
-static int handle(struct ublk_host *host, const struct ublk_report *report)
+static int handle(struct blockdev_host *host, const struct blockdev_report *report)
 {
     (void)host;
-    if (report->event == UBLK_OFFER_DISK || report->event == UBLK_RELEASE_DISK)
-        text_add(&world.trace, "%s ", report->event == UBLK_OFFER_DISK ? "offer" : "release");
-    if (report->event != UBLK_TAKE_DISK)
+    if (report->event == BLOCKDEV_OFFER_DISK || report->event == BLOCKDEV_RELEASE_DISK)
+        text_add(&world.trace, "%s ", report->event == BLOCKDEV_OFFER_DISK ? "offer" : "release");
+    if (report->event != BLOCKDEV_TAKE_DISK)
         return 0;
     text_add(&world.trace, "%s ", report->is_final ? "last-take" : "take");
     return world.take_result;
 }
 
-static int find_users(struct ublk_handover *handover, const struct process_identity *known,
-                      bool is_quick, struct ublk_users *users)
+static int find_users(struct blockdev_handover *handover, const struct process_identity *known,
+                      bool is_quick, struct blockdev_users *users)
 {
     (void)handover, (void)is_quick;
     *users = world.users;
@@ -81,7 +81,7 @@ static int find_users(struct ublk_handover *handover, const struct process_ident
 static const char *step(bool is_wanted)
 {
     text_init(&world.trace, world.trace_bytes, sizeof(world.trace_bytes));
-    ublk_handover_step(&world.handover, is_wanted);
+    blockdev_handover_step(&world.handover, is_wanted);
     return world.trace_bytes;
 }
 
@@ -94,7 +94,7 @@ static const char *request(bool is_write)
 
 static void open_by(struct process_identity process, bool has_lock)
 {
-    world.users = (struct ublk_users){.opener = process, .any = process};
+    world.users = (struct blockdev_users){.opener = process, .any = process};
     if (has_lock)
         world.users.locker = process;
 }
@@ -106,7 +106,7 @@ static int setup(void **state)
     world.host.handle = handle;
     world.qemu = (struct process_identity){getpid(), 1};
     world.other = (struct process_identity){getpid(), 2};
-    ublk_handover_init(&world.handover, &world.host, NULL, &(struct ublk_writer){0});
+    blockdev_handover_init(&world.handover, &world.host, NULL, &(struct blockdev_writer){0});
     world.handover.find_users = find_users;
     return 0;
 }
@@ -114,7 +114,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    ublk_handover_deinit(&world.handover);
+    blockdev_handover_deinit(&world.handover);
     return 0;
 }
 
@@ -185,7 +185,7 @@ static void test_writer_without_locks_keeps_its_disk_until_it_closes(void **stat
     (void)state;
     become_owner(false);
     assert_string_equal(step(true), "");
-    world.users = (struct ublk_users){0};
+    world.users = (struct blockdev_users){0};
     assert_string_equal(step(true), "close release ");
 }
 
@@ -217,12 +217,12 @@ static void test_finds_the_write_lock_in_proc(void **state)
     (void)state;
     const struct process_identity self = {.pid = getpid()};
     struct flock lock = {.l_type = F_RDLCK, .l_start = 100, .l_len = 1};
-    struct ublk_users users;
+    struct blockdev_users users;
     struct stat found;
     int device = open("/dev/full", O_RDONLY | O_CLOEXEC);
     assert_int_equal(fstat(device, &found), 0);
     assert_int_equal(fcntl(device, F_OFD_SETLK, &lock), 0);
-    assert_int_equal(ublk_users_find(S_IFCHR, found.st_rdev, &self, true, &users), 0);
+    assert_int_equal(blockdev_users_find(S_IFCHR, found.st_rdev, &self, true, &users), 0);
     assert_int_equal(users.any.pid, getpid());
     assert_false(users.is_open_by_known); // its start time differs
     assert_int_equal(users.locker.pid + users.opener.pid, 0);
@@ -230,12 +230,12 @@ static void test_finds_the_write_lock_in_proc(void **state)
     const struct process_identity known = users.any;
     lock.l_start = 101;
     assert_int_equal(fcntl(device, F_OFD_SETLK, &lock), 0);
-    assert_int_equal(ublk_users_find(S_IFCHR, found.st_rdev, &known, true, &users), 0);
+    assert_int_equal(blockdev_users_find(S_IFCHR, found.st_rdev, &known, true, &users), 0);
     assert_true(users.is_open_by_known && process_is_same(&users.locker, &known));
-    ublk_users_find(S_IFCHR, found.st_rdev, &(struct process_identity){0}, false, &users);
+    blockdev_users_find(S_IFCHR, found.st_rdev, &(struct process_identity){0}, false, &users);
     assert_int_not_equal(users.locker.pid, 0);
     close(device);
-    assert_int_equal(ublk_users_find(S_IFCHR, found.st_rdev, &known, true, &users), 0);
+    assert_int_equal(blockdev_users_find(S_IFCHR, found.st_rdev, &known, true, &users), 0);
     assert_int_equal(users.any.pid, 0);
 }
 

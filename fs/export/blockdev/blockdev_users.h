@@ -11,12 +11,12 @@
 #include "base/host/device_users.h"
 
 // The process for which the disk was taken, or refused.
-struct ublk_writer {
+struct blockdev_writer {
     struct process_identity process;
     bool uses_locks; // it had QEMU's lock then
 };
 
-struct ublk_users {
+struct blockdev_users {
     struct process_identity locker; // has QEMU's write lock; the known writer if that has it
     struct process_identity opener; // has the device open for writing; the same preference
     struct process_identity any;    // has it open
@@ -24,19 +24,21 @@ struct ublk_users {
 };
 
 // Looks only at `known` if `is_quick`. Needs root. 0 or -errno.
-int ublk_users_find(mode_t type, dev_t device, const struct process_identity *known, bool is_quick,
-                    struct ublk_users *users);
+int blockdev_users_find(mode_t type, dev_t device, const struct process_identity *known,
+                        bool is_quick, struct blockdev_users *users);
 
 // For requests that arrive in standby. False if they are only served as reads. Otherwise the disk
 // must be taken for `*writer`, whose process is none if no writer is visible.
-bool ublk_users_need_disk(const struct ublk_users *users, bool has_writes,
-                          struct ublk_writer *writer);
+bool blockdev_users_need_disk(const struct blockdev_users *users, bool has_writes,
+                              struct blockdev_writer *writer);
 
-enum ublk_verdict {
-    UBLK_KEEP,    // a process may write
-    UBLK_OFFER,   // the writer has stopped for a migration; it may resume if the disk is not taken
-    UBLK_RELEASE, // the writer is gone
+enum blockdev_verdict {
+    BLOCKDEV_KEEP,    // a process may write
+    BLOCKDEV_OFFER,   // the writer has stopped for a migration; it may resume if the disk is not
+                      // taken
+    BLOCKDEV_RELEASE, // the writer is gone
 };
 
-// For the owner of the disk. With UBLK_KEEP, `*writer` may be replaced by its successor.
-enum ublk_verdict ublk_users_judge(const struct ublk_users *users, struct ublk_writer *writer);
+// For the owner of the disk. With BLOCKDEV_KEEP, `*writer` may be replaced by its successor.
+enum blockdev_verdict blockdev_users_judge(const struct blockdev_users *users,
+                                           struct blockdev_writer *writer);

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the sandboxed worker has the helper do for block exports.
+//
+//   worker ── order, with a socket for the reply ─► helper ─ fork ─► carries it out, replies
+//
+// The helper touches only devices whose label names this volume, and creates or removes only links
+// to them.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/host/local_socket.h"
+#include "fs/export/blockdev/blockdev_node.h"
+#include "fs/export/blockdev/blockdev_users.h"
+
+struct blockdev_driver;
+
+enum { BLOCKDEV_LINK_BYTES = 1024 };
+
+enum blockdev_action {
+    BLOCKDEV_DO_ADD,     // `number` is that of a former device, to which the link may still lead
+    BLOCKDEV_DO_START,   // once the worker has started the queue; creates the link
+    BLOCKDEV_DO_RECOVER, // -EBUSY: the kernel has not noticed yet that the old worker is gone
+    BLOCKDEV_DO_RESUME,  // once the new worker has started the queue
+    BLOCKDEV_DO_RESIZE,
+    BLOCKDEV_DO_FIND_USERS,
+    BLOCKDEV_DO_REMOVE,
+    BLOCKDEV_ACTION_COUNT,
+};
+
+struct blockdev_order {
+    enum blockdev_action action;
+    enum blockdev_kind kind;
+    uint32_t number; // of the device
+    uint32_t tag;    // the worker's half of its label
+    pid_t worker;    // the kernel wants to know who serves the device
+    uint64_t size_bytes;
+    bool is_read_only;
+    struct local_socket_access access;
+    struct process_identity known; // for blockdev_users_find, as is the next member
+    bool is_quick;
+    char link[BLOCKDEV_LINK_BYTES];
+};
+
+struct blockdev_reply {
+    int result;      // -ENODEV: there is no such device
+    bool is_of_link; // the error concerns the link
+    uint32_t number;
+    uint64_t features; // only the driver knows their meaning
+    bool can_resize;
+    struct blockdev_users users;
+};
+
+// --- in the worker, on any thread ----------------------------------------------------------------
+
+// Blocks. Returns reply->result, which is -EPIPE if there is no helper.
+int blockdev_helper_ask(int helper, const struct blockdev_order *order,
+                        struct blockdev_reply *reply);
+// Does not wait for the result.
+void blockdev_helper_tell(int helper, const struct blockdev_order *order);
+
+// --- in the helper -------------------------------------------------------------------------------
+
+// The socket for the reply to `*order`; -EAGAIN: no valid order has come; -EPIPE: no worker.
+int blockdev_helper_hear(int worker, struct blockdev_order *order);
+// In a child of the helper, because the kernel may make it wait.
+void blockdev_helper_serve(int reply_socket, const struct blockdev_order *order,
+                           const uint8_t format_id[16], const struct blockdev_driver *driver);

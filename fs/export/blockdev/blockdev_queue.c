@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/export/blockdev/blockdev_queue.h"
+
+#include <errno.h>
+#include <sys/eventfd.h>
+
+#include "base/block/block_device.h"
+#include "fs/export/blockdev/blockdev_transport.h"
+#include "fs/lanes/io_buffers.h"
+#include "fs/volume/gate.h"
+
+enum { TURN_REQUESTS = 32, TURN_BYTES = 2 << 20 };
+
+static bool is_write(const struct blockdev_slot *slot)
+{
+    return slot->block.kind != VIRTIO_BLOCK_READ && slot->block.kind != VIRTIO_BLOCK_FLUSH;
+}
+
+static struct blockdev_slot *pop(struct blockdev_slots *list)
+{
+    struct blockdev_slot *slot = TAILQ_FIRST(list);
+    if (slot != NULL)
+        TAILQ_REMOVE(list, slot, link);
+    return slot;
+}
+
+// --- data ----------------------------------------------------------------------------------------
+
+static void drop_buffer(struct blockdev_slot *slot)
+{
+    if (slot->buffer != NULL)
+        io_buffers_give(slot->queue->requests->disk->buffers, slot->buffer, slot->block.length);
+    slot->buffer = NULL;
+}
+
+static int load(struct export_request *request)
+{
+    struct blockdev_slot *slot = blockdev_slot_of(request);
+    if (slot->buffer != NULL || !blockdev_slot_has_data(slot))
+        return 0;
+    slot->buffer = io_buffers_take(request->disk->buffers, slot->block.length);
+    if (slot->buffer == NULL)
+        return -ENOMEM;
+    slot->vector.iov_base = slot->buffer;
+    return is_write(slot) ? slot->queue->transport->copy(slot) : 0;
+}
+
+void blockdev_queue_repeat(struct export_request *request)
+{
+    struct blockdev_slot *slot = blockdev_slot_of(request);
+    slot->is_retried = true;
+    export_request_put_back(request);
+    TAILQ_INSERT_HEAD(&slot->queue->ready, slot, link);
+    export_lane_activate(request->queue->lane, &request->queue->source);
+}
+
+// --- answers -------------------------------------------------------------------------------------
+
+// A node that has lost the volume answers nothing: the kernel gives the request to the next worker
+// (rule 36).
+static void finish(struct blockdev_slot *slot, int error)
+{
+    struct blockdev_queue *queue = slot->queue;
+    struct export_queue *requests = queue->requests;
+    if (error != 0 && gate_has_ended(requests->disk->volume->gate))
+        export_queue_break(requests, "this node has lost access to the volume");
+    if (error == 0 && slot->block.kind == VIRTIO_BLOCK_READ && slot->buffer != NULL)
+        error = slot->queue->transport->copy(slot);
+    drop_buffer(slot);
+    if (requests->ring.problem != NULL && !queue->is_failing)
+        TAILQ_INSERT_TAIL(&queue->held, slot, link);
+    else
+        queue->transport->answer(slot, error);
+}
+
+static void answer(struct export_request *request, int error)
+{
+    finish(blockdev_slot_of(request), error);
+}
+
+// --- requests ------------------------------------------------------------------------------------
+
+// The file may have been truncated while the export was in standby.
+static bool is_valid(const struct blockdev_slot *slot)
+{
+    const struct virtio_block_disk *disk = &slot->queue->requests->disk->block;
+    return slot->block.kind != VIRTIO_BLOCK_ANSWERED && !(disk->is_read_only && is_write(slot)) &&
+           slot->block.offset + slot->block.length <=
+               __atomic_load_n(&disk->size_bytes, __ATOMIC_RELAXED);
+}
+
+// Without a buffer the vector is never dereferenced: any aligned address serves as its base.
+static void begin(struct blockdev_slot *slot)
+{
+    struct blockdev_queue *queue = slot->queue;
+    if (queue->is_failing || !is_valid(slot)) {
+        finish(slot, -EIO);
+        return;
+    }
+    struct export_request *request =
+        export_queue_take_request(queue->requests, BLOCKDEV_QUEUE_DEPTH);
+    request->chain.head = blockdev_slot_tag(slot);
+    request->block = slot->block;
+    request->result = 0;
+    slot->vector = (struct iovec){slot->buffer != NULL ? slot->buffer : (void *)BLOCK_BYTES,
+                                  slot->block.length};
+    int result = slot->has_pages && !slot->is_retried ? 0 : load(request);
+    if (result == 0) {
+        export_request_begin(request);
+        return;
+    }
+    export_request_put_back(request);
+    finish(slot, result);
+}
+
+// A request that is retried has been charged to the limits already.
+static enum export_turn serve(struct export_source *source)
+{
+    struct export_queue *requests = (struct export_queue *)source;
+    struct blockdev_queue *queue = (struct blockdev_queue *)requests->front;
+    struct export_limit *limit = &requests->disk->limit;
+    uint64_t bytes = 0, now_ns = export_lane_now_ns(requests->lane);
+    for (unsigned i = 0; !TAILQ_EMPTY(&queue->ready); i++) {
+        struct blockdev_slot *slot = TAILQ_FIRST(&queue->ready);
+        if (i == TURN_REQUESTS || bytes >= TURN_BYTES ||
+            !export_lane_has_room(requests->lane, EXPORT_PIECES_MAX))
+            return EXPORT_AGAIN;
+        bool is_charged = !slot->is_retried && !queue->is_failing;
+        if (is_charged && export_limit_next_ns(limit) > now_ns) {
+            export_lane_rest(requests->lane, source, export_limit_next_ns(limit));
+            break;
+        }
+        bool is_paced = is_charged && share_pace_is_on(&requests->disk->pace);
+        if (is_paced && !export_queue_await_turn(requests))
+            break;
+        uint64_t length = blockdev_slot_has_data(slot) ? slot->block.length : 0;
+        if (is_charged)
+            export_limit_charge(limit, now_ns, length);
+        if (is_paced)
+            share_pace_start(&requests->disk->pace, &requests->meter, length);
+        bytes += length;
+        begin(pop(&queue->ready));
+    }
+    return EXPORT_IDLE;
+}
+
+void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_block_request *block,
+                            bool has_pages)
+{
+    struct blockdev_queue *queue = slot->queue;
+    struct export_queue *requests = queue->requests;
+    slot->block = *block;
+    slot->block.vectors = &slot->vector;
+    slot->block.vector_count = 1;
+    slot->has_pages = has_pages;
+    slot->is_retried = false;
+    if (queue->is_failing || (queue->is_open && requests->ring.problem == NULL)) {
+        TAILQ_INSERT_TAIL(&queue->ready, slot, link);
+        export_lane_activate(requests->lane, &requests->source);
+    } else {
+        TAILQ_INSERT_TAIL(&queue->held, slot, link);
+        eventfd_write(queue->attention, 1);
+    }
+}
+
+// --- admission -----------------------------------------------------------------------------------
+
+static bool open_step(void *argument)
+{
+    struct blockdev_queue *queue = argument;
+    queue->is_open = true;
+    if (queue->requests->ring.problem != NULL && !queue->is_failing)
+        return true;
+    TAILQ_CONCAT(&queue->ready, &queue->surveyed, link);
+    TAILQ_CONCAT(&queue->ready, &queue->held, link);
+    export_lane_activate(queue->requests->lane, &queue->requests->source);
+    return true;
+}
+
+static bool close_step(void *argument)
+{
+    struct blockdev_queue *queue = argument;
+    struct export_queue *requests = queue->requests;
+    struct export_request *request;
+    queue->is_open = false;
+    while ((request = TAILQ_FIRST(&requests->waiting)) != NULL) {
+        struct blockdev_slot *slot = blockdev_slot_of(request);
+        TAILQ_REMOVE(&requests->waiting, request, waiting);
+        export_request_put_back(request);
+        TAILQ_INSERT_TAIL(&queue->ready, slot, link);
+    }
+    for (struct blockdev_slot *slot; (slot = pop(&queue->ready)) != NULL;) {
+        drop_buffer(slot);
+        TAILQ_INSERT_TAIL(&queue->held, slot, link);
+    }
+    bool is_quiet = queue->transport->quiesce == NULL || queue->transport->quiesce(queue);
+    if (!is_quiet || requests->in_flight > 0)
+        return false;
+    export_lane_forget(requests->lane, &requests->source);
+    export_lane_forget(requests->lane, &requests->space_source);
+    if (!TAILQ_EMPTY(&queue->held))
+        eventfd_write(queue->attention, 1);
+    return true;
+}
+
+static bool fail_step(void *argument)
+{
+    struct blockdev_queue *queue = argument;
+    queue->is_failing = true;
+    return close_step(queue) && open_step(queue);
+}
+
+void blockdev_queue_open(struct blockdev_queue *queue)
+{
+    export_lane_call(queue->requests->lane, open_step, queue);
+}
+
+void blockdev_queue_close(struct blockdev_queue *queue)
+{
+    export_lane_call(queue->requests->lane, close_step, queue);
+}
+
+void blockdev_queue_fail_all(struct blockdev_queue *queue)
+{
+    export_lane_call(queue->requests->lane, fail_step, queue);
+}
+
+struct admission {
+    struct blockdev_queue *queue;
+    bool has_requests, has_writes, serves_reads;
+};
+
+static bool survey_step(void *argument)
+{
+    struct admission *admission = argument;
+    struct blockdev_queue *queue = admission->queue;
+    const struct blockdev_slot *slot;
+    if (queue->requests->ring.problem != NULL)
+        return true;
+    TAILQ_CONCAT(&queue->surveyed, &queue->held, link);
+    TAILQ_FOREACH (slot, &queue->surveyed, link)
+        admission->has_writes |= is_write(slot);
+    admission->has_requests = !TAILQ_EMPTY(&queue->surveyed);
+    return true;
+}
+
+static bool admit_step(void *argument)
+{
+    const struct admission *admission = argument;
+    struct blockdev_queue *queue = admission->queue;
+    for (struct blockdev_slot *slot; (slot = pop(&queue->surveyed)) != NULL;) {
+        if (admission->serves_reads && !is_write(slot))
+            TAILQ_INSERT_TAIL(&queue->ready, slot, link);
+        else
+            finish(slot, -EIO);
+    }
+    export_lane_activate(queue->requests->lane, &queue->requests->source);
+    return true;
+}
+
+bool blockdev_queue_survey(struct blockdev_queue *queue, bool *has_writes)
+{
+    struct admission admission = {.queue = queue};
+    export_lane_call(queue->requests->lane, survey_step, &admission);
+    *has_writes = admission.has_writes;
+    return admission.has_requests;
+}
+
+void blockdev_queue_admit(struct blockdev_queue *queue, bool serves_reads)
+{
+    struct admission admission = {.queue = queue, .serves_reads = serves_reads};
+    export_lane_call(queue->requests->lane, admit_step, &admission);
+}
+
+// --- life ----------------------------------------------------------------------------------------
+
+void blockdev_queue_init(struct blockdev_queue *queue, const struct blockdev_transport *transport,
+                         struct export_queue *requests, int attention)
+{
+    queue->front = (struct export_front){transport->submit, transport->retry, load, answer,
+                                         transport->transfer_bytes_max};
+    queue->transport = transport;
+    queue->requests = requests;
+    queue->attention = attention;
+    TAILQ_INIT(&queue->held);
+    TAILQ_INIT(&queue->surveyed);
+    TAILQ_INIT(&queue->ready);
+    for (unsigned tag = 0; tag < BLOCKDEV_QUEUE_DEPTH; tag++)
+        queue->slots[tag].queue = queue;
+    export_queue_attach(requests, &queue->front, serve, BLOCKDEV_QUEUE_DEPTH);
+}
+
+static bool stop_step(void *argument)
+{
+    struct blockdev_queue *queue = argument;
+    struct export_queue *requests = queue->requests;
+    if (!close_step(queue))
+        return false;
+    queue->transport->stop(queue);
+    export_queue_detach(requests);
+    return true;
+}
+
+void blockdev_queue_stop(struct blockdev_queue *queue)
+{
+    export_lane_call(queue->requests->lane, stop_step, queue);
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// The side of blockdev_queue.h that faces a driver. Everything here runs on the I/O thread.
+#pragma once
+
+#include "fs/export/queue/export_queue_private.h"
+
+enum { BLOCKDEV_QUEUE_DEPTH = 128, BLOCKDEV_SECTOR_BYTES = 512 };
+
+// One tag of the device.
+struct blockdev_slot {
+    struct blockdev_queue *queue;
+    TAILQ_ENTRY(blockdev_slot) link;
+    struct virtio_block_request block;
+    struct iovec vector;
+    void *buffer;    // NULL: the data is only in the kernel's pages
+    bool has_pages;  // the transport can transfer these pages, so the fast path needs no buffer
+    bool is_retried; // it has begun before, and has been charged to the limits
+};
+
+TAILQ_HEAD(blockdev_slots, blockdev_slot);
+
+struct blockdev_transport {
+    // As in struct export_front.
+    void (*submit)(struct export_request *request, struct export_transfer *transfer);
+    bool (*retry)(struct export_request *request, int error);
+    uint64_t transfer_bytes_max;
+    // Between the slot's buffer and the kernel's pages: 0 or -errno.
+    int (*copy)(const struct blockdev_slot *slot);
+    void (*answer)(struct blockdev_slot *slot, int error);
+    // Makes the kernel stop its own transfers, and is called until it returns true. May be NULL.
+    bool (*quiesce)(struct blockdev_queue *queue);
+    // The queue is closed and has no request in flight. Frees it, now or later.
+    void (*stop)(struct blockdev_queue *queue);
+};
+
+// Embedded in the driver's queue, which is zeroed.
+struct blockdev_queue {
+    struct export_front front; // first
+    const struct blockdev_transport *transport;
+    struct export_queue *requests; // NULL once it is stopped
+    int attention;
+    bool is_open, is_failing;
+    struct blockdev_slots held, surveyed, ready;
+    struct blockdev_slot slots[BLOCKDEV_QUEUE_DEPTH];
+};
+
+// On the export's own thread, before the first request.
+void blockdev_queue_init(struct blockdev_queue *queue, const struct blockdev_transport *transport,
+                         struct export_queue *requests, int attention);
+// The kernel has a new request for this slot. Of `block`, only the kind, the range and `may_unmap`
+// count.
+void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_block_request *block,
+                            bool has_pages);
+// For a transport's `retry`: the request begins again, with a buffer and a new lease check.
+void blockdev_queue_repeat(struct export_request *request);
+
+static inline struct blockdev_slot *blockdev_slot_of(const struct export_request *request)
+{
+    return &((struct blockdev_queue *)request->queue->front)->slots[request->chain.head];
+}
+
+static inline uint16_t blockdev_slot_tag(const struct blockdev_slot *slot)
+{
+    return (uint16_t)(slot - slot->queue->slots);
+}
+
+static inline bool blockdev_slot_has_data(const struct blockdev_slot *slot)
+{
+    return slot->block.kind == VIRTIO_BLOCK_READ || slot->block.kind == VIRTIO_BLOCK_WRITE;
+}

@@ -3,6 +3,7 @@
 #
 #   install            lunfs, and lunvm and lunvm-web where they are built; also install-lunfs and install-lunvm
 #   install-web        lunvm-web; unlike install, it builds the web console if that is missing
+#   install-dkms       the source of the kernel module, for DKMS
 #   install-libvirt    the libvirt hook
 #   install-proxmox    the Proxmox VE storage plugin
 #
@@ -26,15 +27,18 @@ FENCEDIR     ?= $(SBINDIR)
 # libvirt and Proxmox VE search only these directories, whatever PREFIX is.
 LIBVIRT_HOOKDIR   ?= /etc/libvirt/hooks
 PROXMOX_PLUGINDIR ?= /usr/share/perl5/PVE/Storage/Custom
+# DKMS searches only this one.
+DKMS_SOURCEDIR    ?= /usr/src
 INSTALL           ?= install
 
 # The programs print their own shell completion, so those of a cross build run under qemu-user.
 EMULATOR ?= $(addprefix qemu-,$(filter-out $(shell uname -m),$(TARGET_CPU)))
 
 install_variables := DESTDIR PREFIX SBINDIR MANDIR DOCDIR UNITDIR GENERATORDIR UDEVDIR SYSUSERSDIR SYSCONFDIR \
-    OCFDIR FENCEDIR BASH_COMPLETION_DIR ZSH_COMPLETION_DIR LIBVIRT_HOOKDIR PROXMOX_PLUGINDIR INSTALL BUILD EMULATOR
+    OCFDIR FENCEDIR BASH_COMPLETION_DIR ZSH_COMPLETION_DIR LIBVIRT_HOOKDIR PROXMOX_PLUGINDIR DKMS_SOURCEDIR \
+    INSTALL BUILD EMULATOR VERSION
 install_files      = $(foreach name,$(install_variables),$(name)='$($(name))') packaging/install-files
-install_parts     := lunfs lunvm web libvirt proxmox
+install_parts     := lunfs lunvm web dkms libvirt proxmox
 default_parts     := lunfs $(patsubst lunvm-%,%,$(filter lunvm lunvm-web,$(PROGRAMS)))
 
 .PHONY: install uninstall $(foreach part,$(install_parts),install-$(part) uninstall-$(part))

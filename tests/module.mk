@@ -69,6 +69,8 @@ tests/vhost_witness_SOURCES   := tests/vhost/witness.c tests/vhost/front.c
 tests/vhost_witness_LIBRARIES := base
 tests/vhost_mirror_SOURCES    := tests/vhost/mirror.c tests/vhost/front.c
 tests/vhost_mirror_LIBRARIES  := base
+TEST_PROGRAMS += tests/churn
+tests/churn_SOURCES := tests/export/churn.c
 TEST_PROGRAMS += tests/vhost_fleet
 tests/vhost_fleet_SOURCES     := tests/vhost/fleet.c tests/vhost/front.c
 tests/vhost_fleet_LIBRARIES   := base
@@ -125,6 +127,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/counting
 	@BUILD=$(BUILD) tests/bench/shares
 	@BUILD=$(BUILD) tests/bench/block
+	@BUILD=$(BUILD) tests/bench/block direct
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/slices
 	@BUILD=$(BUILD) tests/bench/scale

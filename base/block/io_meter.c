@@ -67,18 +67,31 @@ static bool is_refusal(long result)
            result == -EBADF;
 }
 
+static struct io_meter *find_lun(struct lun_meter *meter, int descriptor)
+{
+    uint32_t count = atomic_load_explicit(&meter->map->count, memory_order_acquire);
+    for (uint32_t number = 0; number < count; number++) {
+        if (lun_map_descriptor(meter->map, number) == descriptor)
+            return &meter->luns[number];
+    }
+    return NULL;
+}
+
 void lun_meter_record(struct lun_meter *meter, int descriptor, enum io_kind kind, uint64_t bytes,
                       uint64_t latency_ns, long result)
 {
     if (result < 0 && (descriptor < 0 || is_refusal(result)))
         return;
-    uint32_t count = atomic_load_explicit(&meter->map->count, memory_order_acquire);
-    for (uint32_t number = 0; number < count; number++) {
-        if (lun_map_descriptor(meter->map, number) == descriptor) {
-            io_meter_record(&meter->luns[number], kind, bytes, latency_ns, result < 0);
-            return;
-        }
-    }
+    struct io_meter *lun = find_lun(meter, descriptor);
+    if (lun != NULL)
+        io_meter_record(lun, kind, bytes, latency_ns, result < 0);
+}
+
+void lun_meter_merge(struct lun_meter *meter, int descriptor, const struct io_meter *part)
+{
+    struct io_meter *lun = find_lun(meter, descriptor);
+    if (lun != NULL)
+        io_meter_merge(lun, part);
 }
 
 void lun_meter_record_range(struct lun_meter *meter, enum io_kind kind, uint64_t offset,

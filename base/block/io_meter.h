@@ -78,3 +78,5 @@ void lun_meter_record(struct lun_meter *meter, int descriptor, enum io_kind kind
 // `began_ns` is of io_meter_now_ns.
 void lun_meter_record_range(struct lun_meter *meter, enum io_kind kind, uint64_t offset,
                             uint64_t bytes, uint64_t began_ns, long result);
+// Adds what the kernel has counted for the LUN with that descriptor.
+void lun_meter_merge(struct lun_meter *meter, int descriptor, const struct io_meter *part);

@@ -72,6 +72,8 @@ static void begin_move(struct volume *volume, const struct geometry *geometry, u
         .target_id = target->id,
     };
     note_writes(volume);
+    if (volume->inodes != NULL)
+        inode_table_drain_routes(volume->inodes);
     lun_copier_start(volume->lun_copier);
 }
 

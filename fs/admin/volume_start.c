@@ -227,3 +227,9 @@ bool volume_has_lane_io(const struct volume *volume)
 {
     return volume->inodes != NULL && inode_table_has_lane_io(volume->inodes);
 }
+
+void volume_recall_routes(struct volume *volume)
+{
+    if (volume->inodes != NULL)
+        inode_table_recall_routes(volume->inodes);
+}

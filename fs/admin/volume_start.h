@@ -24,3 +24,5 @@ void volume_abandon(struct volume *volume);
 
 // Whether a lane may have I/O in flight. Lanes do not use `device`.
 bool volume_has_lane_io(const struct volume *volume);
+// The routes of the direct path count as such I/O until they are recalled. Does not wait.
+void volume_recall_routes(struct volume *volume);

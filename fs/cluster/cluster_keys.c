@@ -247,6 +247,7 @@ void cluster_keys_tick(struct cluster *cluster)
     if (!is_kept(cluster) || keys->asked != 0)
         return;
     if (atomic_load(&gate->is_held)) {
+        volume_recall_routes(cluster->config.volume);
         if (!has_io_in_flight(cluster))
             ask(cluster, keys->next, 0);
     } else if (now_ns(cluster) >= keys->repair_ns && atomic_exchange(&gate->has_conflict, false)) {

@@ -27,6 +27,13 @@ static void add_export(struct json_object *row, const struct export_status *stat
     status_add_number(row, "lane_write_bytes", status->lane_write_bytes);
     status_add_number(row, "lane_errors", status->lane_errors);
     status_add_number(row, "core_requests", status->core_requests);
+    if (status->options->block[0] != '\0') {
+        status_add_flag(row, "direct", status->direct_obstacle == NULL);
+        if (status->direct_obstacle != NULL)
+            status_add_text(row, "not_direct_reason", status->direct_obstacle);
+        status_add_number(row, "direct_reads", status->direct_reads);
+        status_add_number(row, "direct_writes", status->direct_writes);
+    }
     status_add_number(row, "waiting_for_space", status->waiting_count);
     status_add_number(row, "waiting_since", status->waiting_since_s);
     status_add_flag(row, "io_controlled", status->is_controlled);

@@ -321,6 +321,8 @@ static void status_of(const struct export *export, struct export_status *status)
         .waiting_count = atomic_load(&export->served.disk.space.waiting_count),
     };
     export_shares_status(export, status);
+    if (export->block != NULL)
+        export_block_status(export, status);
     if (status->waiting_count > 0)
         status->waiting_since_s = atomic_load(&export->served.disk.space.waiting_since_s);
     for (unsigned i = 0; i < export->options.queues; i++) {
@@ -377,6 +379,10 @@ static int check_options(const struct exports *exports, const struct export_opti
     }
     if (options->has_no_image_lock && (!options->is_migratable || options->block[0] == '\0')) {
         *why = "--no-image-lock needs --block and --migratable";
+        return -EINVAL;
+    }
+    if (options->avoids_direct && !export_is_block(options)) {
+        *why = "--no-direct needs --block";
         return -EINVAL;
     }
     if (options->is_migratable &&

@@ -94,6 +94,7 @@ struct export_options {
     // Not "": the disk is a block device with this link, and has no socket.
     char block[EXPORT_LINK_BYTES];
     bool has_no_image_lock; // its QEMU takes none, so another node's write moves the disk
+    bool avoids_direct;     // it uses ublk even if the module lunfs_direct is loaded
     // Chosen by the daemon, and saved for the next worker:
     enum blockdev_kind block_kind;
     uint32_t block_number, block_tag; // of the device; EXPORT_NO_BLOCK_NUMBER: there is none yet
@@ -129,8 +130,11 @@ struct export_status {
     uint32_t client_pid; // of the vhost-user front end; 0: unknown
     uint64_t lane_reads, lane_writes, lane_read_bytes, lane_write_bytes, lane_errors;
     uint64_t core_requests;
-    unsigned waiting_count;   // requests that wait for space
-    uint64_t waiting_since_s; // of CLOCK_REALTIME, the first of them; 0: none waits
+    // Of a block export. The first two are also counted in those of the lanes.
+    uint64_t direct_reads, direct_writes;
+    const char *direct_obstacle; // why it is not on the direct path; NULL: it is
+    unsigned waiting_count;      // requests that wait for space
+    uint64_t waiting_since_s;    // of CLOCK_REALTIME, the first of them; 0: none waits
 
     bool is_controlled;        // I/O control is on, and the disk is on the volume
     bool is_throttled;         // in the last period

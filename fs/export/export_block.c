@@ -6,16 +6,20 @@
 #include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
+#include "base/block/lun_map.h"
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/export/blockdev/blockdev_transport.h"
+#include "fs/export/direct/direct_driver.h"
 #include "fs/export/export_block_owner.h"
 #include "fs/export/export_private.h"
 #include "fs/export/export_state.h"
 #include "fs/export/ublk/ublk_driver.h"
 #include "fs/export/ublk/ublk_ring.h"
+#include "fs/lanes/pass_routes.h"
 #include "fs/locks/lock_watch.h"
 #include "fs/operations/claim_request.h"
 #include "fs/volume/volume.h"
@@ -28,6 +32,7 @@ struct export_block {
     struct export *export;
     struct blockdev_server *server;
     struct lock_watcher watcher;
+    struct pass_routes routes;
     bool is_resumed, is_served;
     struct blockdev_report start; // its result is -EINPROGRESS until the server has reported
     int resize_result;
@@ -139,6 +144,48 @@ static void on_asked(struct lock_watcher *watcher)
     blockdev_server_tell_wanted(block->server);
 }
 
+// --- the direct path -----------------------------------------------------------------------------
+
+static bool has_file_as_lun(const struct lun_map *luns)
+{
+    for (uint32_t i = 0; i < luns->count; i++) {
+        struct stat found;
+        if (fstat(lun_map_descriptor(luns, i), &found) == 0 && !S_ISBLK(found.st_mode))
+            return true;
+    }
+    return false;
+}
+
+static const char *find_lasting_obstacle(const struct export *export)
+{
+    const struct export_options *options = &export->options;
+    if (options->avoids_direct)
+        return "it was created with --no-direct";
+    if (options->block_kind != BLOCKDEV_DIRECT)
+        return "the module lunfs_direct was not loaded when it was created";
+    if (options->requests_per_s != 0 || options->bytes_per_s != 0)
+        return "it has a limit";
+    return share_pace_is_on(&export->served.disk.pace) ? "I/O control is on" : NULL;
+}
+
+void export_block_review_routes(struct export *export)
+{
+    pass_routes_set_off(&export->block->routes, find_lasting_obstacle(export) != NULL);
+}
+
+void export_block_status(const struct export *export, struct export_status *status)
+{
+    const struct lane_volume *volume = &export->exports->lane_volume;
+    status->direct_reads = atomic_load(&export->block->routes.reads);
+    status->direct_writes = atomic_load(&export->block->routes.writes);
+    status->direct_obstacle = find_lasting_obstacle(export);
+    if (status->direct_obstacle == NULL && volume->writes != NULL &&
+        write_log_is_on(volume->writes))
+        status->direct_obstacle = "a LUN is being removed or replaced";
+    if (status->direct_obstacle == NULL && has_file_as_lun(volume->luns))
+        status->direct_obstacle = "a LUN of the volume is a file";
+}
+
 // --- life ----------------------------------------------------------------------------------------
 
 static struct blockdev_order order_of(const struct export_options *options)
@@ -157,8 +204,9 @@ static int start_server(struct export_block *block, void (*ended)(void *context,
 {
     struct export *export = block->export;
     const struct blockdev_server_config config = {
-        .driver = &ublk_driver,
+        .driver = export->options.block_kind == BLOCKDEV_DIRECT ? &direct_driver : &ublk_driver,
         .queue = {.requests = export->queues[0],
+                  .routes = &block->routes,
                   .spare = &export->exports->config.rings[export->first_lane % export->lane_count]},
         .helper = export->exports->config.block_helper,
         .device = order_of(&export->options),
@@ -183,12 +231,15 @@ static struct export_block *block_new(struct export *export, bool resumes)
     block->start.result = -EINPROGRESS;
     block->post.function = on_post;
     sem_init(&block->handled, 0, 0);
+    pass_routes_init(&block->routes, &export->exports->lane_volume);
+    pass_routes_set_off(&block->routes, true); // until export_block_review_routes
     return block;
 }
 
 static void block_free(struct export_block *block)
 {
     sem_destroy(&block->handled);
+    pass_routes_deinit(&block->routes);
     free(block);
 }
 
@@ -202,6 +253,9 @@ int export_block_start(struct export *export, bool resumes,
                "extend the file with truncate, a qcow2 image to the size that it may grow to";
         return -EINVAL;
     }
+    if (export->options.block_number == EXPORT_NO_BLOCK_NUMBER && !export->options.avoids_direct &&
+        direct_driver_is_available())
+        export->options.block_kind = BLOCKDEV_DIRECT;
     struct export_block *block = block_new(export, resumes);
     int result = start_server(block, ended);
     if (result != 0) {

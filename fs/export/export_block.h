@@ -11,6 +11,7 @@
 struct export;
 struct exports;
 struct export_options;
+struct export_status;
 
 // 0, or -EINVAL with a sentence if these options do not make a block export.
 int export_block_check_options(const struct export_options *options, const char **why);
@@ -26,6 +27,11 @@ bool export_block_is_served(const struct export *export);
 void export_block_end(struct export *export, enum blockdev_fate fate);
 // After `ended`. Returns whether the device is still there for the next worker.
 bool export_block_free(struct export *export);
+
+// After I/O control was turned on or off: a disk that is paced must pass the daemon.
+void export_block_review_routes(struct export *export);
+// Fills the members about the direct path.
+void export_block_status(const struct export *export, struct export_status *status);
 
 // 0 if the device can take this size; -EDOM: not whole sectors; -ENOTTY: the kernel cannot resize.
 int export_block_check_size(const struct export *export, uint64_t size_bytes);

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fs/export/export_block.h"
 #include "fs/export/export_private.h"
 #include "fs/export/export_state.h"
 #include "fs/export/queue/export_queue.h"
@@ -112,6 +113,8 @@ void export_shares_update(struct exports *exports)
     LIST_FOREACH (export, &exports->all, link) {
         bool is_on = shares->threshold_ms != 0 && is_on_volume(export);
         switch_disk(export, is_on);
+        if (export->block != NULL)
+            export_block_review_routes(export);
         must_run |= is_on;
     }
     if (must_run && !shares->is_running)

@@ -44,6 +44,7 @@ static void add_claim(struct json_object *state, const struct disk_claim *claim)
 
 static void add_block(struct json_object *state, const struct export_options *options)
 {
+    status_add_number(state, "block_kind", options->block_kind);
     status_add_number(state, "block_number", options->block_number);
     status_add_number(state, "block_tag", options->block_tag);
     status_add_number(state, "writer_pid", (uint64_t)options->writer.pid);
@@ -153,6 +154,8 @@ static bool take_claim(struct json_object *state, struct disk_claim *claim)
 
 static void take_block(struct json_object *state, struct export_options *options)
 {
+    bool is_direct = status_export_take_number(state, "block_kind") == BLOCKDEV_DIRECT;
+    options->block_kind = is_direct ? BLOCKDEV_DIRECT : BLOCKDEV_UBLK;
     options->block_number = (uint32_t)status_export_take_number(state, "block_number");
     options->block_tag = (uint32_t)status_export_take_number(state, "block_tag");
     options->writer.pid = (pid_t)status_export_take_number(state, "writer_pid");

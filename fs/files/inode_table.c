@@ -160,6 +160,12 @@ bool inode_table_has_lane_io(const struct inode_table *table)
     return false;
 }
 
+void inode_table_recall_routes(struct inode_table *table)
+{
+    for (struct open_inode *open = table->by_number; open != NULL; open = open->by_number.next)
+        pass_recall(&open->pass);
+}
+
 void inode_table_wait_drained(struct inode_table *table)
 {
     wait_queue_wait(table->volume->scheduler, &table->drained);
@@ -351,6 +357,19 @@ void inode_table_drain(struct inode_table *table)
         open_inode_get(open);
         open_inode_drain(open);
         next = leave_for_next(open, seen++);
+    }
+}
+
+void inode_table_drain_routes(struct inode_table *table)
+{
+    struct open_inode *open, *next;
+    atomic_thread_fence(memory_order_seq_cst); // what keeps new routes away comes first
+    for (open = table->by_number; open != NULL; open = next) {
+        open_inode_get(open);
+        if (pass_is_held(&open->pass))
+            open_inode_drain(open);
+        next = open->by_number.next;
+        open_inode_put(open);
     }
 }
 

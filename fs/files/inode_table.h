@@ -66,3 +66,8 @@ bool inode_table_call_mapped_in(struct inode_table *table);
 // Before a freeze: no lane writes any more, and what of open inodes is only in memory, or allocated
 // ahead, is in the journal. The core changes nothing meanwhile. Waits.
 void inode_table_settle(struct inode_table *table);
+
+// Of the direct path (fs/lanes/pass_routes.h). The first does not wait. The second waits until the
+// routes that exist now have no transfer in flight.
+void inode_table_recall_routes(struct inode_table *table);
+void inode_table_drain_routes(struct inode_table *table);

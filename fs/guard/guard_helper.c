@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/export/blockdev/blockdev_helper.h"
+#include "fs/export/direct/direct_driver.h"
 #include "fs/export/ublk/ublk_driver.h"
 #include "fs/fuse/ring/ring_setup.h"
 #include "fs/guard/guard_commands.h"
@@ -344,7 +345,8 @@ static void hear_of_block(struct helper *helper)
         return;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() == parent)
-        blockdev_helper_serve(reply, &order, helper->config->format_id, &ublk_driver);
+        blockdev_helper_serve(reply, &order, helper->config->format_id,
+                              order.kind == BLOCKDEV_DIRECT ? &direct_driver : &ublk_driver);
     _exit(0);
 }
 

@@ -26,6 +26,7 @@
 
 #include "base/host/capabilities.h"
 #include "base/text.h"
+#include "fs/export/direct/direct_abi.h"
 
 #ifndef PR_SET_VMA
 #define PR_SET_VMA 0x53564d41
@@ -41,7 +42,7 @@ struct test {
     uint64_t mask, value;
 };
 
-enum { TESTS_MAX = 7 };
+enum { TESTS_MAX = 8 };
 
 #define WHOLE 0xffffffffu // arguments of type int: what stands above them is not looked at
 
@@ -55,14 +56,15 @@ struct condition {
 static const struct condition ALWAYS = {0};
 static const struct condition SAID_TO_BE_MISSING = {.is_missing = true};
 static const struct condition KNOWN_REQUESTS = {
-    .test_count = 7,
+    .test_count = 8,
     .tests = {{1, WHOLE, BLKGETSIZE64},
               {1, WHOLE, BLKSSZGET},
               {1, WHOLE, BLKDISCARD},
               {1, WHOLE, BLKZEROOUT},
               {1, WHOLE, FUSE_DEV_IOC_CLONE},
               {1, WHOLE, FIONREAD},
-              {1, WHOLE, TCGETS}},
+              {1, WHOLE, TCGETS},
+              {1, 0xfff0, DIRECT_IOCTL_TYPE << 8 | DIRECT_SESSION_COMMANDS}},
 };
 static const struct condition NOT_WRITTEN_AND_RUN = {
     .test_count = 3,

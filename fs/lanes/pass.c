@@ -16,6 +16,8 @@
 #define KINDS_SHIFT 32
 #define KINDS_MASK  ((uint64_t)PASS_ALL << KINDS_SHIFT)
 #define TELL        (UINT64_C(1) << 35) // somebody waits for count 0
+#define HELD_SHIFT  36
+#define HELD_MASK   ((uint64_t)PASS_ALL << HELD_SHIFT) // the kinds that a holder may use
 
 enum { RETIRED_MAX = 64 }; // replaced maps kept while lanes are busy
 
@@ -42,6 +44,60 @@ uint64_t pass_size(struct pass *pass)
 {
     const struct pass_map *map = atomic_load(&pass->map);
     return map != NULL ? map->size : 0;
+}
+
+bool pass_find_from(struct pass *pass, uint64_t offset, struct pass_extent *extent)
+{
+    const struct pass_map *map = atomic_load(&pass->map);
+    const struct pass_extent *found =
+        map != NULL ? pass_map_find_from(map, offset / BLOCK_BYTES) : NULL;
+    if (found != NULL)
+        *extent = *found;
+    return found != NULL;
+}
+
+// --- the holder --------------------------------------------------------------------------------
+
+// One step with the test, so whoever takes a kind away either stops it or finds it.
+bool pass_hold(struct pass *pass, struct pass_holder *holder, unsigned kinds)
+{
+    uint64_t flags = (uint64_t)kinds << KINDS_SHIFT, word = atomic_load(&pass->word);
+    atomic_store(&pass->holder, holder);
+    while ((word & flags) == flags) {
+        if (atomic_compare_exchange_weak(&pass->word, &word, word | (uint64_t)kinds << HELD_SHIFT))
+            return true;
+    }
+    return false;
+}
+
+void pass_let_go(struct pass *pass)
+{
+    if ((atomic_fetch_and(&pass->word, ~HELD_MASK) & TELL) != 0)
+        pass->drained(pass);
+}
+
+// NULL unless it holds the pass for one of `kinds`.
+static struct pass_holder *holder_of(const struct pass *pass, unsigned kinds)
+{
+    bool holds = (atomic_load(&pass->word) & (uint64_t)kinds << HELD_SHIFT) != 0;
+    return holds ? atomic_load(&pass->holder) : NULL;
+}
+
+bool pass_is_held(const struct pass *pass)
+{
+    return holder_of(pass, PASS_ALL) != NULL;
+}
+
+static void recall(struct pass *pass, unsigned kinds)
+{
+    struct pass_holder *holder = holder_of(pass, kinds);
+    if (holder != NULL)
+        holder->recall(holder);
+}
+
+void pass_recall(struct pass *pass)
+{
+    recall(pass, PASS_ALL);
 }
 
 // --- the word ----------------------------------------------------------------------------------
@@ -86,12 +142,13 @@ void pass_leave(struct pass *pass)
 
 bool pass_is_idle(const struct pass *pass)
 {
-    return (atomic_load(&pass->word) & COUNT_MASK) == 0;
+    return (atomic_load(&pass->word) &
+            (SABOTAGE(route_not_awaited) ? COUNT_MASK : COUNT_MASK | HELD_MASK)) == 0;
 }
 
 bool pass_has_lanes(const struct pass *pass)
 {
-    return (atomic_load(&pass->word) & COUNT_MASK) > pass->core_count;
+    return (atomic_load(&pass->word) & COUNT_MASK) > pass->core_count || pass_is_held(pass);
 }
 
 unsigned pass_kinds(const struct pass *pass)
@@ -118,11 +175,13 @@ void pass_revoke(struct pass *pass, unsigned kinds)
 {
     pass->is_resting = false;
     forbid(pass, kinds);
+    recall(pass, kinds);
 }
 
 void pass_begin_wait(struct pass *pass)
 {
     forbid(pass, PASS_ALL);
+    recall(pass, PASS_ALL);
     pass->wait_count++;
 }
 
@@ -141,6 +200,7 @@ bool pass_may_have_writers(const struct pass *pass)
 void pass_withdraw(struct pass *pass, unsigned kinds)
 {
     atomic_fetch_and(&pass->word, ~((uint64_t)kinds << KINDS_SHIFT));
+    recall(pass, kinds);
 }
 
 // --- publishing --------------------------------------------------------------------------------
@@ -148,7 +208,7 @@ void pass_withdraw(struct pass *pass, unsigned kinds)
 // The number of maps that could not be freed.
 static unsigned free_retired(struct pass *pass)
 {
-    bool is_idle = pass_is_idle(pass);
+    bool is_idle = (atomic_load(&pass->word) & COUNT_MASK) == 0; // a holder has its own copy
     unsigned kept = 0;
     struct pass_map *map = pass->retired;
     if (is_idle)
@@ -208,6 +268,7 @@ void pass_init(struct pass *pass, void (*drained)(struct pass *pass), void *cont
     atomic_init(&pass->accessed_ns, 0);
     atomic_init(&pass->is_unsettled, false);
     atomic_init(&pass->first_writes, NULL);
+    atomic_init(&pass->holder, NULL);
     pass->core_count = pass->wait_count = 0;
     pass->had_writers = false;
     pass->drained = drained;
@@ -274,4 +335,9 @@ void pass_fill(struct pass *pass, const struct pass_extent *extents, size_t coun
 {
     if (pass_is_published(pass))
         replace(pass, pass_map_replaced(atomic_load(&pass->map), extents, count));
+    struct pass_holder *holder = holder_of(pass, PASS_ALL);
+    uint64_t first = extents[0].file_block;
+    uint64_t end = extents[count - 1].file_block + extents[count - 1].block_count;
+    if (holder != NULL && !SABOTAGE(route_not_forgotten))
+        holder->forget(holder, first * BLOCK_BYTES, (end - first) * BLOCK_BYTES);
 }

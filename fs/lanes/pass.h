@@ -31,6 +31,15 @@ struct pass_extent {
 // inline, and of a file with very many extents those that nobody has asked for yet.
 struct pass_map;
 
+// Keeps a copy of some of the map outside this process (fs/lanes/pass_routes.h). The core calls it
+// while it holds the pass. Neither function waits for I/O.
+struct pass_holder {
+    // The map has changed in this range of bytes: no new I/O may use the copy there.
+    void (*forget)(struct pass_holder *holder, uint64_t offset, uint64_t length);
+    // No new I/O may use any of it. pass_let_go follows when the last has ended.
+    void (*recall)(struct pass_holder *holder);
+};
+
 struct pass {
     _Atomic uint64_t word;          // PASS_* flags, count in the low 32 bits
     _Atomic(struct pass_map *) map; // NULL: nothing may be done
@@ -42,11 +51,12 @@ struct pass {
     _Atomic(struct first_writes *) first_writes; // NULL, or the owner's until pass_deinit
     void (*drained)(struct pass *pass);          // any thread: count fell to 0 while a revoke waits
     void *context;
-    struct pass_map *retired; // replaced maps, freed once nobody can look at them
-    bool is_resting;          // the core's, see pass_rest
-    unsigned core_count;      // how much of the count is the core's own
-    unsigned wait_count;      // the core's, see pass_begin_wait
-    bool had_writers;         // the core's, see pass_may_have_writers
+    _Atomic(struct pass_holder *) holder; // valid while the word says that it holds
+    struct pass_map *retired;             // replaced maps, freed once nobody can look at them
+    bool is_resting;                      // the core's, see pass_rest
+    unsigned core_count;                  // how much of the count is the core's own
+    unsigned wait_count;                  // the core's, see pass_begin_wait
+    bool had_writers;                     // the core's, see pass_may_have_writers
 };
 
 enum {
@@ -72,6 +82,14 @@ bool pass_translate(struct pass *pass, bool to_write, uint64_t offset, uint64_t 
                     uint64_t *run);
 // The file's size as the pass knows it; a read at or behind it answers 0 bytes.
 uint64_t pass_size(struct pass *pass);
+// Between enter and leave: the first extent that ends after `offset`. False: there is none.
+bool pass_find_from(struct pass *pass, uint64_t offset, struct pass_extent *extent);
+
+// Between enter and leave, and before the holder reads the map. False: not all of `kinds` are
+// allowed. On true the pass is not idle until pass_let_go. It has one holder at most, which only
+// the core's thread may free (rule 80).
+bool pass_hold(struct pass *pass, struct pass_holder *holder, unsigned kinds);
+void pass_let_go(struct pass *pass);
 
 // --- core ------------------------------------------------------------------------------------
 
@@ -122,3 +140,6 @@ bool pass_has_lanes(const struct pass *pass);
 void pass_withdraw(struct pass *pass, unsigned kinds);
 // The kinds now allowed.
 unsigned pass_kinds(const struct pass *pass);
+bool pass_is_held(const struct pass *pass);
+// Asks the holder, if there is one, to let go. It may hold the pass again while kinds are allowed.
+void pass_recall(struct pass *pass);

@@ -98,6 +98,21 @@ const struct pass_extent *pass_map_find(const struct pass_map *map, uint64_t blo
     return block - extent->file_block < extent->block_count ? extent : NULL;
 }
 
+const struct pass_extent *pass_map_find_from(const struct pass_map *map, uint64_t block)
+{
+    size_t chunks = chunks_up_to(map, block);
+    if (chunks > 0) {
+        const struct pass_chunk *chunk = map->chunks[chunks - 1];
+        unsigned count = extents_up_to(chunk, block);
+        const struct pass_extent *last = &chunk->extents[count - 1];
+        if (block - last->file_block < last->block_count)
+            return last;
+        if (count < chunk->count)
+            return last + 1;
+    }
+    return chunks < map->chunk_count ? &map->chunks[chunks]->extents[0] : NULL;
+}
+
 // --- the next map --------------------------------------------------------------------------------
 
 // Chunks [first, end) of the old one are dropped; chunks of these extents come in their place.

@@ -27,6 +27,8 @@ struct pass_map {
 
 // The extent that holds the block, or NULL.
 const struct pass_extent *pass_map_find(const struct pass_map *map, uint64_t block);
+// That one, or else the next; NULL: there is none.
+const struct pass_extent *pass_map_find_from(const struct pass_map *map, uint64_t block);
 
 // --- core ----------------------------------------------------------------------------------------
 

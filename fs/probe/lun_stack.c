@@ -142,7 +142,8 @@ static bool is_on_volume(const char *file)
 bool lun_stack_is_guest_disk(const char *name)
 {
     char file[VALUE_BYTES], path[PATH_MAX];
-    if (strncmp(name, "ublkb", strlen("ublkb")) == 0)
+    if (strncmp(name, "ublkb", strlen("ublkb")) == 0 ||
+        strncmp(name, "lunfs", strlen("lunfs")) == 0)
         return true;
     if (read_attribute(name, "loop/backing_file", file) ||
         read_attribute(name, "../loop/backing_file", file))

@@ -21,8 +21,8 @@ void lun_stack_path(const char *directory, const char *name, char path[PATH_MAX]
 bool lun_stack_is_covered(const char *name, struct text *why);
 // Whether udev is running and has not yet finished with this new device.
 bool lun_stack_is_unsettled(const char *name);
-// Whether a lunfs daemon may be what serves the device: it is a ublk device, a loop device on a
-// file of a mounted volume, or built on one of those.
+// Whether a lunfs daemon may be what serves the device: it is an export's device, a loop device on
+// a file of a mounted volume, or built on one of those.
 bool lun_stack_is_guest_disk(const char *name);
 // Whether both devices are known to be paths to the same storage.
 bool lun_stack_is_same_lun(const char *name, const char *other);

@@ -194,7 +194,9 @@ static struct json_object *ask_to_create(struct request *request)
     request->is_block = true;
     status_add_number(request->arguments, "ticket",
                       (uint64_t)time(NULL) << 32 | (uint64_t)getpid());
-    return tool_export_block_check_host() ? ask(request, "export-block") : NULL;
+    return tool_export_block_check_host(!cli_has(request->call, "no-direct"))
+               ? ask(request, "export-block")
+               : NULL;
 }
 
 static int create(struct request *request)
@@ -436,6 +438,11 @@ static void print_export(struct json_object *row)
     printf("  fast path: reads %llu, writes %llu; slow path: requests %llu; errors %llu\n",
            tool_number(row, "lane_reads"), tool_number(row, "lane_writes"),
            tool_number(row, "core_requests"), tool_number(row, "lane_errors"));
+    if (tool_flag(row, "direct"))
+        printf("  direct path: reads %llu, writes %llu\n", tool_number(row, "direct_reads"),
+               tool_number(row, "direct_writes"));
+    else if (*tool_text(row, "not_direct_reason") != '\0')
+        escape_printf("  not on the direct path: %s\n", tool_text(row, "not_direct_reason"));
     print_shares(row);
     if (tool_flag(row, "migratable"))
         print_ownership(tool_text(row, "ownership"));

@@ -24,6 +24,7 @@ enum {
     ID_READ_ONLY,
     ID_MIGRATABLE,
     ID_NO_IMAGE_LOCK,
+    ID_NO_DIRECT,
     ID_QUEUES,
     ID_SERIAL,
     ID_FORCE,
@@ -51,8 +52,9 @@ const struct cli_option tool_export_create_options[] = {
     {.name = "block",
      .value = "PATH",
      .help = "Serve the file as a block device, and make this absolute path a link to it",
-     .details = "Needs Linux 6.12 or later with the module ublk_drv. The file is served as raw "
-                "bytes, whatever its name or content.",
+     .details = "Needs the module lunfs_direct, or Linux 6.12 or later with the module ublk_drv. "
+                "With lunfs_direct the kernel sends reads and writes of allocated ranges straight "
+                "to the LUN. The file is served as raw bytes, whatever its name or content.",
      .id = ID_BLOCK},
     {.name = "owner",
      .value = "USER[:GROUP]",
@@ -81,6 +83,9 @@ const struct cli_option tool_export_create_options[] = {
      .details = "For a QEMU that takes no image lock, as that of Proxmox VE. The VM manager must "
                 "make sure that the VM runs only once.",
      .id = ID_NO_IMAGE_LOCK},
+    {.name = "no-direct",
+     .help = "With --block: use ublk even if the module lunfs_direct is installed",
+     .id = ID_NO_DIRECT},
     {.name = "queues",
      .value = "N",
      .help = "Maximum number of queues, 1 to 256 (default: 256)",
@@ -188,6 +193,7 @@ static const struct {
     [ID_READ_ONLY] = {"read_only", KIND_FLAG},
     [ID_MIGRATABLE] = {"migratable", KIND_FLAG},
     [ID_NO_IMAGE_LOCK] = {"no_image_lock", KIND_FLAG},
+    [ID_NO_DIRECT] = {"no_direct", KIND_FLAG},
     [ID_QUEUES] = {"queues", KIND_COUNT},
     [ID_SERIAL] = {"serial", KIND_TEXT},
     [ID_FORCE] = {"force", KIND_FLAG},

@@ -22,6 +22,16 @@ block_case() {
     dmesg | tail -n 5 | sed 's/^/# /'
 }
 
+is_direct() { [ "$BLOCK_DRIVER" = direct ]; }
+
+load_driver() {
+    if is_direct; then
+        [ -e /dev/lunfs-direct ] || insmod "${MODULE_TREE%/*}/direct/lunfs_direct.ko"
+    else
+        modprobe --dirname "$MODULE_TREE" ublk_drv
+    fi
+}
+
 # says TEXT COMMAND...: the command fails, and prints this text.
 says() {
     local output
@@ -60,4 +70,36 @@ kill_worker() {
 
 kernel_is_sound() {
     ! dmesg | grep -E 'WARNING:|BUG:|Oops' || fail "the kernel has complained"
+}
+
+# --- a writer that verifies (churn.c) --------------------------------------------------------------
+
+# churn_start NODE LINK: on the first 4 MiB.
+churn_start() {
+    churned=("$@")
+    : > "$RUN_DIR/progress"
+    "$TESTS/churn" "$(node_exec "$1" readlink "$2")" 4 "$RUN_DIR/progress" &
+    churn=$!
+}
+
+churn_has_passed() {
+    kill -0 "$churn" || { echo "the writer has failed" && exit 1; }
+    [ "$(stat -c %s "$RUN_DIR/progress")" -gt "$1" ]
+}
+
+churn_continues() {
+    wait_until 100 "the writer to continue" churn_has_passed $(($(stat -c %s "$RUN_DIR/progress") + 8))
+}
+
+# Its next writes go from the kernel to the LUN.
+churn_is_direct() {
+    local count
+    churn_continues
+    count=$(node_exec "${churned[0]}" lunfs export list "$MOUNT" --json | jq '.exports[0].direct_writes')
+    wait_until 100 "direct writes" shows "${churned[@]}" ".direct and .direct_writes > $count + 20"
+}
+
+churn_stop() {
+    kill "$churn"
+    wait "$churn" || fail "the writer has failed"
 }

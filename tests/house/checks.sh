@@ -2,6 +2,8 @@
 # shellcheck shell=bash disable=SC2034 # the caller reads $failed
 # What the checks of the source tree share. They run in its root, with or without git.
 failed=0
+# Only a kernel's build system can compile these: tests/vm/build-module does, with warnings as errors.
+KERNEL_SOURCES=fs/export/direct/module/
 
 # verdict NAME WRONG: one result line; the test has passed if WRONG is empty.
 verdict() {

@@ -14,6 +14,7 @@
 #include "base/host/device_users.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/export/direct/direct_driver.h"
 #include "fs/export/ublk/ublk_abi.h"
 #include "fs/export/ublk/ublk_control.h"
 #include "fs/protocol/control_client.h"
@@ -22,9 +23,9 @@
 
 enum { PATIENCE_S = 120, REPEAT_US = 100000 };
 
-static void load_module(void)
+static void load_module(char *name)
 {
-    char *arguments[] = {(char[]){"modprobe"}, (char[]){"-q"}, (char[]){"ublk_drv"}, NULL};
+    char *arguments[] = {(char[]){"modprobe"}, (char[]){"-q"}, name, NULL};
     char *environment[] = {NULL};
     pid_t child;
     if (posix_spawn(&child, "/sbin/modprobe", NULL, NULL, arguments, environment) == 0)
@@ -37,23 +38,38 @@ static void *probe(void *why)
 }
 
 // In a thread of its own: the end of an io_uring interrupts a later system call of its thread.
-bool tool_export_block_is_available(struct text *why)
+static bool has_ublk(struct text *why)
 {
     pthread_t thread;
     void *result;
     if (ublk_control_is_kernel_recent() && access(UBLK_CONTROL_PATH, F_OK) != 0 && geteuid() == 0)
-        load_module();
+        load_module((char[]){"ublk_drv"});
     if (pthread_create(&thread, NULL, probe, why) != 0)
         return ublk_control_is_available(why);
     return pthread_join(thread, &result) == 0 && result != NULL;
 }
 
-bool tool_export_block_check_host(void)
+static bool has_direct(void)
+{
+    if (!direct_driver_is_available() && geteuid() == 0)
+        load_module((char[]){"lunfs_direct"});
+    return direct_driver_is_available();
+}
+
+bool tool_export_block_is_available(struct text *why)
+{
+    if (has_direct() || has_ublk(why))
+        return true;
+    text_add(why, ", and the module lunfs_direct (package lunfs-dkms) cannot be loaded");
+    return false;
+}
+
+bool tool_export_block_check_host(bool may_be_direct)
 {
     TEXT(why, 512);
     error_add_code(&why, -ERROR_NO_BLOCK_EXPORTS);
     text_add(&why, "%s: ", error_text(-ERROR_NO_BLOCK_EXPORTS));
-    if (tool_export_block_is_available(&why))
+    if (may_be_direct ? tool_export_block_is_available(&why) : has_ublk(&why))
         return true;
     tool_fail(0, "%s; use the file through the mount, or --socket", why.bytes);
     return false;

@@ -8,11 +8,11 @@ struct json_object;
 struct text;
 struct tool_target;
 
-// Loads the kernel's module if necessary. False, with the cause appended to `why`, if this host
+// Loads a kernel module if necessary. False, with the cause appended to `why`, if this host
 // cannot serve block exports.
 bool tool_export_block_is_available(struct text *why);
-// The same, but prints the error.
-bool tool_export_block_check_host(void);
+// The same, but prints the error. Only ublk counts unless `may_be_direct`.
+bool tool_export_block_check_host(bool may_be_direct);
 
 // As tool_target_ask, but repeats the request for up to two minutes: the kernel and udev can take
 // longer than the daemon lets a caller wait. export-block needs a `ticket` for that.

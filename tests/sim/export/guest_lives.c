@@ -19,6 +19,7 @@
 #include "fs/lanes/pass.h"
 #include "fs/operations/operation.h"
 #include "journal/journal.h"
+#include "tests/sim/export/kernel_routes.h"
 #include "tests/sim/node/ring2_fsck.h"
 #include "tests/sim/node/ring2_node.h"
 
@@ -54,6 +55,8 @@ struct guest {
     bool is_filling; // this life begins with an empty disk, and neither discards nor shares blocks
     bool dies_early, must_die; // at an answer while an early batch of spare blocks is not durable
     bool is_served, has_lost_cache, is_dense;
+    bool is_direct; // the disk is on the direct path
+    struct kernel_routes kernel;
 };
 
 struct request {
@@ -125,11 +128,18 @@ static bool read_as_lane(struct guest *guest, const struct request *request)
     return is_done;
 }
 
+static bool transfer_in_kernel(struct guest *guest, const struct request *request, bool is_write)
+{
+    return guest->is_direct &&
+           kernel_routes_transfer(&guest->kernel, open_file_pass(guest->disk), is_write,
+                                  request->offset, request->buffer, request->bytes);
+}
+
 static bool serve(struct guest *guest, const struct request *request, bool zeroes)
 {
     struct volume *volume = guest->node.volume;
     int mode = draw(guest, 2) == 0 ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE;
-    if (!zeroes && write_as_lane(guest, request))
+    if (!zeroes && (transfer_in_kernel(guest, request, true) || write_as_lane(guest, request)))
         return true;
     ssize_t result = zeroes ? operation_allocate(volume, guest->disk, mode | FALLOC_FL_KEEP_SIZE,
                                                  request->offset, request->bytes)
@@ -183,7 +193,7 @@ static void read_back(struct guest *guest, unsigned zone)
     struct request request = {zone_offset(guest, zone) + index * SECTOR, SECTOR,
                               block_buffer_new(ZONE_BYTES), false};
     uint64_t number, answered = guest->sectors[zone][index].answered;
-    bool is_read = read_as_lane(guest, &request) ||
+    bool is_read = transfer_in_kernel(guest, &request, false) || read_as_lane(guest, &request) ||
                    operation_read(guest->node.volume, guest->disk, request.offset, request.buffer,
                                   SECTOR) == SECTOR;
     memcpy(&number, request.buffer, sizeof(number));
@@ -406,6 +416,7 @@ static void let_go(void *argument)
     struct guest *guest = argument;
     while (guest->working > 0)
         wait_queue_wait(guest->node.volume->scheduler, &guest->ended);
+    kernel_routes_stop(&guest->kernel);
     if (guest->disk != NULL) {
         operation_end_claim(guest->disk, true);
         operation_release(guest->node.volume, guest->disk);
@@ -417,6 +428,7 @@ static void let_go(void *argument)
 static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
 {
     CHECK(ring2_mount(&guest->node, 1, &guest->world, lun, false) == 0);
+    kernel_routes_start(&guest->kernel, guest->node.path, guest->node.volume->scheduler);
     if (guest->inode == 0)
         ring2_run(&guest->world, make_disk, guest);
     ring2_run(&guest->world, write_other, guest);
@@ -451,6 +463,7 @@ bool guest_lives_run(uint64_t seed, char failure[GUEST_LIVES_FAILURE_BYTES])
     wait_queue_init(&guest->ended);
     random_init(&guest->random, seed);
     guest->is_dense = draw(guest, 2) == 0;
+    guest->is_direct = seed % 2 == 0;
     world_init(&guest->world, seed, scheduler);
     struct sim_disk *lun = sim_disk_new(&guest->world, &options);
     ring2_format(&guest->world, lun, &geometry);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-export: breaks what keeps an exported disk whole over the death of its process, and with
-// one owner (rules 12, 43 and 61), in one way after the other (sabotage_hunt.h).
+// one owner (rules 12, 43, 61 and 80), in one way after the other (sabotage_hunt.h).
 #include "tests/sim/export/disk_owners.h"
 #include "tests/sim/export/migrations.h"
 #include "tests/sim/export/ring_lives.h"
@@ -20,7 +20,7 @@ _Static_assert((int)RING_LIVES_FAILURE_BYTES <= (int)HUNT_FAILURE_BYTES, "failur
 
 int main(int argc, char **argv)
 {
-    static const char *const prefixes[] = {"inflight_", "disk_", "receipt_", NULL};
+    static const char *const prefixes[] = {"inflight_", "disk_", "receipt_", "route_", NULL};
     static const struct hunt hunt = {.subject = "exports", .prefixes = prefixes, .run = run};
     return hunt_main(&hunt, argc, argv);
 }

@@ -38,7 +38,7 @@ static struct world {
     uint64_t now_ns, lease_until_ns;
     uint32_t peer_beats;
     unsigned core_in_flight;
-    bool has_lane_io;
+    bool has_routes, has_lane_io;
     bool fences_at_registration;
     bool is_helper_killed;    // after it has registered a path
     uint64_t outage_until_ns; // reservation commands fail with `outage_error` until then
@@ -107,7 +107,13 @@ unsigned gated_device_in_flight(const struct block_device *device)
 bool volume_has_lane_io(const struct volume *volume)
 {
     (void)volume;
-    return world.has_lane_io;
+    return world.has_lane_io || world.has_routes;
+}
+
+void volume_recall_routes(struct volume *volume)
+{
+    (void)volume;
+    world.has_routes = false;
 }
 
 void gated_device_gate_moved(struct block_device *device)
@@ -271,7 +277,7 @@ static void member_registers(void *context, unsigned nexus)
 {
     (void)context, (void)nexus;
     assert_false(may_write());
-    assert_false(world.core_in_flight > 0 || world.has_lane_io || world.cluster.keeps_claim);
+    assert_false(world.core_in_flight > 0 || world.has_lane_io || world.has_routes || world.cluster.keeps_claim);
     if (world.fences_at_registration)
         assert_int_equal(peer_acts(RESERVATION_SHUT_OUT, world.cluster.reservation_key), 0);
 }
@@ -353,7 +359,7 @@ static void test_path_is_registered_after_io_has_drained(void **state)
     world.core_in_flight = 1;
     run_for(10);
     world.core_in_flight = 0;
-    world.has_lane_io = true;
+    world.has_lane_io = world.has_routes = true;
     run_for(1);
     world.has_lane_io = false;
     world.cluster.keeps_claim = true;

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only
+// The interface of the kernel module lunfs_direct (docs/internals/direct-path.md). A loaded module
+// outlives upgrades of the daemon, so a command never changes: a new meaning gets a new number.
+// Sectors have 512 bytes. Each command returns 0 or an error.
+#pragma once
+
+#include <linux/ioctl.h>
+#include <linux/types.h>
+
+#define DIRECT_NAME         "lunfs-direct"
+#define DIRECT_CONTROL_PATH "/dev/" DIRECT_NAME
+#define DIRECT_IOCTL_TYPE   0xdf
+
+enum {
+    DIRECT_TAGS = 128,
+    DIRECT_REQUEST_SECTORS_MAX = 2048, // of a read or a write
+    DIRECT_BATCH_MAX = 64,             // of requests and of routes
+    DIRECT_LUNS_MAX = 32,
+    DIRECT_CLOSED_FLAGS = 3,
+    DIRECT_BOUNDS = 16,
+};
+
+// --- devices; these need CAP_SYS_ADMIN -----------------------------------------------------------
+
+enum { DIRECT_READ_ONLY = 1, DIRECT_STARTED = 2, DIRECT_ATTACHED = 4 };
+
+// Each command but DIRECT_ADD fails with ENODEV unless number and label match. All of them return
+// the device's present state.
+struct direct_device {
+    __u64 label;
+    __u64 sectors;
+    __u32 number;
+    __u32 flags;
+};
+
+#define DIRECT_ADD    _IOWR(DIRECT_IOCTL_TYPE, 0x00, struct direct_device)
+#define DIRECT_FIND   _IOWR(DIRECT_IOCTL_TYPE, 0x01, struct direct_device)
+#define DIRECT_START  _IOWR(DIRECT_IOCTL_TYPE, 0x02, struct direct_device) // creates /dev/lunfsN
+#define DIRECT_RESIZE _IOWR(DIRECT_IOCTL_TYPE, 0x03, struct direct_device)
+// Fails all requests that no session has fetched, now and later.
+#define DIRECT_REMOVE _IOWR(DIRECT_IOCTL_TYPE, 0x04, struct direct_device)
+
+// --- a session: one descriptor that serves one device --------------------------------------------
+//
+// Closing it removes all routes, waits for their transfers, and queues the fetched requests again.
+// Without a session, requests wait. The descriptor is readable while DIRECT_FETCH has news.
+
+enum { DIRECT_SESSION_COMMANDS = 0x10 }; // the first of 16 numbers
+
+// A transfer starts only while CLOCK_BOOTTIME is below the __u64 at `lease_address`, and the bytes
+// at all `closed_addresses` are 0. The same must hold when a read ends. All lie in one page.
+struct direct_attachment {
+    __u32 number, unused;
+    __u64 now_ns; // by the caller's CLOCK_BOOTTIME, which must not be ahead of the kernel's
+    __u64 lease_address;
+    __u64 closed_addresses[DIRECT_CLOSED_FLAGS];
+    __u64 bounds_ns[DIRECT_BOUNDS]; // of the buckets of struct direct_count, ascending
+};
+
+enum { DIRECT_READ, DIRECT_WRITE, DIRECT_FLUSH, DIRECT_DISCARD, DIRECT_ZERO };
+enum { DIRECT_NO_UNMAP = 1, DIRECT_NO_ROUTE = 2 };
+
+struct direct_request {
+    __u64 sector;
+    __u32 sectors;
+    __u16 tag;
+    __u8 operation, flags;
+};
+
+enum {
+    DIRECT_ACTIVE = 1,  // a transfer has ended since the last DIRECT_COLLECT; reported once
+    DIRECT_DRAINED = 2, // after DIRECT_RECALL, none is in flight; reported until DIRECT_RELEASE
+};
+
+struct direct_news {
+    __u32 events, count;
+    struct direct_request requests[DIRECT_BATCH_MAX];
+};
+
+struct direct_answer {
+    __u64 address; // for DIRECT_COPY: the request's data goes there, or comes from there
+    __u32 tag;
+    __s32 error; // for DIRECT_ANSWER: 0 or -errno
+};
+
+struct direct_route {
+    __u64 sector, sectors, lun_sector;
+    __s32 descriptor; // of the LUN. The module keeps that open file until DIRECT_RELEASE
+    __u32 is_writable;
+};
+
+// They replace what was there. Stops at the first route after the first that exists already.
+struct direct_routes {
+    __u32 count, unused;
+    struct direct_route each[DIRECT_BATCH_MAX];
+};
+
+struct direct_range {
+    __u64 sector, sectors;
+};
+
+// Of the transfers that have succeeded.
+struct direct_count {
+    __u64 bytes, sum_ns;
+    __u64 buckets[DIRECT_BOUNDS + 1];
+    __u64 last_ns; // CLOCK_BOOTTIME at the end of the last one
+};
+
+// What has ended on one LUN since the last call. ENOENT: `index` is beyond the LUNs in use.
+struct direct_counts {
+    __u32 index;
+    __s32 descriptor;          // as the first route to the LUN named it
+    struct direct_count of[2]; // DIRECT_READ and DIRECT_WRITE
+};
+
+// EBUSY: the device has a session.
+#define DIRECT_ATTACH  _IOW(DIRECT_IOCTL_TYPE, 0x10, struct direct_attachment)
+#define DIRECT_FETCH   _IOR(DIRECT_IOCTL_TYPE, 0x11, struct direct_news)
+#define DIRECT_COPY    _IOW(DIRECT_IOCTL_TYPE, 0x12, struct direct_answer)
+#define DIRECT_ANSWER  _IOW(DIRECT_IOCTL_TYPE, 0x13, struct direct_answer)
+// ENOTBLK: a LUN is no block device. EBUSY: the routes are recalled.
+#define DIRECT_ROUTE   _IOW(DIRECT_IOCTL_TYPE, 0x14, struct direct_routes)
+// Both remove routes without waiting for their transfers, and cannot fail.
+#define DIRECT_FORGET  _IOW(DIRECT_IOCTL_TYPE, 0x15, struct direct_range)
+#define DIRECT_RECALL  _IO(DIRECT_IOCTL_TYPE, 0x16)
+#define DIRECT_COLLECT _IOWR(DIRECT_IOCTL_TYPE, 0x17, struct direct_counts)
+// After DIRECT_DRAINED: closes the LUNs, drops their counts, and allows new routes.
+#define DIRECT_RELEASE _IO(DIRECT_IOCTL_TYPE, 0x18)

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/export/direct/direct_driver.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/ioctl.h>
+
+#include "base/cleanup.h"
+#include "fs/export/blockdev/blockdev_helper.h"
+#include "fs/export/blockdev/blockdev_transport.h"
+#include "fs/export/direct/direct_abi.h"
+#include "fs/export/direct/direct_queue.h"
+
+bool direct_driver_is_available(void)
+{
+    return access(DIRECT_CONTROL_PATH, F_OK) == 0;
+}
+
+static unsigned long command_of(enum blockdev_action action)
+{
+    switch (action) {
+    case BLOCKDEV_DO_ADD:
+        return DIRECT_ADD;
+    case BLOCKDEV_DO_START:
+        return DIRECT_START;
+    case BLOCKDEV_DO_RESIZE:
+        return DIRECT_RESIZE;
+    case BLOCKDEV_DO_REMOVE:
+        return DIRECT_REMOVE;
+    default:
+        return DIRECT_FIND;
+    }
+}
+
+// A device that was never started has no users, and is made again.
+static int recover(int control, struct direct_device *device)
+{
+    if ((device->flags & DIRECT_ATTACHED) != 0)
+        return -EBUSY;
+    if ((device->flags & DIRECT_STARTED) != 0)
+        return 0;
+    ioctl(control, DIRECT_REMOVE, device);
+    return -ENODEV;
+}
+
+static int obey(const struct blockdev_order *order, uint64_t label, struct blockdev_reply *reply)
+{
+    struct direct_device device = {.label = label,
+                                   .sectors = order->size_bytes / BLOCKDEV_SECTOR_BYTES,
+                                   .number = order->number,
+                                   .flags = order->is_read_only ? DIRECT_READ_ONLY : 0};
+    CLEANUP_CLOSE int control = open(DIRECT_CONTROL_PATH, O_RDWR | O_CLOEXEC);
+    if (control < 0)
+        return errno == ENOENT ? -ENODEV : -errno;
+    if (ioctl(control, command_of(order->action), &device) != 0)
+        return -errno;
+    reply->number = device.number;
+    reply->can_resize = true;
+    return order->action == BLOCKDEV_DO_RECOVER ? recover(control, &device) : 0;
+}
+
+const struct blockdev_driver direct_driver = {.obey = obey, .start_queue = direct_queue_start};

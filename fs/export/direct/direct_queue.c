@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/export/direct/direct_queue.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "fs/export/blockdev/blockdev_queue.h"
+#include "fs/export/blockdev/blockdev_transport.h"
+#include "fs/export/direct/direct_abi.h"
+#include "fs/lanes/pass_routes.h"
+#include "fs/volume/gate.h"
+
+static_assert((int)DIRECT_TAGS == (int)BLOCKDEV_QUEUE_DEPTH, "a slot for each tag");
+static_assert((int)DIRECT_BATCH_MAX == (int)ROUTE_BATCH_MAX, "one command for a batch");
+static_assert((int)DIRECT_BOUNDS == (int)HISTOGRAM_BOUNDS, "the kernel fills our histograms");
+static_assert((int)DIRECT_LUNS_MAX >= (int)LUN_COUNT_MAX, "routes reach all LUNs");
+
+// How old the counters and the file's times can be. An idle disk has no timer.
+enum { COLLECT_NS = 500 * 1000 * 1000, SECTOR = BLOCKDEV_SECTOR_BYTES };
+
+struct direct_queue {
+    struct blockdev_queue common; // first
+    struct route_table table;
+    struct export_source news, collector;
+    struct pass_routes *routes;
+    int session;
+    int start_result;
+};
+
+#define QUEUE_OF(pointer, member)                                                                  \
+    ((struct direct_queue *)(void *)((char *)(pointer)-offsetof(struct direct_queue, member)))
+
+// --- routes --------------------------------------------------------------------------------------
+
+static void add_routes(struct route_table *table, const struct route *routes, size_t count)
+{
+    struct direct_routes batch = {.count = (uint32_t)count};
+    for (size_t i = 0; i < count; i++)
+        batch.each[i] = (struct direct_route){.sector = routes[i].offset / SECTOR,
+                                              .sectors = routes[i].length / SECTOR,
+                                              .lun_sector = routes[i].lun_offset / SECTOR,
+                                              .descriptor = routes[i].descriptor,
+                                              .is_writable = routes[i].is_writable};
+    ioctl(QUEUE_OF(table, table)->session, DIRECT_ROUTE, &batch); // if it fails, we serve them
+}
+
+// A route that stays would be wrong, so a failure ends the worker, and with it all routes.
+static void forget_routes(struct route_table *table, uint64_t offset, uint64_t length)
+{
+    const struct direct_range range = {offset / SECTOR, length / SECTOR};
+    CHECK(ioctl(QUEUE_OF(table, table)->session, DIRECT_FORGET, &range) == 0);
+}
+
+static void recall_routes(struct route_table *table)
+{
+    CHECK(ioctl(QUEUE_OF(table, table)->session, DIRECT_RECALL) == 0);
+}
+
+// --- counting ------------------------------------------------------------------------------------
+
+static uint64_t wall_ns_at(uint64_t boot_ns)
+{
+    struct timespec wall;
+    uint64_t age_ns = environment_event_now_ns() - boot_ns;
+    clock_gettime(CLOCK_REALTIME, &wall);
+    return (uint64_t)wall.tv_sec * 1000000000 + (uint64_t)wall.tv_nsec - age_ns;
+}
+
+static void note_count(struct direct_queue *queue, bool is_write, const struct direct_count *count,
+                       struct io_kind_meter *meter)
+{
+    struct lane_counters *counters = &queue->common.requests->counters;
+    counter_add(&meter->bytes, count->bytes);
+    counter_add(&meter->latency.sum_ns, count->sum_ns);
+    for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++)
+        counter_add(&meter->latency.buckets[i], count->buckets[i]);
+    uint64_t transfers = histogram_count(&meter->latency);
+    counter_add(is_write ? &counters->writes : &counters->reads, transfers);
+    counter_add(is_write ? &counters->written_bytes : &counters->read_bytes, count->bytes);
+    pass_routes_note(queue->routes, is_write, transfers, wall_ns_at(count->last_ns));
+}
+
+static void collect(struct direct_queue *queue)
+{
+    struct export_queue *requests = queue->common.requests;
+    for (struct direct_counts counts = {.index = 0};
+         ioctl(queue->session, DIRECT_COLLECT, &counts) == 0; counts.index++) {
+        struct io_meter meter = {0};
+        note_count(queue, false, &counts.of[DIRECT_READ], &meter.of[IO_READ]);
+        note_count(queue, true, &counts.of[DIRECT_WRITE], &meter.of[IO_WRITE]);
+        io_meter_merge(&requests->io_meter, &meter);
+        if (lun_meter_is_on(requests->lun_meter))
+            lun_meter_merge(requests->lun_meter, counts.descriptor, &meter);
+    }
+}
+
+static enum export_turn serve_collector(struct export_source *source)
+{
+    collect(QUEUE_OF(source, collector));
+    return EXPORT_IDLE;
+}
+
+// --- requests ------------------------------------------------------------------------------------
+
+static void receive(struct direct_queue *queue, const struct direct_request *request)
+{
+    static const enum virtio_block_kind kinds[] = {
+        [DIRECT_READ] = VIRTIO_BLOCK_READ,   [DIRECT_WRITE] = VIRTIO_BLOCK_WRITE,
+        [DIRECT_FLUSH] = VIRTIO_BLOCK_FLUSH, [DIRECT_DISCARD] = VIRTIO_BLOCK_DISCARD,
+        [DIRECT_ZERO] = VIRTIO_BLOCK_ZERO,
+    };
+    const struct export_disk *disk = queue->common.requests->disk;
+    const struct virtio_block_request block = {
+        .kind =
+            request->operation <= DIRECT_ZERO ? kinds[request->operation] : VIRTIO_BLOCK_ANSWERED,
+        .offset = request->sector * SECTOR,
+        .length = (uint64_t)request->sectors * SECTOR,
+        .may_unmap = (request->flags & DIRECT_NO_UNMAP) == 0,
+    };
+    // In standby the queue is closed: the hand-over must see every request (rule 63).
+    if ((request->flags & DIRECT_NO_ROUTE) != 0 && queue->common.is_open &&
+        !queue->common.is_failing)
+        pass_routes_add(queue->routes, disk->pass, block.offset, block.kind == VIRTIO_BLOCK_WRITE,
+                        !disk->block.is_read_only);
+    CHECK(request->tag < BLOCKDEV_QUEUE_DEPTH);
+    blockdev_queue_receive(&queue->common.slots[request->tag], &block, false);
+}
+
+static enum export_turn serve_news(struct export_source *source)
+{
+    struct direct_queue *queue = QUEUE_OF(source, news);
+    struct export_lane *lane = queue->common.requests->lane;
+    struct direct_news news;
+    CHECK(ioctl(queue->session, DIRECT_FETCH, &news) == 0);
+    if ((news.events & DIRECT_DRAINED) != 0) {
+        collect(queue);
+        CHECK(ioctl(queue->session, DIRECT_RELEASE) == 0);
+        pass_routes_drained(queue->routes);
+    } else if ((news.events & DIRECT_ACTIVE) != 0) {
+        export_lane_rest(lane, &queue->collector, export_lane_now_ns(lane) + COLLECT_NS);
+    }
+    for (uint32_t i = 0; i < news.count; i++)
+        receive(queue, &news.requests[i]);
+    return news.count == DIRECT_BATCH_MAX ? EXPORT_AGAIN : EXPORT_IDLE;
+}
+
+static int copy_data(const struct blockdev_slot *slot)
+{
+    const struct direct_answer copy = {.address = (uintptr_t)slot->buffer,
+                                       .tag = blockdev_slot_tag(slot)};
+    return ioctl(QUEUE_OF(slot->queue, common)->session, DIRECT_COPY, &copy) == 0 ? 0 : -EIO;
+}
+
+static void answer(struct blockdev_slot *slot, int error)
+{
+    const struct direct_answer result = {.tag = blockdev_slot_tag(slot), .error = error};
+    CHECK(ioctl(QUEUE_OF(slot->queue, common)->session, DIRECT_ANSWER, &result) == 0);
+}
+
+static void submit(struct export_request *request, struct export_transfer *transfer)
+{
+    export_lane_submit(request->queue->lane, transfer);
+}
+
+static bool retry(struct export_request *request, int error)
+{
+    (void)request, (void)error;
+    return false;
+}
+
+// --- life ----------------------------------------------------------------------------------------
+
+// The thread may sleep after the sources' turns, so the drain is looked for here too.
+static bool quiesce(struct blockdev_queue *common)
+{
+    struct direct_queue *queue = QUEUE_OF(common, common);
+    if (pass_routes_recall(queue->routes))
+        return true;
+    if (serve_news(&queue->news) == EXPORT_AGAIN)
+        export_lane_activate(common->requests->lane, &queue->news);
+    return pass_routes_recall(queue->routes);
+}
+
+static void stop(struct blockdev_queue *common)
+{
+    struct direct_queue *queue = QUEUE_OF(common, common);
+    struct export_lane *lane = common->requests->lane;
+    export_lane_unwatch(lane, queue->session);
+    export_lane_forget(lane, &queue->news);
+    export_lane_forget(lane, &queue->collector);
+    close(queue->session);
+    free(queue);
+}
+
+// The kernel reads the gate itself, so it stops at the same moment as the I/O threads.
+static int attach(const struct blockdev_queue_config *config)
+{
+    static_assert(GATE_RUNNING == 0 && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
+                  "the first byte of the gate's state tells");
+    const struct gate *gate = config->requests->disk->volume->gate;
+    struct direct_attachment attachment = {
+        .number = config->number,
+        .now_ns = environment_event_now_ns(),
+        .lease_address = (uintptr_t)&gate->lease_until_ns,
+        .closed_addresses = {(uintptr_t)&gate->state, (uintptr_t)&gate->is_barred,
+                             (uintptr_t)&gate->is_held},
+    };
+    for (unsigned i = 0; i < DIRECT_BOUNDS; i++)
+        attachment.bounds_ns[i] = histogram_bounds_ns[i];
+    int session = open(DIRECT_CONTROL_PATH, O_RDWR | O_CLOEXEC);
+    if (session >= 0 && ioctl(session, DIRECT_ATTACH, &attachment) == 0)
+        return session;
+    int error = -errno;
+    if (session >= 0)
+        close(session);
+    return error;
+}
+
+static bool start_step(void *argument)
+{
+    struct direct_queue *queue = argument;
+    queue->start_result =
+        export_lane_watch(queue->common.requests->lane, queue->session, &queue->news);
+    return true;
+}
+
+int direct_queue_start(const struct blockdev_queue_config *config, struct blockdev_queue **out)
+{
+    static const struct blockdev_transport transport = {.submit = submit,
+                                                        .retry = retry,
+                                                        .transfer_bytes_max = UINT64_MAX,
+                                                        .copy = copy_data,
+                                                        .answer = answer,
+                                                        .quiesce = quiesce,
+                                                        .stop = stop};
+    int session = attach(config);
+    if (session < 0)
+        return session;
+    struct direct_queue *queue = memory_new(sizeof(*queue));
+    queue->table = (struct route_table){add_routes, forget_routes, recall_routes};
+    queue->news.serve = serve_news;
+    queue->collector.serve = serve_collector;
+    queue->routes = config->routes;
+    queue->routes->table = &queue->table;
+    queue->session = session;
+    blockdev_queue_init(&queue->common, &transport, config->requests, config->attention);
+    export_lane_call(config->requests->lane, start_step, queue);
+    int result = queue->start_result;
+    if (result == 0)
+        *out = &queue->common;
+    else
+        blockdev_queue_stop(&queue->common);
+    return result;
+}

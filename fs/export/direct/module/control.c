@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only
+// /dev/lunfs-direct: its commands, and the beginning and end of a session.
+#include <linux/ktime.h>
+#include <linux/miscdevice.h>
+#include <linux/mm.h>
+#include <linux/module.h>
+#include <linux/poll.h>
+#include <linux/uaccess.h>
+
+#include "lunfs_direct.h"
+
+// NULL until the descriptor is attached.
+static struct disk *disk_of(struct file *file)
+{
+    return smp_load_acquire(&file->private_data);
+}
+
+static int control_open(struct inode *inode, struct file *file)
+{
+    file->private_data = NULL;
+    return nonseekable_open(inode, file);
+}
+
+// --- a session's life ----------------------------------------------------------------------------
+
+static int pin_gate(struct disk *disk, const struct direct_attachment *wanted)
+{
+    unsigned long page = wanted->lease_address & PAGE_MASK;
+    for (unsigned i = 0; i < DIRECT_CLOSED_FLAGS; i++) {
+        if ((wanted->closed_addresses[i] & PAGE_MASK) != page)
+            return -EINVAL;
+    }
+    if (wanted->lease_address % sizeof(u64) != 0)
+        return -EINVAL;
+    if (wanted->now_ns > ktime_get_boottime_ns()) // a time namespace
+        return -ETIME;
+    if (pin_user_pages_fast(page, 1, FOLL_WRITE | FOLL_LONGTERM, &disk->gate_page) != 1)
+        return -EFAULT;
+    const u8 *bytes = page_address(disk->gate_page);
+    disk->lease_ns = (const u64 *)(bytes + offset_in_page(wanted->lease_address));
+    for (unsigned i = 0; i < DIRECT_CLOSED_FLAGS; i++)
+        disk->closed[i] = bytes + offset_in_page(wanted->closed_addresses[i]);
+    return 0;
+}
+
+static int begin_session(struct file *file, struct disk *disk,
+                         const struct direct_attachment *wanted)
+{
+    int result = disk->is_attached ? -EBUSY : pin_gate(disk, wanted);
+    if (result != 0)
+        return result;
+    if (cmpxchg(&file->private_data, NULL, disk) != NULL) {
+        unpin_user_page(disk->gate_page);
+        return -EISCONN;
+    }
+    memcpy(disk->bounds_ns, wanted->bounds_ns, sizeof(disk->bounds_ns));
+    disk->is_active = disk->must_report_activity = false;
+    WRITE_ONCE(disk->is_attached, true);
+    return 0;
+}
+
+static int attach(struct file *file, const void __user *argument)
+{
+    struct direct_attachment wanted;
+    if (copy_from_user(&wanted, argument, sizeof(wanted)) != 0)
+        return -EFAULT;
+    struct disk *disk = disk_get(wanted.number);
+    if (disk == NULL)
+        return -ENODEV;
+    mutex_lock(&disk->session_mutex);
+    int result = begin_session(file, disk, &wanted);
+    mutex_unlock(&disk->session_mutex);
+    if (result != 0)
+        disk_put(disk);
+    return result;
+}
+
+// However the daemon has ended, no route outlives it, and the LUNs stay open until the last
+// transfer has ended (rule 9). That can take as long as a LUN stalls, so it is no hung task.
+static int control_release(struct inode *inode, struct file *file)
+{
+    struct disk *disk = disk_of(file);
+    if (disk == NULL)
+        return 0;
+    mutex_lock(&disk->session_mutex);
+    routes_recall(disk);
+    mutex_unlock(&disk->session_mutex);
+    wait_event_idle(disk->news, routes_are_drained(disk));
+    mutex_lock(&disk->session_mutex);
+    routes_release(disk);
+    requests_take_back(disk);
+    unpin_user_page(disk->gate_page);
+    WRITE_ONCE(disk->is_attached, false);
+    mutex_unlock(&disk->session_mutex);
+    disk_put(disk);
+    return 0;
+}
+
+// --- commands ------------------------------------------------------------------------------------
+
+static int add_routes(struct disk *disk, const struct direct_routes __user *routes)
+{
+    u32 count;
+    if (get_user(count, &routes->count) != 0)
+        return -EFAULT;
+    if (READ_ONCE(disk->is_removed))
+        return -ENODEV;
+    for (u32 i = 0; i < min_t(u32, count, DIRECT_BATCH_MAX); i++) {
+        struct direct_route route;
+        if (copy_from_user(&route, &routes->each[i], sizeof(route)) != 0)
+            return -EFAULT;
+        int result = route_add(disk, &route);
+        if (result == -EEXIST && i > 0)
+            break;
+        if (result != 0 && result != -EEXIST)
+            return result;
+    }
+    return 0;
+}
+
+static int collect(struct disk *disk, struct direct_counts __user *argument)
+{
+    struct direct_counts counts = {0};
+    if (get_user(counts.index, &argument->index) != 0)
+        return -EFAULT;
+    int result = transfers_collect(disk, &counts);
+    return result == 0 && copy_to_user(argument, &counts, sizeof(counts)) != 0 ? -EFAULT : result;
+}
+
+static int obey_session(struct disk *disk, unsigned command, void __user *argument)
+{
+    struct direct_answer answer;
+    struct direct_range range;
+    switch (command) {
+    case DIRECT_FETCH:
+        return requests_fetch(disk, argument);
+    case DIRECT_COPY:
+    case DIRECT_ANSWER:
+        if (copy_from_user(&answer, argument, sizeof(answer)) != 0)
+            return -EFAULT;
+        return command == DIRECT_COPY ? request_copy(disk, &answer) : request_answer(disk, &answer);
+    case DIRECT_ROUTE:
+        return add_routes(disk, argument);
+    case DIRECT_FORGET:
+        if (copy_from_user(&range, argument, sizeof(range)) != 0)
+            return -EFAULT;
+        routes_forget(disk, range.sector, range.sector + min(range.sectors, ~range.sector));
+        return 0;
+    case DIRECT_RECALL:
+        routes_recall(disk);
+        return 0;
+    case DIRECT_COLLECT:
+        return collect(disk, argument);
+    case DIRECT_RELEASE:
+        if (!routes_are_drained(disk))
+            return -EBUSY;
+        routes_release(disk);
+        return 0;
+    default:
+        return -ENOTTY;
+    }
+}
+
+static int obey_device(unsigned command, void __user *argument)
+{
+    struct direct_device device;
+    if (!capable(CAP_SYS_ADMIN))
+        return -EPERM;
+    if (copy_from_user(&device, argument, sizeof(device)) != 0)
+        return -EFAULT;
+    int result = disk_obey(command, &device);
+    return result == 0 && copy_to_user(argument, &device, sizeof(device)) != 0 ? -EFAULT : result;
+}
+
+static long control_ioctl(struct file *file, unsigned command, unsigned long argument)
+{
+    struct disk *disk = disk_of(file);
+    switch (command) {
+    case DIRECT_ADD:
+    case DIRECT_FIND:
+    case DIRECT_START:
+    case DIRECT_RESIZE:
+    case DIRECT_REMOVE:
+        return obey_device(command, (void __user *)argument);
+    case DIRECT_ATTACH:
+        return attach(file, (void __user *)argument);
+    default:
+        break;
+    }
+    if (disk == NULL)
+        return -ENOTTY;
+    mutex_lock(&disk->session_mutex);
+    int result = obey_session(disk, command, (void __user *)argument);
+    mutex_unlock(&disk->session_mutex);
+    return result;
+}
+
+static __poll_t control_poll(struct file *file, struct poll_table_struct *wait)
+{
+    struct disk *disk = disk_of(file);
+    if (disk == NULL)
+        return EPOLLERR;
+    poll_wait(file, &disk->news, wait);
+    return requests_have_news(disk) ? EPOLLIN | EPOLLRDNORM : 0;
+}
+
+// --- the module ----------------------------------------------------------------------------------
+
+static const struct file_operations control_operations = {
+    .owner = THIS_MODULE,
+    .open = control_open,
+    .release = control_release,
+    .unlocked_ioctl = control_ioctl,
+    .poll = control_poll,
+};
+
+static struct miscdevice control = {
+    .minor = MISC_DYNAMIC_MINOR,
+    .name = DIRECT_NAME,
+    .fops = &control_operations,
+    .mode = 0600,
+};
+
+static int __init lunfs_direct_init(void)
+{
+    BUILD_BUG_ON(BITS_PER_LONG != 64); // the lease is read in one piece
+    int result = disks_init();
+    if (result == 0 && (result = misc_register(&control)) != 0)
+        disks_exit();
+    return result;
+}
+
+static void __exit lunfs_direct_exit(void)
+{
+    misc_deregister(&control);
+    disks_exit();
+}
+
+module_init(lunfs_direct_init);
+module_exit(lunfs_direct_exit);
+MODULE_DESCRIPTION("Block devices of lunfs that send a guest's I/O straight to the LUN");
+MODULE_LICENSE("GPL");

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+// The routes of the direct path: a copy of some of a file's fast-path grant in the kernel, which
+// then sends the file's I/O to the LUN without this process (rule 80). The routes hold the grant as
+// an I/O thread with a transfer in flight does, until they are recalled and drained.
+//
+//   I/O thread   a request had no route ─► hold the grant, add routes ···· drained ─► let go
+//   core                          the map changes ─► forget    a drain ─► recall ······ continues
+//
+// A route is only ever a short cut: without one, a request comes to the daemon.
+#pragma once
+
+#include <pthread.h>
+
+#include "fs/lanes/pass.h"
+
+struct lane_volume;
+
+enum { ROUTE_BATCH_MAX = 64 };
+
+// In bytes.
+struct route {
+    uint64_t offset, length, lun_offset;
+    int descriptor; // of the LUN
+    bool is_writable;
+};
+
+// The kernel's side (fs/export/direct/direct_abi.h), or a model of it. No function waits for I/O.
+struct route_table {
+    // It may leave any of them out.
+    void (*add)(struct route_table *table, const struct route *routes, size_t count);
+    void (*forget)(struct route_table *table, uint64_t offset, uint64_t length);
+    // Forgets all. pass_routes_drained must follow when their last transfer has ended.
+    void (*recall)(struct route_table *table);
+};
+
+struct pass_routes {
+    struct pass_holder holder; // first
+    const struct lane_volume *volume;
+    struct route_table *table; // set before the first pass_routes_add
+    // From reading the map until the table has the routes, and around each call to the table.
+    pthread_mutex_t mutex;
+    struct pass *pass; // that is held, or NULL. Only the I/O thread changes it
+    bool is_recalled, is_off;
+    _Atomic uint64_t reads, writes; // that took a route
+};
+
+// On the core's thread. Nothing is held at the deinit.
+void pass_routes_init(struct pass_routes *routes, const struct lane_volume *volume);
+void pass_routes_deinit(struct pass_routes *routes);
+
+// Any thread. While the routes are off, they are recalled and none is added.
+void pass_routes_set_off(struct pass_routes *routes, bool is_off);
+// Any thread. True if nothing is held.
+bool pass_routes_recall(struct pass_routes *routes);
+
+// --- on one I/O thread ---------------------------------------------------------------------------
+
+// A request at `offset` had no route. Adds one if the grant allows it, and those that follow.
+void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
+                     bool may_write);
+// So many transfers have ended, the last at this wall-clock time. Before pass_routes_drained.
+void pass_routes_note(struct pass_routes *routes, bool is_write, uint64_t count, uint64_t wall_ns);
+// The table is empty and has no transfer in flight.
+void pass_routes_drained(struct pass_routes *routes);

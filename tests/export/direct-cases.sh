@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash disable=SC2154 # disk, link and device are block-host's
+# The cases of block-host that are about the direct path (rule 80).
+
+fill() { io n1 "$link" "write -P $1 0 4M" flush "write -P $1 0 4M" "write -P $1 0 4M" "write -P $1 0 4M"; }
+used_kib() { du -k "$disk" | cut -f 1; }
+uptime_s() { cut -d . -f 1 /proc/uptime; }
+is_past() { [ "$(uptime_s)" -gt "$1" ]; }
+
+stop_daemon() {
+    daemon=("$(lunfs_guard n1)" "$(lunfs_worker n1)")
+    trap 'kill -CONT "${daemon[@]}" 2> /dev/null || true' EXIT
+    kill -STOP "${daemon[@]}"
+}
+
+# With its guard stopped too, only the kernel can keep the worker's lease.
+needs_no_daemon_but_a_lease() {
+    local expiry writer
+    begin 4M
+    fill 1
+    stop_daemon
+    expiry=$(($(uptime_s) + 30))
+    put_text early
+    expect_equal "what is read" "$(dd if="$link" bs=4k count=1 iflag=direct status=none | tr -d '\0')" early
+    wait_until 60 "the lease to expire" is_past "$expiry"
+    put_text "late-$SEED" &
+    writer=$!
+    wait_until 10 "the write to wait" grep -q '^State:.D' "/proc/$(pgrep -P "$writer" -x dd || echo "$writer")/status"
+    wait_until 10 "time for it to land" is_past $((expiry + 3))
+    not grep -qaF "late-$SEED" /dev/shm/medium || fail "a write has landed without a lease"
+    kill -CONT "${daemon[@]}"
+    wait "$writer"
+    grep -qaF "late-$SEED" /dev/shm/medium
+    finish
+}
+
+clones_read_directly() {
+    begin 4M
+    fill 1
+    lunfs clone "$disk" "$MOUNT/template" > /dev/null
+    dd if="$link" of=/dev/null bs=64k iflag=direct status=none
+    wait_until 10 "direct reads of shared blocks" shows n1 "$link" '.direct_reads >= 60'
+    io n1 "$link" "write -P 2 64k 4k" "read -P 2 64k 4k" "read -P 1 68k 60k" "read -P 2 64k 4k"
+    qemu-io -r -f raw -c "read -P 1 0 4M" "$MOUNT/template" > /dev/null
+    rm "$MOUNT/template"
+    fill 3
+    blkdiscard -f "$link" 2> /dev/null
+    io n1 "$link" "read -P 0 0 4M"
+    finish
+    expect_equal "KiB after a discard" "$(used_kib)" 0
+}
+
+# The writer is on the mount, and changes the map without a drain.
+reader_sees_a_copy() {
+    finish 2> /dev/null || true
+    rm -f "$disk"
+    qemu-img create -q -f raw "$disk" 4M
+    io n1 "$disk" "write -P 1 0 4M"
+    lunfs clone "$disk" "$MOUNT/template" > /dev/null
+    lunfs export create "$disk" --block "$link" --read-only > /dev/null
+    exec 7<> "$disk"
+    for _ in 1 2; do
+        dd if="$link" of=/dev/null bs=64k iflag=direct status=none
+        head -c 4k /dev/urandom | tee /dev/shm/block >&7
+        dd if="$link" bs=8k count=1 iflag=direct status=none | cmp -n 8k - "$disk"
+    done
+    exec 7>&-
+    wait_until 10 "direct reads" shows n1 "$link" '.direct_reads >= 60'
+    finish
+    rm "$MOUNT/template"
+}
+
+holds_a_file_system() {
+    begin 32M
+    modprobe --dirname "$MODULE_TREE" -a crc32c_generic ext4
+    mkfs.ext4 -q "$link"
+    mkdir /run/inner
+    head -c 3M /dev/urandom > /dev/shm/data
+    mount "$link" /run/inner
+    cp /dev/shm/data /run/inner
+    sync /run/inner/data
+    umount /run/inner
+    finish
+    e2fsck -fn "$disk" > /dev/null
+    debugfs -R "cat data" "$disk" 2> /dev/null | cmp - /dev/shm/data
+}
+
+says_why_not() {
+    begin 4M --iops 100000
+    fill 1
+    lunfs export list "$MOUNT" | grep 'not on the direct path: it has a limit'
+    { lunfs doctor "$MOUNT" || true; } | grep 'not on the direct path: it has a limit'
+    expect "no direct write" shows n1 "$link" '.direct_writes == 0 and .lane_writes > 0'
+    begin 4M
+    churn_start n1 "$link"
+    churn_is_direct
+    lunfs io-control "$MOUNT" on
+    wait_until 10 "the reason" shows n1 "$link" '.not_direct_reason == "I/O control is on"'
+    churn_continues
+    count=$(lunfs export list "$MOUNT" --json | jq '.exports[0].direct_writes')
+    churn_continues
+    expect "no direct write under I/O control" shows n1 "$link" ".direct_writes == $count"
+    lunfs io-control "$MOUNT" off
+    churn_is_direct
+    churn_stop
+    finish
+}
+
+fail_lun() {
+    dmsetup reload slow --table "0 $SLOW_SECTORS error"
+    dmsetup resume --nolockfs slow
+}
+
+has_lun_failed() { dmesg | grep -q "I/O error, dev ${LUN#/dev/}"; }
+
+survives_mishaps() {
+    begin 4M
+    churn_start n1 "$link"
+    churn_is_direct
+    fail_lun
+    wait_until 20 "errors of the LUN" has_lun_failed
+    wait_until 20 "a request to wait" not shows n1 "$link" '.core_requests == 0'
+    slow_set 0
+    churn_is_direct
+    lunfs clone "$disk" "$MOUNT/clone" > /dev/null
+    sum=$(cksum < "$MOUNT/clone")
+    churn_is_direct
+    kill_worker n1 "$link"
+    churn_is_direct
+    lunfs defrag "$disk" > /dev/null
+    lunfs restart "$MOUNT"
+    churn_is_direct
+    churn_stop
+    expect_equal "the clone" "$(cksum < "$MOUNT/clone")" "$sum"
+    rm "$MOUNT/clone"
+    finish
+}
+
+# The first LUN is filled, so the disk lies on the second.
+survives_the_removal_of_its_lun() {
+    local second third
+    truncate -s 300M /dev/shm/{second,third}
+    second=$(losetup --find --show /dev/shm/second) third=$(losetup --find --show /dev/shm/third)
+    fallocate -l $(($(stat -f -c '%a * %S' "$MOUNT") - (2 << 20))) "$MOUNT/filler"
+    lunfs device add "$MOUNT" "$second" > /dev/null
+    begin 4M
+    churn_start n1 "$link"
+    churn_is_direct
+    lunfs device remove "$MOUNT" "$second" "$third" > /dev/null
+    churn_is_direct
+    losetup --detach "$second"
+    expect "the old LUN is closed" not losetup "$second" 2> /dev/null
+    churn_stop
+    finish
+    rm "$MOUNT/filler"
+}
+
+block_case needs_no_daemon_but_a_lease "direct I/O continues without the daemon, until the lease ends"
+block_case clones_read_directly "shared blocks are read directly, and a discard frees space"
+block_case reader_sees_a_copy "a read-only device follows a write through the mount"
+block_case holds_a_file_system "flushes and forced writes of a file system"
+block_case says_why_not "limits and I/O control take a disk off the direct path"
+block_case survives_mishaps "a writer sees nothing of LUN errors, a clone, a kill and a restart"
+block_case survives_the_removal_of_its_lun "nor of the replacement of its LUN"

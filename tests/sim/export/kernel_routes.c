@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tests/sim/export/kernel_routes.h"
+
+#include <string.h>
+
+#include "base/block/block_device.h"
+#include "base/check.h"
+#include "base/runtime/coroutine.h"
+
+static void add(struct route_table *table, const struct route *routes, size_t count)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    CHECK(!kernel->is_recalled);
+    for (const struct route *route = routes; route < routes + count; route++) {
+        CHECK(route->offset + route->length <= (uint64_t)KERNEL_ROUTES_BLOCKS * BLOCK_BYTES);
+        for (uint64_t done = 0; done < route->length; done += BLOCK_BYTES) {
+            uint64_t block = (route->offset + done) / BLOCK_BYTES;
+            kernel->blocks[block].lun_offset = route->lun_offset + done;
+            kernel->blocks[block].is_writable = route->is_writable;
+        }
+    }
+}
+
+static void forget(struct route_table *table, uint64_t offset, uint64_t length)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    for (uint64_t block = offset / BLOCK_BYTES;
+         block < (offset + length) / BLOCK_BYTES && block < KERNEL_ROUTES_BLOCKS; block++)
+        kernel->blocks[block].lun_offset = 0;
+}
+
+static void report_drain(void *argument)
+{
+    struct kernel_routes *kernel = argument;
+    if (!kernel->is_recalled || kernel->transfer_count > 0)
+        return;
+    kernel->is_recalled = false;
+    pass_routes_drained(&kernel->routes);
+}
+
+static void recall(struct route_table *table)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    memset(kernel->blocks, 0, sizeof(kernel->blocks));
+    kernel->is_recalled = true;
+    coroutine_start(kernel->scheduler, "routes drain", report_drain, kernel);
+}
+
+// 0 unless the whole range has one route.
+static uint64_t find(const struct kernel_routes *kernel, bool is_write, uint64_t offset,
+                     size_t bytes)
+{
+    uint64_t first = offset / BLOCK_BYTES, place = kernel->blocks[first].lun_offset;
+    for (uint64_t block = first; place != 0 && block * BLOCK_BYTES < offset + bytes; block++) {
+        if (kernel->blocks[block].lun_offset != place + (block - first) * BLOCK_BYTES ||
+            (is_write && !kernel->blocks[block].is_writable))
+            return 0;
+    }
+    return place != 0 ? place + offset % BLOCK_BYTES : 0;
+}
+
+bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,
+                            uint64_t offset, void *buffer, size_t bytes)
+{
+    uint64_t place = find(kernel, is_write, offset, bytes);
+    if (place == 0) {
+        pass_routes_add(&kernel->routes, pass, offset, is_write, true);
+        return false;
+    }
+    kernel->transfer_count++;
+    int result = is_write ? block_device_write(kernel->lun, kernel->scheduler, place, buffer, bytes)
+                          : block_device_read(kernel->lun, kernel->scheduler, place, buffer, bytes);
+    kernel->transfer_count--;
+    report_drain(kernel);
+    return result == 0;
+}
+
+void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,
+                         struct scheduler *scheduler)
+{
+    *kernel =
+        (struct kernel_routes){.table = {add, forget, recall}, .lun = lun, .scheduler = scheduler};
+    gate_init(&kernel->gate);
+    atomic_store(&kernel->gate.state, GATE_RUNNING);
+    atomic_store(&kernel->gate.lease_until_ns, UINT64_MAX);
+    lun_map_init(&kernel->luns, 0);
+    kernel->volume = (struct lane_volume){.gate = &kernel->gate, .luns = &kernel->luns};
+    pass_routes_init(&kernel->routes, &kernel->volume);
+    kernel->routes.table = &kernel->table;
+}
+
+void kernel_routes_stop(struct kernel_routes *kernel)
+{
+    CHECK(kernel->transfer_count == 0);
+    pass_routes_recall(&kernel->routes);
+    report_drain(kernel);
+    pass_routes_deinit(&kernel->routes);
+}

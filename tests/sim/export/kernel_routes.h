@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// A model of the module lunfs_direct under the real fs/lanes/pass_routes.c: a route for each block
+// of one disk, and transfers that use it without asking anything else.
+#pragma once
+
+#include "base/block/lun_map.h"
+#include "fs/lanes/lane.h"
+#include "fs/lanes/pass_routes.h"
+#include "fs/volume/gate.h"
+
+struct block_device;
+struct scheduler;
+
+enum { KERNEL_ROUTES_BLOCKS = 4096 };
+
+struct kernel_routes {
+    struct route_table table; // first
+    struct pass_routes routes;
+    struct lane_volume volume;
+    struct gate gate;
+    struct lun_map luns;
+    struct block_device *lun;
+    struct scheduler *scheduler;
+    struct {
+        uint64_t lun_offset; // 0: no route
+        bool is_writable;
+    } blocks[KERNEL_ROUTES_BLOCKS];
+    unsigned transfer_count;
+    bool is_recalled;
+};
+
+void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,
+                         struct scheduler *scheduler);
+// No transfer is in flight.
+void kernel_routes_stop(struct kernel_routes *kernel);
+
+// In a coroutine. False: the request goes to the daemon, which may have added routes for the next.
+bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,
+                            uint64_t offset, void *buffer, size_t bytes);

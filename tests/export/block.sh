@@ -78,9 +78,12 @@ kernel_is_sound() {
 churn_start() {
     churned=("$@")
     : > "$RUN_DIR/progress"
-    "$TESTS/churn" "$(node_exec "$1" readlink "$2")" 4 "$RUN_DIR/progress" &
+    node_exec "$1" "$TESTS/churn" "$2" 4 "$RUN_DIR/progress" &
     churn=$!
 }
+
+# The machine has only one.
+churn_signal() { kill "-$1" "$(pgrep -x churn)"; }
 
 churn_has_passed() {
     kill -0 "$churn" || { echo "the writer has failed" && exit 1; }
@@ -100,6 +103,6 @@ churn_is_direct() {
 }
 
 churn_stop() {
-    kill "$churn"
+    churn_signal TERM
     wait "$churn" || fail "the writer has failed"
 }

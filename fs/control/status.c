@@ -106,7 +106,7 @@ static void add_counters(struct status_source *source, struct json_object *resul
     status_add_number(counters, "lane_write_bytes", fuse.lane_write_bytes);
     status_add_number(counters, "lane_errors", fuse.lane_errors);
     status_add_number(counters, "async_transfers", fuse.async_transfers);
-    status_add_number(counters, "zero_copy_transfers", fuse.zero_copy_transfers);
+    status_add_number(counters, "zero_copy_transfers", 0); // a released member
     status_add_number(counters, "core_reads", fuse.core_reads);
     status_add_number(counters, "core_writes", fuse.core_writes);
     status_add_number(counters, "fuse_requests", fuse.requests);

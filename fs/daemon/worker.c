@@ -43,7 +43,6 @@
 #include "fs/files/inode_table.h"
 #include "fs/fuse/fuse_server.h"
 #include "fs/guard/guard.h"
-#include "fs/guard/guard_helper.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/range_locks_dlm.h"
 #include "fs/operations/file_job.h"
@@ -564,12 +563,6 @@ static uint32_t lane_count(const struct mount_options *options)
     return lanes < 4 ? 4 : lanes > LANES_MAX ? LANES_MAX : (uint32_t)lanes;
 }
 
-static int add_fuse_queues(void *context)
-{
-    const struct worker *worker = context;
-    return guard_helper_add_queues(worker->context->helper_socket);
-}
-
 static void fuse_is_live(void *context)
 {
     struct worker *worker = context;
@@ -602,8 +595,6 @@ static int start_fuse(struct worker *worker)
         .luns = block_device_aio_luns(worker->device),
         .directory = worker->context->directory,
         .lane_count = lane_count(worker->context->options),
-        .rings = worker->context->fuse_rings,
-        .add_queues = add_fuse_queues,
         .live = fuse_is_live,
         .ended = fuse_has_ended,
         .released = fuse_is_released,

@@ -143,10 +143,9 @@ void fuse_dialect_amend(struct fuse_dialect *dialect, const void *header, size_t
         init->flags |= FUSE_INIT_EXT;
         init->flags2 |= DIRECT_IO_MAPS;
     }
-    uint32_t more = dialect->init_flags_more & (HAS_SYNCFS | dialect->more_flags_wanted);
-    if (more != 0) {
+    if ((dialect->init_flags_more & HAS_SYNCFS) != 0) {
         init->flags |= FUSE_INIT_EXT;
-        init->flags2 |= more;
+        init->flags2 |= HAS_SYNCFS;
     }
 }
 

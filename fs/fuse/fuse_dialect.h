@@ -34,7 +34,6 @@ struct fuse_dialect {
     uint64_t init_unique; // of the INIT request
     uint32_t init_flags;  // what the kernel offered
     uint32_t init_flags_more;
-    uint32_t more_flags_wanted; // added to the upper 32 feature bits of the answer
     bool maps_direct; // files opened for direct I/O may be mapped shared and writable, if the
                       // kernel can (7.39)
     _Atomic bool has_long_setxattr;

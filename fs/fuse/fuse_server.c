@@ -22,7 +22,6 @@
 #include "fs/fuse/fuse_async.h"
 #include "fs/fuse/fuse_held_locks.h"
 #include "fs/fuse/fuse_server_request.h"
-#include "fs/fuse/fuse_server_ring.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/volume/gate.h"
 #include "fs/volume/volume.h"
@@ -70,8 +69,6 @@ static void *session_body(void *argument)
     struct fuse_server *server = argument;
     pthread_setname_np(pthread_self(), "lunfs-fuse");
     fuse_server_run_readers(server);
-    if (server->ring != NULL)
-        fuse_ring_stop(server->ring);
     fuse_async_stop(server->async);
     // Behind all that lanes forwarded: they are gone.
     environment_event_post(server->volume->environment, &server->ended_post);
@@ -90,9 +87,6 @@ static ssize_t read_request(int descriptor, void *buffer, size_t bytes, void *us
 static ssize_t write_answer(int descriptor, struct iovec *parts, int count, void *userdata)
 {
     struct fuse_server *server = userdata;
-    ssize_t taken = server->ring != NULL ? fuse_ring_answer(server->ring, parts, count) : 0;
-    if (taken > 0)
-        return taken;
     if (count == 2)
         fuse_dialect_amend(&server->dialect, parts[0].iov_base, parts[0].iov_len, parts[1].iov_base,
                            parts[1].iov_len);
@@ -104,14 +98,12 @@ static void handle_init(void *userdata, struct fuse_conn_info *connection)
     struct fuse_server *server = userdata;
     connection->max_write = LANE_TRANSFER_BYTES_MAX;
     connection->max_readahead = LANE_TRANSFER_BYTES_MAX;
-    connection->max_background =
-        server->ring != NULL ? FUSE_RING_BACKGROUND_MAX : BACKGROUND_REQUESTS_MAX;
+    connection->max_background = BACKGROUND_REQUESTS_MAX;
     connection->congestion_threshold = BACKGROUND_CONGESTED;
     connection->time_gran = 1;
     connection->want = connection->capable & features_wanted;
     fuse_server_note_kernel(server, connection->proto_minor);
-    if (server->ring == NULL) // else its queues must start first
-        environment_event_post(server->volume->environment, &server->live_post);
+    environment_event_post(server->volume->environment, &server->live_post);
 }
 
 static struct fuse_lowlevel_ops operations_table(void)
@@ -261,7 +253,6 @@ static void server_deinit(struct fuse_server *server)
 {
     inode_table_watch_losses(server->volume->inodes, NULL, NULL);
     fuse_server_recall_deinit(server);
-    fuse_ring_free(server->ring);
     if (server->session != NULL)
         fuse_session_destroy(server->session); // closes the connection
     else if (server->config.descriptor >= 0)
@@ -297,8 +288,6 @@ static int server_open(struct fuse_server *server)
     if (server->buffers == NULL || server->handle_table == NULL || server->async == NULL ||
         fuse_server_locks_init(server) != 0)
         return -ENOMEM;
-    if (server->config.rings != NULL)
-        server->ring = fuse_ring_new(server);
     return fuse_server_recall_start(server);
 }
 
@@ -325,15 +314,11 @@ int fuse_server_start(struct fuse_server *server, int descriptor, uint32_t conne
     server->config.descriptor = descriptor;
     server->config.connection = connection;
     int result = session_open(server);
-    if (result == 0 && server->ring != NULL)
-        result = fuse_ring_start(server->ring);
     if (result != 0)
         return result;
     server->volume->borrower = server->recall_thread_count > 0 ? &server->borrower : NULL;
     result = -pthread_create(&server->session_thread, NULL, session_body, server);
     server->has_started = result == 0;
-    if (server->has_started && server->ring != NULL)
-        environment_event_post(server->volume->environment, &server->live_post);
     return result;
 }
 
@@ -416,8 +401,6 @@ void fuse_server_counters(const struct fuse_server *server, struct fuse_server_c
     for (uint32_t i = 0; i < atomic_load(&server->lane_count); i++)
         fuse_server_add_lane_counters(&server->lanes[i].counters, out);
     fuse_async_add_counters(server->async, out);
-    if (server->ring != NULL)
-        fuse_ring_add_counters(server->ring, out);
 }
 
 void fuse_server_visit_files(const struct fuse_server *server,
@@ -472,6 +455,4 @@ void fuse_server_visit_waits(struct fuse_server *server, request_wait_visit *vis
             visit(context, &wait);
     }
     fuse_async_visit_waits(server->async, boot_ns, visit, context);
-    if (server->ring != NULL)
-        fuse_ring_visit_waits(server->ring, boot_ns, visit, context);
 }

@@ -25,7 +25,6 @@ struct coroutine;
 struct fuse_server;
 struct fuse_state_map;
 struct range_locks;
-struct ring_set;
 struct volume;
 struct wait_mark;
 
@@ -41,10 +40,6 @@ struct fuse_server_config {
     uint32_t connection;
     const char *directory; // the mount point, for the log
     uint32_t lane_count;   // 1 to FUSE_SERVER_LANES_MAX
-    // For the option `uring`, else NULL. fuse_server_start calls add_queues, which has
-    // ring_add_queues run by a process that may.
-    struct ring_set *rings;
-    int (*add_queues)(void *context);
     // Both are called once, on the core's thread. `ended` comes after `live`, or without it when
     // the mount never came to life.
     void (*live)(void *context);     // requests are served
@@ -80,7 +75,6 @@ struct fuse_server_counters {
     uint64_t lane_reads, lane_writes; // served without the core (I5)
     uint64_t lane_read_bytes, lane_write_bytes;
     uint64_t async_transfers;         // that no thread waited for
-    uint64_t zero_copy_transfers;     // between the caller's pages and the LUN
     uint64_t lane_errors;             // the LUN refused a lane's I/O
     uint64_t core_reads, core_writes; // data requests that the core served
     uint64_t core_requests;           // all that the core served

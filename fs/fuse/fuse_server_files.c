@@ -12,20 +12,16 @@
 #include "base/block/block_device.h"
 #include "base/error.h"
 #include "fs/files/open_file.h"
-#include "fs/fuse/ring/ring_abi.h"
 #include "fs/volume/volume.h"
 
 // --- what the kernel keeps -------------------------------------------------------------------
 
 // Pages that are not lent are not there: what is, is good for the next opener, too. But a read of
-// them moves no time of access. Without O_DIRECT, buffers are seldom aligned as the LUN needs them.
-static uint32_t open_flags_of(const struct fuse_request *request)
+// them moves no time of access.
+static uint32_t open_flags_of(const struct fuse_handle *handle)
 {
-    const struct fuse_handle *handle = request->handle;
-    bool is_zero_copy = request->server->ring != NULL && (handle->flags & O_DIRECT) != 0;
     if (!handle->is_cached)
-        return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES |
-               (is_zero_copy ? RING_OPEN_ZERO_COPY : 0);
+        return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
     return handle->reads_anew ? 0 : FOPEN_KEEP_CACHE;
 }
 
@@ -138,7 +134,7 @@ static int reply_open(struct fuse_request *request)
 {
     struct fuse_open_out reply = {
         .fh = request->handle->id,
-        .open_flags = open_flags_of(request),
+        .open_flags = open_flags_of(request->handle),
     };
     int result = fuse_reply_buf(request->fuse, (const char *)&reply, sizeof(reply));
     return release_unwanted(request, result);
@@ -177,7 +173,7 @@ static int reply_create(struct fuse_request *request)
     struct {
         struct fuse_entry_out entry;
         struct fuse_open_out open;
-    } reply = {.open = {.fh = request->handle->id, .open_flags = open_flags_of(request)}};
+    } reply = {.open = {.fh = request->handle->id, .open_flags = open_flags_of(request->handle)}};
     entry_out_from(request->server, &request->out.attributes, &reply.entry);
     int result = fuse_reply_buf(request->fuse, (const char *)&reply, sizeof(reply));
     return release_unwanted(request, result);

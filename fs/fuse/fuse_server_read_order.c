@@ -32,23 +32,15 @@ static bool must_give_up(const struct fuse_request *request)
     return request->is_killed || request->server->is_stopping;
 }
 
-static void wait_for_readers(const struct fuse_request *request)
+// The kernel hands out requests in order, so the earlier reads are with the readers or the core.
+void fuse_request_wait_for_earlier_reads(struct fuse_request *request)
 {
     struct fuse_server *server = request->server;
     struct fuse_reader_rounds rounds;
     fuse_server_note_rounds(server, &rounds);
     while (!fuse_server_rounds_have_ended(server, &rounds) && !must_give_up(request))
         environment_sleep(server->volume->environment, poll_period_ns);
-}
-
-// The kernel hands out requests in order, so the earlier reads are with the readers or the core.
-void fuse_request_wait_for_earlier_reads(struct fuse_request *request)
-{
-    struct fuse_server *server = request->server;
-    wait_for_readers(request);
     fuse_request_drain(server);
     while (has_read_in_front(request) && !must_give_up(request))
         environment_sleep(server->volume->environment, poll_period_ns);
-    if (server->ring != NULL) // their answers may still wait for another queue's thread
-        wait_for_readers(request);
 }

@@ -315,9 +315,7 @@ static void look_after(struct fuse_request *request)
     }
     if (request->type->is_cleanup)
         return;
-    // Over io_uring, the kernel does not report a signal that came before the request was sent.
-    if (!request->is_killed &&
-        (request->server->ring != NULL || fuse_req_interrupted(request->fuse)))
+    if (!request->is_killed && fuse_req_interrupted(request->fuse))
         request->is_killed = fuse_caller_is_dying(fuse_req_ctx(request->fuse)->pid);
     // A restart does not wait for other nodes either: the next worker repeats the request.
     if (request->is_killed || (request->server->keeps_mount && request->server->is_stopping))

@@ -35,7 +35,6 @@ struct fuse_async;
 struct fuse_held_locks;
 struct fuse_recall;
 struct fuse_request;
-struct fuse_ring;
 struct io_buffers;
 
 enum { FUSE_HANDLE_BUCKET_BITS = 14, FUSE_HANDLE_BUCKETS = 1 << FUSE_HANDLE_BUCKET_BITS };
@@ -209,7 +208,6 @@ struct fuse_reader {
 // The round that each reader was in at one moment.
 struct fuse_reader_rounds {
     uint32_t reader_count;
-    uint64_t ring_barrier;
     uint32_t round_counts[FUSE_SERVER_LANES_MAX];
 };
 
@@ -237,7 +235,6 @@ struct fuse_server {
     sem_t reader_unparked;
     _Atomic uint32_t transfer_count; // fast-path requests in progress, blocking or not
     struct fuse_async *async;
-    struct fuse_ring *ring; // NULL without the option `uring`
     struct fuse_reader readers[FUSE_SERVER_LANES_MAX];
     pthread_key_t lane_key; // the calling thread's lane
     _Atomic uint32_t lane_count;
@@ -384,8 +381,6 @@ struct lane *fuse_server_lane(struct fuse_server *server);
 // thread) is called, and returns when no lane runs any more.
 void fuse_server_run_readers(struct fuse_server *server);
 void fuse_server_stop_readers(struct fuse_server *server);
-// Passes a request to its handler, on the thread whose reader_key is `reader`.
-void fuse_server_dispatch(struct fuse_reader *reader, struct fuse_in_header *request, size_t bytes);
 // How many readers wait in read(2) at most, and how many transfers may block a reader before small
 // ones become asynchronous (rule P2).
 static inline uint32_t fuse_server_width(const struct fuse_server *server)
@@ -394,8 +389,6 @@ static inline uint32_t fuse_server_width(const struct fuse_server *server)
 }
 // Any thread: if no reader is idle, wakes or starts one. A reader calls it before it may block.
 void fuse_server_keep_reading(struct fuse_server *server);
-// Whether the fast path may serve a write of this user, with these open(2) flags.
-bool fuse_lane_is_plain_write(const struct fuse_handle *handle, int flags, uid_t uid);
 // Whether a transfer that the fast path has served with `result` is answered. If not, it must be
 // forwarded.
 bool fuse_lane_may_answer(const struct fuse_server *server, struct fuse_handle *handle,

@@ -17,7 +17,6 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "fs/fuse/fuse_server_ring.h"
 #include "fs/volume/volume.h"
 
 enum {
@@ -40,7 +39,7 @@ static void pause_briefly(void)
 
 // The state keeps the kernel's own bytes, so the dialect works on a copy. It leaves READ and WRITE
 // alone.
-void fuse_server_dispatch(struct fuse_reader *reader, struct fuse_in_header *request, size_t bytes)
+static void dispatch(struct fuse_reader *reader, struct fuse_in_header *request, size_t bytes)
 {
     struct fuse_server *server = reader->server;
     uint64_t small[SMALL_REQUEST_WORDS];
@@ -138,7 +137,7 @@ static void repeat(struct fuse_reader *reader, struct fuse_slot *slot)
                     request->opcode, why);
         fuse_channel_answer(server->config.descriptor, unique, EIO, NULL, 0);
     } else if (request->opcode != FUSE_INIT || server->state->init_bytes == 0) {
-        fuse_server_dispatch(reader, request, slot->bytes);
+        dispatch(reader, request, slot->bytes);
         fuse_channel_repeat_interrupt(server->config.descriptor, unique);
     }
     if (reader->repeated != NULL) // it did not go to the core
@@ -175,7 +174,7 @@ static void repeat_all(struct fuse_reader *reader)
     struct fuse_slot **left = memory_new((slot_count + 1) * sizeof(struct fuse_slot *));
     reader->may_be_old_page = true;
     if (state->init_bytes != 0)
-        fuse_server_dispatch(reader, (struct fuse_in_header *)state->init, state->init_bytes);
+        dispatch(reader, (struct fuse_in_header *)state->init, state->init_bytes);
     for (uint32_t i = 0; i < slot_count; i++) {
         if (atomic_load(&state->slots[i].state) >= FUSE_SLOT_WAITING)
             left[count++] = &state->slots[i];
@@ -286,15 +285,13 @@ void fuse_server_note_rounds(struct fuse_server *server, struct fuse_reader_roun
     pthread_mutex_unlock(&server->readers_mutex);
     for (uint32_t i = 0; i < rounds->reader_count; i++)
         rounds->round_counts[i] = atomic_load(&server->readers[i].round_count);
-    rounds->ring_barrier = server->ring != NULL ? fuse_ring_set_barrier(server->ring) : 0;
 }
 
 // The mutex keeps a reader from being joined between the look at it and the signal.
 bool fuse_server_rounds_have_ended(struct fuse_server *server,
                                    const struct fuse_reader_rounds *rounds)
 {
-    bool have_ended =
-        server->ring == NULL || fuse_ring_has_passed(server->ring, rounds->ring_barrier);
+    bool have_ended = true;
     pthread_mutex_lock(&server->readers_mutex);
     for (uint32_t i = 0; i < rounds->reader_count; i++) {
         struct fuse_reader *reader = &server->readers[i];
@@ -329,12 +326,10 @@ static bool serve_next(struct fuse_reader *reader, struct fuse_in_header *buffer
     if (atomic_fetch_sub(&server->idle_reader_count, 1) == 1 &&
         atomic_load(&server->reader_count) < fuse_server_width(server))
         add_idle_reader(server);
-    if (buffer->opcode == FUSE_INTERRUPT && server->ring != NULL)
-        fuse_ring_catch_up(server->ring);
     if (buffer->opcode == FUSE_NOTIFY_REPLY)
         note_marker(server, buffer->unique);
     else
-        fuse_server_dispatch(reader, buffer, (size_t)bytes);
+        dispatch(reader, buffer, (size_t)bytes);
     if (fuse_session_exited(server->session))
         return false;
     become_idle(reader);

@@ -159,19 +159,16 @@ static void handle_read(fuse_req_t fuse, fuse_ino_t node, size_t length, off_t o
 // The core places an append behind the size that it finds under the lock, makes durable what was
 // opened O_SYNC, and drops set-id bits. The flags are those of now, as fcntl(F_SETFL) or RWF_DSYNC
 // left them.
-bool fuse_lane_is_plain_write(const struct fuse_handle *handle, int flags, uid_t uid)
-{
-    if ((flags & (O_APPEND | O_DSYNC)) != 0 ||
-        atomic_load_explicit(&handle->has_capability, memory_order_relaxed))
-        return false;
-    return uid == 0 || !atomic_load_explicit(&handle->has_set_id, memory_order_relaxed);
-}
-
 static bool is_plain(fuse_req_t fuse, const struct fuse_file_info *info)
 {
     const struct fuse_handle *handle = fuse_handle_of(fuse, info);
-    return (info->writepage ? !handle->may_have_old_pages : handle->has_marked) &&
-           fuse_lane_is_plain_write(handle, info->flags, fuse_req_ctx(fuse)->uid);
+    if ((info->flags & (O_APPEND | O_DSYNC)) != 0 ||
+        (info->writepage ? handle->may_have_old_pages : !handle->has_marked))
+        return false;
+    if (atomic_load_explicit(&handle->has_capability, memory_order_relaxed))
+        return false;
+    return fuse_req_ctx(fuse)->uid == 0 ||
+           !atomic_load_explicit(&handle->has_set_id, memory_order_relaxed);
 }
 
 // A young descriptor has no write-intent records (rule 55).

@@ -64,7 +64,6 @@ struct worker_context {
     int lun_socket;                // for guard_lun_find
     int block_socket;              // for blockdev_helper_ask
     struct ublk_spare_ring *rings; // UBLK_RINGS_MAX, made before the sandbox
-    struct ring_set *fuse_rings;   // likewise; NULL without the option `uring`
     // For startup_send: 'live' (MOUNT_EXIT_OK) or why not. Once.
     int report_descriptor;
     const struct supervision *supervision; // NULL: the mount ends with this worker

@@ -24,16 +24,12 @@
 #include "fs/export/blockdev/blockdev_helper.h"
 #include "fs/export/direct/direct_driver.h"
 #include "fs/export/ublk/ublk_driver.h"
-#include "fs/fuse/ring/ring_setup.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/guard/guard_luns.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/mount_options.h"
 
 enum { LOOK_AGAIN_MS = 60000, FIRST_MEASURE_MS = 2000, MEASURE_MS = 10000 };
-
-// The status of a GUARD_MOUNT request.
-enum { STEP_ATTACH, STEP_ADD_QUEUES };
 
 struct helper {
     const struct guard_helper_config *config;
@@ -42,7 +38,6 @@ struct helper {
     int worker;                // the worker's socket; -1: gone
     int luns;                  // ... on which it asks for LUNs
     int blocks;                // ... and for block devices
-    int channel;               // /dev/fuse of a `uring` mount, until its queues are added; else -1
     int first_lun;             // O_PATH: its name may come to mean another device
     pid_t unmounter, measurer; // 0: none runs
     uint64_t measure_ms;       // when the next one starts
@@ -121,8 +116,6 @@ static pid_t fork_apart(const struct helper *helper)
     pid_t child = fork();
     if (child == 0)
         close(helper->config->run_lock);
-    if (child == 0 && helper->channel >= 0)
-        close(helper->channel);
     return child;
 }
 
@@ -232,17 +225,8 @@ static void hear_signals(struct helper *helper)
 
 // --- what it is asked for --------------------------------------------------------------------
 
-// While it is open here, the worker's death does not end the connection.
-static void close_channel(struct helper *helper)
-{
-    if (helper->channel >= 0)
-        close(helper->channel);
-    helper->channel = -1;
-}
-
 static void forget_worker(struct helper *helper)
 {
-    close_channel(helper);
     close(helper->worker);
     helper->worker = -1;
 }
@@ -271,20 +255,11 @@ static void mount_once(struct helper *helper)
     helper->has_mounted = true;
     if (told == 0)
         told = send_descriptor(helper->worker, descriptor);
-    helper->channel = descriptor;
-    if (told != 0 || !config->options->uses_uring)
-        close_channel(helper);
+    close(descriptor);
     if (told == 0)
         return;
     unmount(helper); // nobody will ever serve it
     forget_worker(helper);
-}
-
-static void add_queues(struct helper *helper)
-{
-    int result = helper->channel >= 0 ? ring_add_queues(helper->channel) : -EBUSY;
-    close_channel(helper);
-    answer_mount(helper, result, 0);
 }
 
 static void hear_guard(struct helper *helper)
@@ -313,8 +288,6 @@ static void hear_worker(struct helper *helper)
     got = guard_message_receive(helper->worker, &message);
     if (got < 0)
         forget_worker(helper);
-    else if (got > 0 && message.type == GUARD_MOUNT && message.status == STEP_ADD_QUEUES)
-        add_queues(helper);
     else if (got > 0 && message.type == GUARD_MOUNT)
         mount_once(helper);
     else if (got > 0 && message.type == GUARD_UNMOUNT && helper->has_mounted)
@@ -411,8 +384,7 @@ void guard_helper_run(const struct guard_helper_config *config)
     struct helper helper = {.config = config,
                             .worker = config->worker_socket,
                             .luns = config->lun_socket,
-                            .blocks = config->block_socket,
-                            .channel = -1};
+                            .blocks = config->block_socket};
     helper.has_mounted = config->is_mounted;
     helper.first_lun = open(config->device, O_PATH | O_CLOEXEC);
     helper.measure_ms = now_ms() + FIRST_MEASURE_MS;
@@ -450,15 +422,6 @@ int guard_helper_mount(int socket, int *descriptor, uint32_t *connection)
         return result;
     *connection = message.id;
     return receive_descriptor(socket, descriptor);
-}
-
-int guard_helper_add_queues(int socket)
-{
-    struct guard_message message = {.type = GUARD_MOUNT, .status = STEP_ADD_QUEUES};
-    int result = guard_message_send(socket, &message);
-    if (result == 0)
-        result = wait_for_answer(socket, &message);
-    return result == 0 ? -(int)message.status : result;
 }
 
 void guard_helper_unmount(int socket)

@@ -42,7 +42,5 @@ void guard_helper_run(const struct guard_helper_config *config);
 // *connection its number. 0, -errno of the mount, -EBUSY when it was mounted before, -EPIPE when
 // there is no helper any more.
 int guard_helper_mount(int socket, int *descriptor, uint32_t *connection);
-// Once for a mount with `uring`, after INIT: has it run ring_add_queues, and returns the result.
-int guard_helper_add_queues(int socket);
 // Has it unmounted; waits for nothing.
 void guard_helper_unmount(int socket);

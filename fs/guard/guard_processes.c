@@ -17,9 +17,7 @@
 #include "base/host/descriptors.h"
 #include "base/log.h"
 #include "base/sanitizer.h"
-#include "base/text.h"
 #include "fs/export/ublk/ublk_ring.h"
-#include "fs/fuse/ring/ring_setup.h"
 #include "fs/guard/guard.h"
 #include "fs/guard/guard_helper.h"
 #include "fs/protocol/log_daemon.h"
@@ -129,16 +127,6 @@ static int confine_worker(const struct guard_processes *processes,
     return result;
 }
 
-static struct ring_set *make_fuse_rings(int report)
-{
-    TEXT(why, 256);
-    struct ring_set *rings = ring_set_make(&why);
-    if (rings != NULL)
-        return rings;
-    startup_send(report, MOUNT_EXIT_FAILURE, "%s", why.bytes);
-    _exit(MOUNT_EXIT_FAILURE);
-}
-
 static _Noreturn void become_worker(const struct guard_processes *processes,
                                     const struct guard_config *config, const struct ends *ends)
 {
@@ -150,8 +138,6 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
     close(ends->helper_blocks);
     struct ublk_spare_ring rings[UBLK_RINGS_MAX];
     ublk_rings_make(rings);
-    struct ring_set *fuse_rings =
-        config->options->uses_uring ? make_fuse_rings(ends->worker_report) : NULL;
     if (confine_worker(processes, config, ends->worker_report) != 0)
         _exit(MOUNT_EXIT_SYSTEM);
     struct worker_context context = {
@@ -165,12 +151,10 @@ static _Noreturn void become_worker(const struct guard_processes *processes,
         .lun_socket = ends->worker_luns,
         .block_socket = ends->worker_blocks,
         .rings = rings,
-        .fuse_rings = fuse_rings,
         .report_descriptor = ends->worker_report,
         .supervision = config->supervision,
     };
     int exit_code = config->worker_run(&context);
-    free(fuse_rings);
     fflush(NULL);
     sanitizer_check_leaks();
     _exit(exit_code);

@@ -87,7 +87,7 @@ bool pass_find_from(struct pass *pass, uint64_t offset, struct pass_extent *exte
 
 // Between enter and leave, and before the holder reads the map. False: not all of `kinds` are
 // allowed. On true the pass is not idle until pass_let_go. It has one holder at most, which only
-// the core's thread may free (rule 80).
+// the core's thread may free (rule 64).
 bool pass_hold(struct pass *pass, struct pass_holder *holder, unsigned kinds);
 void pass_let_go(struct pass *pass);
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The routes of the direct path: a copy of some of a file's fast-path grant in the kernel, which
-// then sends the file's I/O to the LUN without this process (rule 80). The routes hold the grant as
+// then sends the file's I/O to the LUN without this process (rule 64). The routes hold the grant as
 // an I/O thread with a transfer in flight does, until they are recalled and drained.
 //
 //   I/O thread   a request had no route ─► hold the grant, add routes ···· drained ─► let go

@@ -172,12 +172,6 @@ static void set_rejoin(struct mount_options *options)
     options->no_rejoin = false;
 }
 
-static void set_uring(struct mount_options *options)
-{
-    options->uses_uring = true;
-    options->no_rejoin = true;
-}
-
 static void set_debug(struct mount_options *options)
 {
     options->debug = true;
@@ -208,6 +202,11 @@ static void set_strictatime(struct mount_options *options)
     options->atime = MOUNT_STRICTATIME;
 }
 
+static void set_nothing(struct mount_options *options)
+{
+    (void)options;
+}
+
 // --- the tables ------------------------------------------------------------------------------
 
 static const struct {
@@ -219,7 +218,7 @@ static const struct {
     {"lease-unsafe", set_allow_unbounded},
     {"norejoin", set_no_rejoin},
     {"rejoin", set_rejoin},
-    {"uring", set_uring},
+    {"uring", set_nothing}, // a released option
     {"debug", set_debug},
     {"direct", set_direct},
     {"keep-names", set_keep_names},
@@ -473,8 +472,6 @@ bool mount_options_verify(const struct mount_options *options, struct text *why)
              (options->is_local || options->no_recovery))
         text_add(why,
                  "reservations=on needs a cluster and cannot be combined with local or norecovery");
-    else if (options->uses_uring && !options->no_rejoin)
-        text_add(why, "uring cannot be combined with rejoin: such a mount ends with its worker");
     else if (options->beat_ms < 100)
         text_add(why, "beat= (the heartbeat interval) must be at least 100ms");
     // Two beats may get lost and the third still comes in time.
@@ -509,8 +506,6 @@ void mount_options_to_text(const struct mount_options *options, struct text *tex
         add_option(text, "lease-unsafe");
     if (options->no_rejoin)
         add_option(text, "norejoin");
-    if (options->uses_uring)
-        add_option(text, "uring");
     if (options->debug)
         add_option(text, "debug");
     if (options->is_direct)

@@ -59,9 +59,8 @@ static int ask(const struct cli_call *call, const struct tool_target *target)
     if (socket == -ENOENT || socket == -ECONNREFUSED)
         return tool_fail(
             TOOL_EXIT_FAILURE,
-            "%s cannot be restarted: it was mounted with norejoin or norecovery, with uring "
-            "(whose requests end with the daemon), or by an earlier release; unmount it and mount "
-            "it again",
+            "%s cannot be restarted: it was mounted with norejoin or norecovery, or by "
+            "an earlier release; unmount it and mount it again",
             target->name);
     if (socket < 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, strerror(-socket));

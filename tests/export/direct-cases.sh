@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash disable=SC2154 # disk, link and device are block-host's
-# The cases of block-host that are about the direct path (rule 80).
+# The cases of block-host that are about the direct path (rule 64).
 
 fill() { io n1 "$link" "write -P $1 0 4M" flush "write -P $1 0 4M" "write -P $1 0 4M" "write -P $1 0 4M"; }
 used_kib() { du -k "$disk" | cut -f 1; }

@@ -14,7 +14,6 @@ PATH=$BUILD:$PATH
 export PATH
 mkdir -p "$MOUNT"
 . "$REPOSITORY/tests/lib/loops.sh"
-. "$REPOSITORY/tests/lib/uring.sh"
 
 # lunfs_is_built: whether there is anything to test.
 lunfs_is_built() {
@@ -38,7 +37,7 @@ lunfs_format() {
 lunfs_mount() {
     local node=$1
     shift
-    mounting_with "$MOUNT_OPTIONS,${1:-}" node_exec "$node" mount.lunfs "$(lun_path "$node")" "$MOUNT" \
+    node_exec "$node" mount.lunfs "$(lun_path "$node")" "$MOUNT" \
         -o "log=stderr${MOUNT_OPTIONS:+,$MOUNT_OPTIONS}${1:+,$1}" \
         >> "$RUN_DIR/$node/log/lunfs" 2>&1 < /dev/null
 }

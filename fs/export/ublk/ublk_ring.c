@@ -35,7 +35,7 @@ struct ublk_ring {
 
 // No flag of a submission is allowed either. Recent kernels restrict registrations only if the list
 // names one, so it names one that has no effect on an enabled ring.
-static int restrict_ring(int descriptor, unsigned buffer_count)
+static int restrict_ring(int descriptor)
 {
     static const uint8_t operations[] = {IORING_OP_URING_CMD,  IORING_OP_POLL_ADD,
                                          IORING_OP_READ,       IORING_OP_WRITE,
@@ -48,7 +48,7 @@ static int restrict_ring(int descriptor, unsigned buffer_count)
     }
     allowed[sizeof(operations)].opcode = IORING_RESTRICTION_REGISTER_OP;
     allowed[sizeof(operations)].register_op = IORING_REGISTER_ENABLE_RINGS;
-    const struct io_uring_rsrc_register table = {.nr = buffer_count,
+    const struct io_uring_rsrc_register table = {.nr = UBLK_NO_BUFFER,
                                                  .flags = IORING_RSRC_REGISTER_SPARSE};
     int result =
         io_uring_register((unsigned)descriptor, IORING_REGISTER_BUFFERS2, &table, sizeof(table));
@@ -57,24 +57,18 @@ static int restrict_ring(int descriptor, unsigned buffer_count)
                                           allowed, sizeof(operations) + 1);
 }
 
-void ublk_ring_make_with(struct ublk_spare_ring *spare, unsigned flags, unsigned completion_count,
-                         unsigned buffer_count)
+void ublk_ring_make(struct ublk_spare_ring *spare)
 {
     spare->parameters = (struct io_uring_params){
-        .cq_entries = completion_count,
-        .flags = flags | IORING_SETUP_R_DISABLED | IORING_SETUP_CQSIZE | IORING_SETUP_SUBMIT_ALL |
+        .cq_entries = COMPLETIONS,
+        .flags = IORING_SETUP_R_DISABLED | IORING_SETUP_CQSIZE | IORING_SETUP_SUBMIT_ALL |
                  IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN};
     spare->descriptor = io_uring_setup(SUBMISSIONS, &spare->parameters);
-    int result = spare->descriptor >= 0 ? restrict_ring(spare->descriptor, buffer_count) : 0;
+    int result = spare->descriptor >= 0 ? restrict_ring(spare->descriptor) : 0;
     if (result < 0) {
         close(spare->descriptor);
         spare->descriptor = result;
     }
-}
-
-void ublk_ring_make(struct ublk_spare_ring *spare)
-{
-    ublk_ring_make_with(spare, 0, COMPLETIONS, UBLK_NO_BUFFER);
 }
 
 static void *make_rings(void *argument)

@@ -46,9 +46,6 @@ struct ublk_spare_ring {
 // stay open until the process ends or a thread adopts them.
 void ublk_rings_make(struct ublk_spare_ring rings[UBLK_RINGS_MAX]);
 void ublk_ring_make(struct ublk_spare_ring *spare);
-// The same with further IORING_SETUP flags and other sizes, for the mount's queues.
-void ublk_ring_make_with(struct ublk_spare_ring *spare, unsigned flags, unsigned completion_count,
-                         unsigned buffer_count);
 // Maps the ring, and makes the calling thread its only submitter. 0 or -errno.
 int ublk_ring_enable(struct ublk_spare_ring *spare, struct io_uring *uring);
 

@@ -20,10 +20,6 @@ enum {
     HUGE_PAGE_BYTES = 2 << 20,
     THREADS_MAX = 256,
     BACKGROUND_REQUESTS = 4096,
-    // Protocol 7.46, which is newer than the header. The first two are bits of flags2.
-    OVER_IO_URING = 1 << 9,
-    HAS_BUFFER_POOLS = 1 << 11,
-    OPEN_ZERO_COPY = 1 << 8,
 };
 
 static const struct {
@@ -34,9 +30,6 @@ static const struct {
     {"cloned", {.clones = true}},
     {"splice", {.splices = true}},
     {"aio", {.is_async = true}},
-    {"ring-copy", {.uses_ring = true}},
-    {"ring", {.uses_ring = true, .is_zero_copy = true}},
-    {"ring-pinned", {.uses_ring = true, .is_zero_copy = true, .pins = true}},
 };
 
 void null_require(long result, const char *what)
@@ -85,8 +78,7 @@ int null_answer(const struct null_server *server, const struct fuse_in_header *r
         return sizeof(struct fuse_attr_out);
     case FUSE_OPEN:
         *(struct fuse_open_out *)out =
-            (struct fuse_open_out){.open_flags = FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES |
-                                                 (server->is_zero_copy ? OPEN_ZERO_COPY : 0)};
+            (struct fuse_open_out){.open_flags = FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES};
         return sizeof(struct fuse_open_out);
     case FUSE_FSYNC:
         return fdatasync(server->backing) == 0 ? 0 : -errno;
@@ -100,10 +92,7 @@ int null_answer(const struct null_server *server, const struct fuse_in_header *r
 static void answer_init(const struct null_server *server)
 {
     struct fuse_in_header *request = null_map(NULL_TRANSFER_BYTES);
-    const struct fuse_init_in *in = (const void *)(request + 1);
     null_require(read(server->channel, request, NULL_TRANSFER_BYTES), "read INIT");
-    if (server->uses_ring && (in->flags2 & HAS_BUFFER_POOLS) == 0)
-        null_require(-ENOTSUP, "FUSE over io_uring needs Linux 7.3 and fuse.enable_uring=Y");
     struct {
         struct fuse_out_header header;
         struct fuse_init_out init;
@@ -112,7 +101,6 @@ static void answer_init(const struct null_server *server)
         {.major = FUSE_KERNEL_VERSION,
          .minor = FUSE_KERNEL_MINOR_VERSION,
          .flags = FUSE_ASYNC_READ | FUSE_ASYNC_DIO | FUSE_MAX_PAGES | FUSE_INIT_EXT,
-         .flags2 = server->uses_ring ? OVER_IO_URING : 0,
          .max_background = BACKGROUND_REQUESTS,
          .congestion_threshold = BACKGROUND_REQUESTS,
          .max_write = NULL_TRANSFER_BYTES,
@@ -134,9 +122,7 @@ static void serve(struct null_server *server, const char *backing, const char *d
              server->channel);
     null_require(mount("null_paths", directory, "fuse", MS_NOSUID | MS_NODEV, options), directory);
     answer_init(server);
-    null_device_start(server); // FORGET and INTERRUPT never use the ring
-    if (server->uses_ring)
-        null_ring_start(server);
+    null_device_start(server);
     for (;;)
         pause();
 }
@@ -151,8 +137,6 @@ int main(int argc, char **argv)
             strcmp(argv[1], engines[i].name) == 0)
             serve(&server, argv[3], argv[4]);
     }
-    fputs("usage: null_paths threads|cloned|splice|aio|ring-copy|ring|ring-pinned THREADS BACKING "
-          "DIRECTORY\n",
-          stderr);
+    fputs("usage: null_paths threads|cloned|splice|aio THREADS BACKING DIRECTORY\n", stderr);
     return 2;
 }

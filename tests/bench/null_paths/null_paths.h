@@ -20,14 +20,9 @@ struct null_server {
     int backing; // O_DIRECT
     uint64_t size;
     unsigned thread_count;
-    // /dev/fuse:
     bool clones;   // each thread has its own descriptor
     bool is_async; // the last idle thread submits with Linux AIO instead of blocking
     bool splices;  // data of reads goes through a pipe
-    // io_uring:
-    bool uses_ring;
-    bool is_zero_copy;
-    bool pins; // each queue's thread stays on the queue's CPU
 };
 
 // Exits with a message about `what` if `result` is negative: -1 with errno, or -errno.
@@ -39,6 +34,5 @@ void *null_map(size_t bytes);
 int null_answer(const struct null_server *server, const struct fuse_in_header *request,
                 const char *name, void *out);
 
-// Both start their threads and return. The process exits when the mount ends.
+// Starts its threads and returns. The process exits when the mount ends.
 void null_device_start(struct null_server *server);
-void null_ring_start(struct null_server *server);

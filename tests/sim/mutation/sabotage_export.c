@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // sabotage-export: breaks what keeps an exported disk whole over the death of its process, and with
-// one owner (rules 12, 43, 61 and 80), in one way after the other (sabotage_hunt.h).
+// one owner (rules 12, 43, 61 and 64), in one way after the other (sabotage_hunt.h).
 #include "tests/sim/export/disk_owners.h"
 #include "tests/sim/export/migrations.h"
 #include "tests/sim/export/ring_lives.h"

@@ -591,6 +591,7 @@ static bool wait_for_exports(struct status_source *source)
 EXPORT_HANDLER(create)
 EXPORT_HANDLER(offer)
 EXPORT_HANDLER(expect)
+EXPORT_HANDLER(await)
 EXPORT_HANDLER(delete)
 EXPORT_HANDLER(resize)
 EXPORT_HANDLER(set)
@@ -726,6 +727,7 @@ static const struct {
     {"export-block", handle_export_create, NEEDS_VOLUME},
     {"export-offer", handle_export_offer, NEEDS_VOLUME},
     {"export-expect", handle_export_expect, NEEDS_VOLUME},
+    {"export-await", handle_export_await, NEEDS_WRITABLE},
     {"export-delete", handle_export_delete, NEEDS_VOLUME},
     {"export-resize", handle_export_resize, NEEDS_VOLUME},
     {"export-list", handle_export_list, NEEDS_VOLUME},

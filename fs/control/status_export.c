@@ -86,6 +86,15 @@ int status_export_expect(struct exports *exports, struct json_object *arguments,
     return 0;
 }
 
+int status_export_await(struct exports *exports, struct json_object *arguments,
+                        struct json_object *result, const char **why)
+{
+    uint64_t inode;
+    (void)result;
+    return status_export_take_inode(arguments, &inode, why) ? exports_await(exports, inode)
+                                                            : -EINVAL;
+}
+
 int status_export_delete(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why)
 {

@@ -169,6 +169,8 @@ int exports_delete(struct exports *exports, uint64_t inode, const char *socket);
 int exports_offer(struct exports *exports, uint64_t inode, uint64_t generation);
 // Its offer is about to be taken here. Does not wait.
 void exports_expect(struct exports *exports, uint64_t inode);
+// Its VM is about to arrive on the mount, from a migratable block export of another node. Waits.
+int exports_await(struct exports *exports, uint64_t inode);
 // The file and the disk grow to `size_bytes`; a guest that is connected hears of it. -ENOENT;
 // -EINVAL: a disk does not get smaller; -ENOSPC: its device is not so large; -EBUSY: the export is
 // in standby; those of export_block_check_size. Waits.

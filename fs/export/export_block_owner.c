@@ -9,6 +9,7 @@
 #include "fs/export/export_migration.h"
 #include "fs/export/export_private.h"
 #include "fs/export/export_state.h"
+#include "fs/export/ownership.h"
 #include "fs/files/open_file.h"
 #include "fs/operations/claim_request.h"
 #include "fs/volume/volume.h"
@@ -84,4 +85,12 @@ int export_block_owner_handle(struct export *export, const struct blockdev_repor
     default:
         return -EINVAL;
     }
+}
+
+int exports_await(struct exports *exports, uint64_t inode)
+{
+    static uint8_t offer[16];
+    ownership_make_label(BLOCK_OFFER, offer);
+    return (inode & EXPORT_DEVICE) != 0 ? -ENOENT
+                                        : operation_await_claim(exports->volume, inode, offer);
 }

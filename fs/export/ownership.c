@@ -20,7 +20,7 @@ static const uint64_t refused_generation = INT64_MAX;
 enum { DIGEST_BYTES = 8 };
 static const uint8_t offer_tag[8] = {'v', 'h', 'o', 's', 't', 'p', 'o', 's'};
 
-static void make_label(uint64_t digest, uint8_t label[16])
+void ownership_make_label(uint64_t digest, uint8_t label[16])
 {
     uint64_t stored = htole64(digest);
     memcpy(label, &stored, DIGEST_BYTES);
@@ -36,7 +36,7 @@ static bool is_offer(const struct disk_claim *found)
 static bool is_offer_for(const struct disk_claim *found, const struct vhost_position *position)
 {
     uint8_t label[16];
-    make_label(position->digest, label);
+    ownership_make_label(position->digest, label);
     return is_offer(found) && (memcmp(found->export_id, label, sizeof(label)) == 0 ||
                                SABOTAGE(disk_offer_for_any_guest));
 }
@@ -146,7 +146,8 @@ int ownership_offer(struct ownership *ownership, struct open_file *file,
     uint8_t label[16];
     if (!ownership->is_owner)
         return 0;
-    make_label(position->is_initial && !position->is_logged ? 0 : position->digest, label);
+    ownership_make_label(position->is_initial && !position->is_logged ? 0 : position->digest,
+                         label);
     int result = operation_offer_claim_as(ownership->volume, file, label);
     operation_end_claim(file, true);
     ownership->is_owner = false;

@@ -53,3 +53,6 @@ int ownership_offer(struct ownership *ownership, struct open_file *file,
 
 // The guest is gone: ends its history, and this node's ownership or offer.
 int ownership_release(struct ownership *ownership, struct open_file *file);
+
+// The export ID in the record of an offer for this position.
+void ownership_make_label(uint64_t digest, uint8_t label[16]);

@@ -10,6 +10,7 @@
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
+#include "fs/files/awaited_disks.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/intent_flag.h"
@@ -42,6 +43,7 @@ struct inode_table {
     bool is_stopping;
     struct wait_queue flush_ended;
     struct look_ahead_listing listings[LOOK_AHEAD_LISTINGS];
+    struct awaited_disks awaited_disks;
 };
 
 // --- life --------------------------------------------------------------------------------------
@@ -97,6 +99,11 @@ void inode_table_enter(struct inode_table *table, struct open_inode *open)
 void inode_table_leave(struct inode_table *table, struct open_inode *open)
 {
     HASH_DELETE(by_number, table->by_number, open);
+}
+
+struct awaited_disks *inode_table_awaited_disks(struct volume *volume)
+{
+    return &volume->inodes->awaited_disks;
 }
 
 struct look_ahead_listing *inode_table_listing(struct volume *volume, uint64_t directory)

@@ -10,6 +10,7 @@
 
 #include "fs/locks/lock_service.h"
 
+struct awaited_disks;
 struct cluster_lock;
 struct inode_table;
 struct look_ahead_listing;
@@ -55,6 +56,7 @@ struct open_inode *open_inode_find(struct volume *volume, uint64_t number);
 // The inode was changed in the transaction with this ticket.
 void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket);
 struct reaper *inode_table_reaper(struct volume *volume);
+struct awaited_disks *inode_table_awaited_disks(struct volume *volume);
 // The place for the directory's, which others share.
 struct look_ahead_listing *inode_table_listing(struct volume *volume, uint64_t directory);
 // Brings what is only in memory of all open inodes into the journal: for syncfs. 0 or the first

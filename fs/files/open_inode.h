@@ -55,6 +55,7 @@ struct open_inode {
     struct cluster_lock *open_lock;  // LOCK_OPEN, held SHARED
     struct cluster_lock *owner_lock; // LOCK_OWNER, held EXCLUSIVE while this node serves the disk
     bool keeps_claim;                // the claim in the inode is this node's, and in force
+    const uint8_t *awaited_offer;    // fs/files/awaited_disks.h; NULL: none
     struct pass pass;
     bool is_partly_shown; // the pass has not all of the map
     struct page_loans pages;

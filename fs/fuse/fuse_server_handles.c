@@ -16,6 +16,7 @@
 #include "fs/files/open_file.h"
 #include "fs/fuse/fuse_clone_group.h"
 #include "fs/fuse/fuse_held_locks.h"
+#include "fs/operations/claim_request.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t sweep_period_ns = 500000000;
@@ -129,13 +130,14 @@ static int mark_file(struct fuse_server *server, struct fuse_handle *handle)
     if (result != 0)
         return result;
     handle->record->resume.seen = mark;
-    atomic_store(&handle->has_marked, true);
+    atomic_store(&handle->has_marked, mark.claim_node_id == 0); // an owned file takes no mark
     return 0;
 }
 
 int fuse_handle_prepare_change(struct fuse_server *server, struct fuse_handle *handle)
 {
-    return atomic_load(&handle->has_marked) ? 0 : mark_file(server, handle);
+    int result = operation_receive_claim(server->volume, handle->file);
+    return result != 0 || atomic_load(&handle->has_marked) ? result : mark_file(server, handle);
 }
 
 // The table of another descriptor serves this one too, as long as that is open.

@@ -2,12 +2,19 @@
 #include "fs/operations/claim_request.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <string.h>
 
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
+#include "fs/files/awaited_disks.h"
+#include "fs/files/open_file.h"
+#include "fs/files/open_inode.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/locks/lock_watch.h"
+#include "fs/operations/claim_exchange.h"
+#include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t wait_ns = 50000000, look_ns = 1000000;
@@ -58,4 +65,55 @@ void operation_request_claim(struct volume *volume, uint64_t inode)
     if (!wait_for_lock(volume, lock, LOCK_SHARED))
         wait_for_lock(volume, lock, LOCK_EXCLUSIVE);
     cluster_lock_put(lock);
+}
+
+// --- from a block export to the mount ------------------------------------------------------------
+
+int operation_await_claim(struct volume *volume, uint64_t inode, const uint8_t offer[16])
+{
+    struct open_file *file;
+    int result = operation_open(volume, inode, O_RDONLY, &file);
+    if (result != 0)
+        return result;
+    awaited_disk_add(file->inode, offer);
+    return operation_release(volume, file);
+}
+
+// -EBUSY: the file has an owner. Its source may take the offer back first, so a withdrawal proves
+// nothing until the record has been read again.
+static int try_to_receive(struct volume *volume, struct open_file *file, const uint8_t *offer)
+{
+    struct disk_claim found;
+    int result = operation_get_claim(volume, file->inode->number, &found);
+    if (result == 0 && found.node_id != 0 &&
+        memcmp(found.export_id, offer, sizeof(found.export_id)) == 0) {
+        result = operation_withdraw_offer(volume, file, &found);
+        if (result == 0)
+            result = operation_get_claim(volume, file->inode->number, &found);
+    }
+    return result == 0 && found.node_id != 0 ? -EBUSY : result;
+}
+
+// As long as a block export waits, which covers a restart of the owner's daemon.
+int operation_receive_claim(struct volume *volume, struct open_file *file)
+{
+    static const uint64_t limit_ns = 20 * UINT64_C(1000000000), pause_max_ns = 1000000000;
+    const uint8_t *offer = file->inode->awaited_offer;
+    if (offer == NULL || file->inode->owner_lock != NULL)
+        return 0;
+    uint64_t end_ns = environment_boot_ns(volume->environment) + limit_ns;
+    int result = try_to_receive(volume, file, offer);
+    for (uint64_t pause_ns = look_ns;
+         result == -EBUSY && environment_boot_ns(volume->environment) < end_ns;) {
+        operation_request_claim(volume, file->inode->number);
+        environment_sleep(volume->environment, pause_ns);
+        pause_ns = pause_ns < pause_max_ns ? 2 * pause_ns : pause_ns;
+        result = try_to_receive(volume, file, offer);
+    }
+    if (result == -EBUSY)
+        log_error(volume->log, 0,
+                  "inode %llu: a write fails because the disk's owner has not handed it over",
+                  (unsigned long long)file->inode->number);
+    awaited_disk_remove(file->inode);
+    return result;
 }

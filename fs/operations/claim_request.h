@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 struct lock_watcher;
+struct open_file;
 struct volume;
 
 // `watcher` is called when another node asks while this one holds the owner's lock. Each call with
@@ -14,3 +15,11 @@ void operation_watch_claim(struct volume *volume, uint64_t inode, struct lock_wa
 
 // Waits until the owner's lock is free, for a tenth of a second at most. Holds nothing afterwards.
 void operation_request_claim(struct volume *volume, uint64_t inode);
+
+// A VM is about to arrive on this node's mount (fs/files/awaited_disks.h). Waits.
+int operation_await_claim(struct volume *volume, uint64_t inode, const uint8_t offer[16]);
+
+// Before the first change of a file through the mount. If the file is awaited, asks its owner for
+// it, and ends the ownership once it is offered. -EBUSY: that has not happened within 20 s. The
+// file is not awaited afterwards.
+int operation_receive_claim(struct volume *volume, struct open_file *file);

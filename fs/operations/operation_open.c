@@ -10,6 +10,7 @@
 #include <fcntl.h>
 
 #include "base/sabotage.h"
+#include "fs/files/awaited_disks.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
@@ -97,13 +98,14 @@ static int refuse_disk(struct volume *volume, const struct attributes *now)
     return -EBUSY;
 }
 
-static int check_protection(struct volume *volume, uint64_t number, int flags)
+static int check_protection(struct volume *volume, const struct open_inode *open, int flags)
 {
     struct attributes now;
     if ((flags & O_ACCMODE) == O_RDONLY && (flags & O_TRUNC) == 0)
         return 0;
-    int result = operation_get_attributes(volume, number, &now);
-    if (result == 0 && now.claim_node_id != 0 && !SABOTAGE(disk_lets_others_write))
+    int result = operation_get_attributes(volume, open->number, &now);
+    bool is_awaited = open->awaited_offer != NULL && open->owner_lock == NULL;
+    if (result == 0 && now.claim_node_id != 0 && !is_awaited && !SABOTAGE(disk_lets_others_write))
         return refuse_disk(volume, &now);
     if (result != 0 || now.protection == 0)
         return result;
@@ -124,7 +126,8 @@ int operation_open(struct volume *volume, uint64_t number, int flags, struct ope
     if (result != 0)
         return result;
     *file = open_file_new(open, flags);
-    result = check_protection(volume, number, flags);
+    awaited_disk_note_open(open);
+    result = check_protection(volume, open, flags);
     if (result == 0 && (flags & O_TRUNC) != 0 && (flags & O_ACCMODE) != O_RDONLY)
         result = truncate_opened(volume, number);
     if (result != 0) {

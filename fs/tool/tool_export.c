@@ -370,6 +370,11 @@ static int offer(struct request *request)
     return name_file(request) ? change(request, "export-offer") : TOOL_EXIT_FAILURE;
 }
 
+static int await(struct request *request)
+{
+    return name_file(request) ? change(request, "export-await") : TOOL_EXIT_FAILURE;
+}
+
 static void print_ownership(const char *ownership)
 {
     static const char *const sentences[][2] = {
@@ -476,11 +481,11 @@ static int list(struct request *request)
 
 // --- the subcommands -----------------------------------------------------------------------------
 
-enum action { CREATE, LIST, RESIZE, SET, DELETE, OFFER, RESOLVE };
+enum action { CREATE, LIST, RESIZE, SET, DELETE, OFFER, AWAIT, RESOLVE };
 
 static int (*const actions[])(struct request *request) = {
     [CREATE] = create, [LIST] = list,       [RESIZE] = resize, [DELETE] = delete,
-    [OFFER] = offer,   [RESOLVE] = resolve, [SET] = set,
+    [OFFER] = offer,   [RESOLVE] = resolve, [SET] = set,       [AWAIT] = await,
 };
 
 static int run_export(const struct cli_call *call)
@@ -573,6 +578,16 @@ static const struct cli_command offer_command = {
     .id = OFFER,
 };
 
+static const struct cli_command await_command = {
+    .name = "await",
+    .operands = "FILE",
+    .summary = "Let a VM migrate from another node's block export to this mount",
+    .examples = "lunfs export await /vm/guest1.img\n",
+    .options = {tool_no_result_options},
+    .run = run_export,
+    .id = AWAIT,
+};
+
 static const struct cli_command resolve_command = {
     .name = "resolve",
     .operands = "[FILE|MOUNT]",
@@ -587,5 +602,5 @@ const struct cli_command tool_export_command = {
     .name = "export",
     .summary = "Serve disks to VMs through vhost-user-blk or as block devices",
     .subcommands = CLI_COMMANDS(&create_command, &list_command, &resize_command, &set_command,
-                                &delete_command, &offer_command, &resolve_command),
+                                &delete_command, &offer_command, &await_command, &resolve_command),
 };

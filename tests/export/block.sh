@@ -32,6 +32,24 @@ load_driver() {
     fi
 }
 
+# Routes need a block device, and a mount holds its LUN exclusively.
+two_nodes_start() {
+    modprobe --dirname "$MODULE_TREE" -a fuse veth bridge loop
+    [[ $(uname -r) == 6.1.* ]] || modprobe --dirname "$MODULE_TREE" ublk_drv
+    load_driver
+    truncate -s 640M "$LUN"
+    lunfs_format -N 3 -J 8M
+    if is_direct; then
+        declare -gA LOOPS=([n1]=$(device_make "$LUN") [n2]=$(device_make "$LUN"))
+        # shellcheck disable=SC2317 # called by lunfs.sh
+        lun_path() { echo "${LOOPS[$1]}"; }
+        MOUNT_OPTIONS+=,lease-unsafe
+    fi
+    cluster_start main n1 n2
+    lunfs_mount n1
+    lunfs_mount n2
+}
+
 # says TEXT COMMAND...: the command fails, and prints this text.
 says() {
     local output
@@ -59,13 +77,13 @@ is_new_worker() {
     [ -n "$worker" ] && [ "$worker" != "$2" ]
 }
 
-# kill_worker NODE LINK: returns when the next worker has the export.
+# kill_worker NODE [LINK]: returns when the next worker has the export.
 kill_worker() {
     local old
     old=$(lunfs_worker "$1")
     node_exec "$1" kill -KILL "$old"
     wait_until 200 "a new worker on $1" is_new_worker "$1" "$old"
-    wait_until 200 "the export to be restored" shows "$1" "$2" .block_device
+    [ $# -eq 1 ] || wait_until 200 "the export to be restored" shows "$1" "$2" .block_device
 }
 
 kernel_is_sound() {

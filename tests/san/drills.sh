@@ -30,6 +30,7 @@ _drill() {
     note "the fault is over"
     load_continues
     for host in "${HOSTS[@]}"; do paths_await "$host"; done
+    streams_are_direct
     load_report
     _none_was_fenced
 }
@@ -155,6 +156,17 @@ host_is_frozen() {
     host_freeze "$1"
     _is_taken_over "$1"
     host_wake "$1"
+}
+
+# worker_is_killed HOST, daemon_restarts HOST
+worker_is_killed() {
+    _may_be_fenced "$1"
+    on "$1" pkill -KILL -x lunfsd-worker
+}
+
+daemon_restarts() {
+    _may_be_fenced "$1"
+    on "$1" lunfs restart "$VOLUME"
 }
 
 # corosync_restarts HOST: as a package upgrade does it.

@@ -1,32 +1,44 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # The load of the SAN harness and its checker. A stream is one instance of `records write` (records.c), named
-# HOST.writer, HOST.qemu or HOST.lunvm. What it reports is appended to the file $LOGS/STREAM, outside the host.
+# HOST.writer, HOST.direct, HOST.qemu or HOST.lunvm. What it reports is appended to the file $LOGS/STREAM, outside the host.
 
-# Streams of guests: a stock QEMU with its image on the mount, and a lunvm guest.
+# Streams of guests: a stock QEMU with its image on the mount, and a lunvm guest. HOST.direct is a writer on a block export.
 [ "$HOST_COUNT" -gt 1 ] || GUESTS=${GUESTS-h1.qemu h1.lunvm}
 read -r -a GUEST_STREAMS <<< "${GUESTS-h1.qemu h2.lunvm}"
 STREAMS=("${HOSTS[@]/%/.writer}" "${GUEST_STREAMS[@]}")
 GUEST_KERNEL=/usr/local/guest/vmlinuz
 GUEST_INITRAMFS=/usr/local/guest/initramfs
+DIRECT_MODULE=/usr/local/lib/lunfs_direct.ko
 # How long a stream may take to continue once a fault is over. It only bounds how long a failure takes.
 PATIENCE=${PATIENCE:-240}
 
 for stream in "${GUEST_STREAMS[@]}"; do
-    [[ $stream =~ ^h[1-$HOST_COUNT]\.(qemu|lunvm)$ ]] || { echo "invalid guest '$stream' in GUESTS (example: h1.qemu h2.lunvm)" >&2 && exit 2; }
+    [[ $stream =~ ^h[1-$HOST_COUNT]\.(direct|qemu|lunvm)$ ]] || { echo "invalid guest '$stream' in GUESTS (example: h1.qemu h2.lunvm)" >&2 && exit 2; }
 done
 
-guests_define() {
+# For hosts with Debian 12's kernel.
+direct_module_define() {
+    "$REPOSITORY/tests/vm/build-module" "$BUILD/machine"
+    install -D "$BUILD/machine/direct/lunfs_direct.ko" "$RUN_DIR/common/overlay$DIRECT_MODULE"
+}
+
+# guest_define INIT PROGRAM: the kernel of the guests, and an initramfs with these two files.
+guest_define() {
     local kernel=$BUILD/guest/kernel tree=$RUN_DIR/guest common=$RUN_DIR/common/overlay
-    [ "${#GUEST_STREAMS[@]}" -gt 0 ] || return 0
     "$REPOSITORY/tests/vm/fetch-kernel" "$kernel"
     mkdir -p "$tree"/{bin,dev,modules} "$common/usr/local/guest"
     mknod "$tree/dev/console" c 5 1
-    cp "$(command -v busybox)" "$common/usr/local/sbin/records" "$tree/bin/"
-    cp "$REPOSITORY/tests/san/guest-init" "$tree/init"
+    cp "$(command -v busybox)" "$2" "$tree/bin/"
+    cp "$1" "$tree/init"
     put_modules "$kernel/modules" "$tree/modules" virtio_pci virtio_blk
     _archive "$tree" > "$common$GUEST_INITRAMFS"
     cp "$kernel/vmlinuz" "$common$GUEST_KERNEL"
+}
+
+guests_define() {
+    [[ ${GUEST_STREAMS[*]} != *.direct* ]] || direct_module_define
+    [[ ${GUEST_STREAMS[*]} != *.@(qemu|lunvm)* ]] || guest_define "$REPOSITORY/tests/san/guest-init" "$RUN_DIR/common/overlay/usr/local/sbin/records"
 }
 
 # --- streams -------------------------------------------------------------------------------------------
@@ -60,6 +72,11 @@ stream_start() {
     echo >> "$LOGS/$1"
     case $kind in
     writer) _spawn "$host" writer records write "$file" "$(stream_id "$1")" "$first" ;;
+    direct)
+        [ "$first" -gt 0 ] || on "$host" dd if=/dev/zero "of=$file" bs=1M count=4 oflag=direct status=none
+        on "$host" sh -c "insmod $DIRECT_MODULE && lunfs export create $file --block /run/direct" > /dev/null
+        _spawn "$host" direct records write /run/direct "$(stream_id "$1")" "$first"
+        ;;
     qemu)
         [ "$first" -gt 0 ] || on "$host" truncate --size 64M "$file"
         # "report" passes every error on to the guest.
@@ -80,10 +97,22 @@ stream_start() {
     esac
 }
 
+_direct_writes() { on "$1" lunfs export list "$VOLUME" --json | jq '[.exports[].direct_writes // 0] | add'; }
+_has_direct_writes() { [ "$(_direct_writes "$1")" -gt "$2" ]; }
+
+# streams_are_direct: the next writes of each such stream bypass the daemon.
+streams_are_direct() {
+    local stream
+    for stream in "${STREAMS[@]}"; do
+        [[ $stream != *.direct ]] || await "$PATIENCE" "direct writes of $stream" _has_direct_writes "${stream%.*}" "$(_direct_writes "${stream%.*}")"
+    done
+}
+
 stream_stop() {
     local host=${1%.*} kind=${1#*.}
     [ "$kind" != lunvm ] || on "$host" lunvm stop --force "$VOLUME/$1"
     on "$host" systemctl stop "load-$kind"
+    [ "$kind" != direct ] || on "$host" lunfs export delete "$(stream_file "$1")"
 }
 
 _stream_has_reached() { stream_errors "$1" || [ "$(stream_count "$1")" -ge "$2" ]; }

@@ -249,7 +249,7 @@ array_await() {
 # A host reports through virtio ports, each of which is the file $LOGS/HOST.PORT.
 host_boot() {
     local port options=(-device virtio-serial-pci)
-    for port in writer probe qemu lunvm; do
+    for port in writer probe direct qemu lunvm; do
         options+=(-chardev "file,id=$port,path=$LOGS/$1.$port,append=on" -device "virtserialport,chardev=$port,name=$port")
     done
     _vm_boot "$1" 1024 "$HOST_INIT" "${options[@]}" "${MORE_HOST_OPTIONS[@]}"

@@ -7,7 +7,7 @@
 #     images/100/vm-100-disk-0.raw                      a disk
 #     images/100/vm-100-disk-0.raw.snapshots/NAME.raw   its snapshots; Proxmox does not list them
 #
-# QEMU gets a VM's raw disk as a block export where the kernel has ublk, and as a file elsewhere.
+# QEMU gets a VM's raw disk as a block export where the node has them, and as a file elsewhere.
 # Activating a disk takes no lock, because both hosts have it open during a live migration.
 # Proxmox's daemons run with taint checks, and the order of arguments differs between methods.
 package PVE::Storage::Custom::LunfsPlugin;    ## no critic (RequireFilenameMatchesPackage)
@@ -277,12 +277,14 @@ sub _ensure_export {
 sub qemu_blockdev_options {
     my ($class, @arguments) = @_;
     my ($scfg, $storeid, $volname, undef, $options) = @arguments;
-    my $link =
-           ($scfg->{'lunfs-block'} // 1)
-        && !$options->{'snapshot-name'}
-        && $class->_can_be_exported($volname)
-        && $class->_ensure_export($storeid, $scfg, $volname);
-    return { driver => 'host_device', filename => $link } if $link;
+    if (!$options->{'snapshot-name'} && $class->_can_be_exported($volname)) {
+        my $link = ($scfg->{'lunfs-block'} // 1) && $class->_ensure_export($storeid, $scfg, $volname);
+        return { driver => 'host_device', filename => $link } if $link;
+
+        # The VM may come from a block export. A daemon of the second release refuses this.
+        my $path = $class->filesystem_path($scfg, $volname);
+        eval { _run_lunfs('export', 'await', '--', $path); 1 } or print "lunfs: $@";
+    }
     return $class->SUPER::qemu_blockdev_options(@arguments);
 }
 

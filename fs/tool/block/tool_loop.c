@@ -159,7 +159,7 @@ static const struct cli_option loop_options[] = {
     {.name = "read-only", .help = "Attach the file read-only; several nodes may do so"},
     {.name = "incoming",
      .help = "Attach the file although it is in use, as the destination of a live migration",
-     .details = "A file that an export owns is still refused."},
+     .details = "A file that an export owns is refused, except after 'lunfs export await'."},
     {.name = "is-attached",
      .help = "Only tell whether the file is attached on any node; exit with 3 if it is not"},
     {0},
@@ -169,7 +169,7 @@ const struct cli_command tool_loop_command = {
     .name = "loop",
     .operands = "FILE",
     .summary = "Attach a disk image to a loop device, with QEMU's image lock",
-    .notes = "Prints the device. Detach it with losetup --detach. Where the kernel has ublk, "
+    .notes = "Prints the device. Detach it with losetup --detach. "
              "'lunfs export create --block' is faster.",
     .examples = "lunfs loop /vm/disk.raw\n",
     .options = {loop_options, cli_json_options},

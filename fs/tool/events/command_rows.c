@@ -61,6 +61,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {.name = "du"},
     {.name = "dump"},
     {.name = "events"},
+    {.name = "export await"},
     {.name = "export list"},
     {.name = "export resolve"},
     {.name = "health"},

@@ -15,7 +15,7 @@ LUN_FOLDER=$RUN_DIR/luns
 LUN_GIB=4
 FILE_MIB=64
 FILE_SYSTEMS=(lunfs gfs2 ocfs2)
-LUN_NAMES=(raw "${FILE_SYSTEMS[@]}" lease)
+LUN_NAMES=(raw lvm "${FILE_SYSTEMS[@]}" lease)
 
 # _serve_in_background SOCKET COMMAND...: until the run ends. The path of a socket must be short, hence the directory.
 _serve_in_background() {
@@ -99,6 +99,8 @@ machines_start() {
     local host
     _luns_define
     _host_files_define
+    direct_module_define
+    guest_define "$PEERS/guest-init" "$HOST_FILES/usr/local/sbin/workload"
     machines_define
     _power_state_serve
     # The limit of the run does not include the first build of the root image.

@@ -41,10 +41,10 @@ run_begin() { TARGET=$1 sample_add runs 0; }
 # _values ROW TARGET: of $PACE, one a line.
 _values() { awk -v key="$PACE $1 $2" '$1 " " $2 " " $3 == key { print $5 }' "$SAMPLES"; }
 
-# _ratios ROW TARGET: the same, each divided by raw's sample of the same run.
+# _ratios ROW TARGET: the same, each divided by $REFERENCE's sample (default: raw) of the same run.
 _ratios() {
-    awk -v pace="$PACE" -v row="$1" -v target="$2" '$1 == pace && $2 == row { value[$3, $4] = $5; runs[$4] }
-        END { for (run in runs) if ((target, run) in value && value["raw", run] > 0) print value[target, run] == "wrong" ? "wrong" : value[target, run] / value["raw", run] }' "$SAMPLES"
+    awk -v pace="$PACE" -v row="$1" -v target="$2" -v reference="${REFERENCE:-raw}" '$1 == pace && $2 == row { value[$3, $4] = $5; runs[$4] }
+        END { for (run in runs) if ((target, run) in value && value[reference, run] > 0) print value[target, run] == "wrong" ? "wrong" : value[target, run] / value[reference, run] }' "$SAMPLES"
 }
 
 # _summary COUNT: "median (least-greatest)" of the numbers on stdin, or "failed" unless there are so many.

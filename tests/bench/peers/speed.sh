@@ -2,6 +2,7 @@
 # shellcheck shell=bash disable=SC2153 # names in capitals are set by the other files
 # The tables of `make bench-peers` that are measured at each pace. For each table:
 #   TABLE_prepare   once for each $TARGET, if it exists
+#   TABLE_finish    once at the end, if it exists
 #   TABLE_turn      one sample of each row for $TARGET, in the new directory $FOLDER
 #   TABLE_print     the tables for $PACE
 
@@ -82,40 +83,6 @@ profile_print() {
 
 # other_host: the second node of a job. The null file system shares nothing, so there it is the first host again.
 other_host() { if [ "$TARGET" = null ]; then echo h1; else echo h2; fi; }
-
-# --- data ----------------------------------------------------------------------------------------------
-
-DATA_ROWS=("read-4k-1 4k random read, depth 1" "read-4k-16 4k random read, depth 16"
-    "write-4k-1 4k random write, depth 1" "write-4k-16 4k random write, depth 16"
-    "read-1m 1 MiB sequential read, depth 4" "write-1m 1 MiB sequential write, depth 4")
-
-_data_file() { if [ "$TARGET" = raw ]; then echo /dev/luns/raw; else echo "/mnt/$TARGET/data"; fi; }
-
-data_prepare() { job h1 fill "$(_data_file)" "$FILE_MIB"; }
-
-data_turn() {
-    local row
-    for row in "${DATA_ROWS[@]%% *}"; do
-        measure "$row" rate job h1 "$row" "$(_data_file)" $((JOB_MS * 2 / 3))
-        record "$row.cpu" cpu-us "$RESULTS"
-    done
-    if [ "$TARGET" = raw ]; then
-        measure fill rate job h1 fill "$(_data_file)" $((FILE_MIB / 2))
-    else
-        measure fill rate job h1 fill "$FOLDER/new" $((FILE_MIB / 2))
-        call h1 peers images_remove "$TARGET" "$FOLDER"
-    fi
-}
-
-data_print() {
-    local row
-    table_head "O_DIRECT on a file of $FILE_MIB MiB" "raw, requests a second" {lunfs,GFS2,OCFS2}", of raw"
-    for row in "${DATA_ROWS[@]}"; do table_row "${row#* } | $(cell "${row%% *}" raw)" ratio_cell "${row%% *}" "${FILE_SYSTEMS[@]}"; done
-    table_head "CPU time of the host, µs a request" raw lunfs GFS2 OCFS2
-    for row in "${DATA_ROWS[@]}"; do table_row "${row#* }" cell "${row%% *}.cpu" raw "${FILE_SYSTEMS[@]}"; done
-    table_head "MiB/s" "raw, overwriting" lunfs GFS2 OCFS2
-    table_row "1 MiB writes into new space: a sparse file of $((FILE_MIB / 2)) MiB, depth 1, one fdatasync" cell fill raw "${FILE_SYSTEMS[@]}"
-}
 
 # --- metadata ------------------------------------------------------------------------------------------
 

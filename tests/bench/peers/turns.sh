@@ -51,7 +51,7 @@ _pace_title() {
 
 _turn() {
     FOLDER=/mnt/$TARGET/$TABLE-$PACE-$RUN
-    [ "$TARGET" = raw ] || call h1 mkdir "$FOLDER"
+    [[ $TABLE == @(data|guest|thin) ]] || call h1 mkdir "$FOLDER"
     "${TABLE}_turn"
 }
 
@@ -83,9 +83,13 @@ _repeat() {
 # speed_table: measures and prints $TABLE at each pace.
 speed_table() {
     local targets=("${FILE_SYSTEMS[@]}") begin=$SECONDS reserved_s=0
-    local -A title=([data]=Data [metadata]=Metadata [handoff]=Hand-offs [vm]="VM work")
-    [ "$TABLE" != data ] || targets+=(raw)
-    [[ $TABLE != @(metadata|handoff) ]] || targets+=(null)
+    local -A title=([data]=Data [guest]="Data, in a guest" [thin]="Thin disks" [metadata]=Metadata [handoff]=Hand-offs [vm]="VM work")
+    case $TABLE in
+    data) targets=(lvm direct clone raw "${targets[@]}") ;;
+    guest) targets=(lvm direct) ;;
+    thin) targets=(direct lvm gfs2) ;;
+    metadata | handoff) targets+=(null) ;;
+    esac
     [[ $TABLES != *takeover* ]] || reserved_s=$((RUNS * TAKEOVER_RUN_S))
     pace_set unthrottled
     if declare -F "${TABLE}_prepare" > /dev/null; then
@@ -97,6 +101,7 @@ speed_table() {
         _section_print "${title[$TABLE]}, $(_pace_title)" "$begin"
         begin=$SECONDS
     done
+    if declare -F "${TABLE}_finish" > /dev/null; then attempt "ending $TABLE" "${TABLE}_finish"; fi
 }
 
 _takeover_attempt() {

@@ -4,7 +4,7 @@
 
 struct json_object;
 
-// The rows of `lunvm users` for a file or a directory, among the VMs of its volume: an array that
+// The rows of `lunvm users` for a file or a directory: an array that
 // the caller releases. It is empty without lunvm. NULL: lunvm cannot tell, and has said why.
 struct json_object *file_users_ask(const char *path);
 // A row's "vm", "directory", "use", "file" or "below"; never NULL.

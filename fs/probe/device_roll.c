@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/probe/device_roll.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -41,7 +42,7 @@ static void collect(struct device_roll *roll, size_t count, pid_t *readers, int 
 {
     struct pollfd news = {.fd = answers, .events = POLLIN};
     struct answer answer;
-    while (poll(&news, 1, (int)roll->patience_ms) == 1 &&
+    while (TEMP_FAILURE_RETRY(poll(&news, 1, (int)roll->patience_ms)) == 1 &&
            read(answers, &answer, sizeof(answer)) == sizeof(answer)) {
         CHECK(answer.index < count);
         waitpid(readers[answer.index], NULL, 0);

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/client/tool_file_job.h"
+#include "vhd/host/name.h"
 
 // What was made for nothing goes again.
 static int give_up(const struct tool_file *file, bool is_new, int error)
@@ -29,6 +30,11 @@ static int give_up(const struct tool_file *file, bool is_new, int error)
 
 static int allocate(struct tool_file *file, bool is_new, uint64_t bytes, bool is_zeroed)
 {
+    if (file->found.st_size > 0 && bytes > (uint64_t)file->found.st_size &&
+        vhd_format_of_name(file->name) == VHD_FORMAT_VHD)
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s: a VHD image must end with its footer; use `lunvhd resize`",
+                         file->name);
     if (fallocate(file->descriptor, 0, 0, (off_t)bytes) != 0)
         return give_up(file, is_new, errno);
     if (!is_zeroed)

@@ -258,8 +258,8 @@ static bool revert(struct snapshot *snapshot)
     TOOL_DIRECTORY(named);
     if (!open_named(snapshot, &named))
         return false;
-    if (snapshot->only == NULL && !cli_has(snapshot->call, "ignore-vms") &&
-        !tool_snapshot_vm_check_revert(&snapshot->directory, &named, snapshot->why))
+    if (!cli_has(snapshot->call, "ignore-vms") &&
+        !tool_snapshot_vm_check_revert(&snapshot->directory, &named, snapshot->only, snapshot->why))
         return false;
     struct tool_clone clone = {.source = &named, .only = snapshot->only, .why = snapshot->why};
     struct tool_revert revert = {

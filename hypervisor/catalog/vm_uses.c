@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/catalog/vm_uses.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include "base/cleanup.h"
 #include "base/host/mount_type.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/catalog/vm_search.h"
+#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_original.h"
 #include "vhd/host/file_posix.h"
 #include "vhd/host/name.h"
 
@@ -51,15 +56,21 @@ static int open_and_note(struct vhd_opener *self, const struct vhd_file *from, c
     return 0;
 }
 
+static bool is_image(const char *name)
+{
+    enum vhd_format format = vhd_format_of_name(name);
+    return format == VHD_FORMAT_VHD || format == VHD_FORMAT_VHDX;
+}
+
 static void find_parents(const char *disk, struct paths *parents)
 {
     struct noting_opener opener = {.opener = {open_and_note}, .parents = parents};
     struct vhd_image *image;
-    enum vhd_format format = vhd_format_of_name(disk);
-    if (format != VHD_FORMAT_VHD && format != VHD_FORMAT_VHDX)
+    if (!is_image(disk))
         return;
     vhd_posix_opener_init(&opener.posix, VHD_POSIX_NO_LOCK);
-    if (vhd_chain_open(&opener.opener, disk, format, VHD_CHAIN_SAME_UUID, &image, NULL) == 0)
+    if (vhd_chain_open(&opener.opener, disk, vhd_format_of_name(disk), VHD_CHAIN_SAME_UUID, &image,
+                       NULL) == 0)
         vhd_image_close(image);
 }
 
@@ -131,7 +142,8 @@ static const char *find_on_way(const struct stat *wanted, const char *path)
     return NULL;
 }
 
-// The path as the VM names it may lead through links, which it needs as much as the file.
+// The path as the VM names it may lead through links, which it needs as much as the file. A VM on
+// a copy of the volume is refused the original's files, so it does not use them.
 static bool visit_if_reached(void *context, const struct vm_use *use)
 {
     const struct finding *finding = context;
@@ -140,7 +152,8 @@ static bool visit_if_reached(void *context, const struct vm_use *use)
     found.below = real != NULL ? find_on_way(&finding->wanted, real) : NULL;
     if (found.below == NULL && (real == NULL || strcmp(real, use->file) != 0))
         found.below = find_on_way(&finding->wanted, use->file);
-    return found.below == NULL || finding->visit(finding->context, &found);
+    return found.below == NULL || vm_original_find(use->vm, use->file) == VM_ORIGINAL_YES ||
+           finding->visit(finding->context, &found);
 }
 
 static bool is_same_directory(const char *one, const char *other)
@@ -161,6 +174,21 @@ static bool has_name(const char *text, const char *name)
     return false;
 }
 
+static int is_image_entry(const struct dirent *entry)
+{
+    return is_image(entry->d_name);
+}
+
+static bool is_or_has_image(const char *path)
+{
+    struct dirent **entries = NULL;
+    int count = scandir(path, &entries, is_image_entry, NULL);
+    for (int i = 0; i < count; i++)
+        free(entries[i]);
+    free((void *)entries);
+    return count > 0 || is_image(path);
+}
+
 // A description that cannot be loaded still shows which names it has, and so which files it may
 // mean. The parents of its images are unknown.
 static bool may_mean(const char *directory, const char *path)
@@ -175,10 +203,8 @@ static bool may_mean(const char *directory, const char *path)
         return false;
     if (file < 0 || read(file, text, UNREADABLE_BYTES_MAX - 1) < 0)
         return find_on_way(&status, real) != NULL;
-    enum vhd_format format = vhd_format_of_name(real);
     return has_name(text, strrchr(real, '/') + 1) ||
-           ((format == VHD_FORMAT_VHD || format == VHD_FORMAT_VHDX) &&
-            strcasestr(text, ".vhd") != NULL);
+           (strcasestr(text, ".vhd") != NULL && is_or_has_image(real));
 }
 
 // False ends the search; with a sentence in `cause` if this VM may use the path.
@@ -193,11 +219,25 @@ static bool ask_vm(const char *directory, const char *path, struct finding *find
         return continues;
     }
     CLEANUP_FREE char *real = realpath(directory, NULL);
+    TEXT(ignored, 1);
+    if (real != NULL && !vm_original_check_links(directory, real, &ignored))
+        return true; // the original's own volume has that VM
     if (real != NULL && find_on_way(&finding->wanted, real) == NULL && may_mean(directory, path)) {
         text_add(cause, "%s", why.bytes);
         return false;
     }
     return list_description(&(struct listing){directory, visit_if_reached, finding});
+}
+
+// Else the volume's VMs cannot be found. In a chroot the table of mounts may lack a file system.
+static bool is_whole_volume_mounted(const char *path)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    CLEANUP_CLOSE int file = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    struct statfs found;
+    mount_type_find_volume(path, &volume);
+    return volume.count > 0 || fstatfs(file, &found) != 0 || found.f_type != FUSE_SUPER_MAGIC ||
+           mount_type_is_foreign(path);
 }
 
 bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void *context,
@@ -213,6 +253,8 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
             return true;
         text_add(&cause, "%s", strerror(errno));
     }
+    if (cause.length == 0 && !is_whole_volume_mounted(query->path))
+        text_add(&cause, "only a part of its volume is mounted here");
     if (query->volumes == NULL)
         mount_type_list_volumes(&mounted);
     for (size_t i = 0; i < volumes->count && cause.length == 0; i++)
@@ -261,4 +303,42 @@ bool vm_uses_check_none(const struct vm_uses_query *query, struct text *why)
 bool vm_uses_check_unshared(const struct vm *vm, struct text *why)
 {
     return vm_uses_check_none(&(struct vm_uses_query){.path = vm->directory, .except = vm}, why);
+}
+
+// --- before a VM writes --------------------------------------------------------------------------
+
+static bool is_parent(const void *context, const struct vm_use *use)
+{
+    (void)context;
+    return use->kind == VM_USE_PARENT;
+}
+
+bool vm_uses_check_not_parent(const char *disk, struct text *why)
+{
+    return !is_image(disk) ||
+           vm_uses_check_none(&(struct vm_uses_query){.path = disk, .counts = is_parent}, why);
+}
+
+// Only the disk's own volume is asked, and a doubt does not count: a VM must start on a bad day.
+static bool may_start_with(void *why, const struct vm_use *use)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    CLEANUP_FREE char *real = realpath(use->file, NULL);
+    const struct vm_uses_query query = {.path = real, .volumes = &volume, .counts = is_parent};
+    struct checking checking = {.query = &query, .why = why};
+    TEXT(ignored, 1);
+    if (real != NULL && strstr(real, "/" MACHINE_SNAPSHOTS "/replica-") != NULL) {
+        text_add(why, "%s: replication will delete this file; give the VM a clone of it", real);
+        return false;
+    }
+    if (real == NULL || use->kind != VM_USE_DISK || !is_image(real))
+        return true;
+    mount_type_find_volume(real, &volume);
+    vm_uses_find(&query, refuse, &checking, &ignored);
+    return !checking.is_used;
+}
+
+bool vm_uses_check_start(const struct vm *vm, struct text *why)
+{
+    return vm_uses_list(vm, may_start_with, why);
 }

@@ -54,3 +54,7 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
 bool vm_uses_check_none(const struct vm_uses_query *query, struct text *why);
 // No other VM uses a file in this VM's directory, or is in it.
 bool vm_uses_check_unshared(const struct vm *vm, struct text *why);
+// A parent that is changed no longer fits its children.
+bool vm_uses_check_not_parent(const char *disk, struct text *why);
+// None of its disks is known to be a parent, and it uses no file in a state of replication.
+bool vm_uses_check_start(const struct vm *vm, struct text *why);

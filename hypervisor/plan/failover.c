@@ -277,7 +277,7 @@ bool failover_forced(const struct site *site, struct text *why)
     // The site that was left behind must not power off the VMs that have replaced its own.
     if (count_role(before, "primary") == site->plan->member_count && !was_forced(before))
         return failover_start(site, false, why);
-    if (!rehearsal_clean(site, why))
+    if (!rehearsal_clean_urgently(site, why))
         return false;
     for (size_t i = 0; i < site->plan->member_count; i++) {
         if (!copy_has_role(json_object_array_get_idx(before, i), "primary"))

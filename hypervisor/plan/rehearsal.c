@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/plan/rehearsal.h"
+#include "base/host/mount_type.h"
 #include "hypervisor/catalog/vm_uses.h"
 
 #include <errno.h>
@@ -43,7 +44,7 @@ static void clone_path(const struct site *site, const struct plan_member *member
 // --- cleaning up ---------------------------------------------------------------------------------
 
 // A clone whose start was interrupted may not answer at once.
-static bool remove_vm(const char *path, struct text *why)
+static bool remove_vm(const char *path, bool keeps_files, struct text *why)
 {
     struct vm vm;
     TEXT(problem, PLAN_WHY_BYTES);
@@ -62,31 +63,48 @@ static bool remove_vm(const char *path, struct text *why)
         card_pool_release(&vm);
     else
         text_add(why, "cannot power off a clone of the test: %s", problem.bytes);
-    bool is_removed = is_off && machine_directory_remove(path, why);
+    bool is_removed = is_off && (keeps_files || machine_directory_remove(path, why));
     vm_unload(&vm);
     return is_removed;
 }
 
-bool rehearsal_clean(const struct site *site, struct text *why)
+static bool clean(const struct site *site, bool is_urgent, struct text *why)
 {
     char directory[PATH_MAX], path[PATH_MAX];
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    TEXT(use, PLAN_WHY_BYTES);
     bool exists = rehearsal_find(site, directory);
+    mount_type_find_volume(directory, &volume);
     // The clones are in a hidden directory, so they do not count themselves.
-    if (exists && !vm_uses_check_none(&(struct vm_uses_query){.path = directory}, why))
+    const struct vm_uses_query query = {.path = directory, .volumes = is_urgent ? &volume : NULL};
+    bool keeps_files = exists && !vm_uses_check_none(&query, is_urgent ? &use : why);
+    if (keeps_files && !is_urgent)
         return false;
     for (size_t i = site->plan->member_count; exists && i > 0; i--) {
         clone_path(site, &site->plan->members[i - 1], path);
-        if (site->plan->members[i - 1].is_vm && !remove_vm(path, why))
+        if (site->plan->members[i - 1].is_vm && !remove_vm(path, keeps_files, why))
             return false;
     }
     if (!isolation_remove_bridges(site->name, why))
         return false;
-    if (!exists)
+    if (keeps_files)
+        site_say(site, "warning: the files of the test are kept: %s", use.bytes);
+    if (!exists || keeps_files)
         return true;
     if (!machine_directory_remove(directory, why))
         return false;
     site_say(site, "removed the clones of the test");
     return true;
+}
+
+bool rehearsal_clean(const struct site *site, struct text *why)
+{
+    return clean(site, false, why);
+}
+
+bool rehearsal_clean_urgently(const struct site *site, struct text *why)
+{
+    return clean(site, true, why);
 }
 
 // --- the clones ----------------------------------------------------------------------------------

@@ -11,5 +11,7 @@
 bool rehearsal_run(const struct site *site, const char *check, bool keeps, struct text *why);
 // Powers off and removes what a test has left, if anything.
 bool rehearsal_clean(const struct site *site, struct text *why);
+// The same in a disaster. It asks no other volume, and leaves the files if a VM may use one.
+bool rehearsal_clean_urgently(const struct site *site, struct text *why);
 // The directory of the clones; true if it exists.
 bool rehearsal_find(const struct site *site, char directory[PATH_MAX]);

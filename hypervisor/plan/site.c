@@ -64,11 +64,34 @@ void site_list(struct paths *names)
     }
 }
 
+static enum plan_side side_of(struct json_object *stored)
+{
+    bool is_recovery = strcmp(site_json_text(stored, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
+    return is_recovery ? PLAN_RECOVERY : PLAN_PROTECTED;
+}
+
 static void set_folder(struct site *site, const char *volume)
 {
     struct text folder;
     text_init(&folder, site->folder, sizeof(site->folder));
     text_add(&folder, "%s/" PLANS "/%s", volume, site->name);
+}
+
+// A copy of a volume has the original's plans, which name the original.
+static bool is_of_other_volume(const struct site *site, const struct paths *volumes, size_t index)
+{
+    TEXT(path, PATH_MAX);
+    TEXT(ignored, 1);
+    text_add(&path, "%s/" PLANS "/%s/" PLAN_FILE, volumes->each[index], site->name);
+    CLEANUP_JSON_OBJECT struct json_object *stored =
+        volumes->count > 1 ? json_object_from_file(path.bytes) : NULL;
+    struct plan *plan =
+        stored != NULL ? plan_parse(site_json_text(stored, "plan"), &ignored) : NULL;
+    CLEANUP_PATHS struct paths named = {.count = 0};
+    if (plan != NULL)
+        mount_type_find_volume(plan->sites[side_of(stored)].volume, &named);
+    plan_free(plan);
+    return named.count > 0 && strcmp(named.each[0], volumes->each[index]) != 0;
 }
 
 static bool find(struct site *site, struct text *why)
@@ -78,7 +101,7 @@ static bool find(struct site *site, struct text *why)
         return false;
     mount_type_list_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
-        if (is_on_volume(volumes.each[i], site->name)) {
+        if (is_on_volume(volumes.each[i], site->name) && !is_of_other_volume(site, &volumes, i)) {
             set_folder(site, volumes.each[i]);
             return true;
         }
@@ -119,8 +142,7 @@ static bool read_plan(struct site *site, struct text *why)
     if (file < 0)
         return false;
     CLEANUP_JSON_OBJECT struct json_object *stored = json_object_from_fd(file);
-    bool is_recovery = strcmp(site_json_text(stored, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
-    site->side = is_recovery ? PLAN_RECOVERY : PLAN_PROTECTED;
+    site->side = side_of(stored);
     site->plan = plan_parse(site_json_text(stored, "plan"), &problem);
     if (site->plan == NULL)
         text_add(why, "%s/" PLAN_FILE " is damaged (%s); remove it and define the plan again",

@@ -19,6 +19,8 @@ struct text;
 
 // tool_vm.c. After a change of the description: warns if the saved state no longer fits.
 void tool_warn_of_saved_state(const struct vm *vm);
+// No search for VMs enters a hidden directory.
+void tool_warn_if_hidden(const struct vm *vm);
 
 // Replaces this process by the helper program, with the same command line. Returns only after a
 // failure, with the exit status.

@@ -11,6 +11,7 @@
 
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
@@ -137,7 +138,8 @@ static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
 {
     char path[PATH_MAX];
     uint64_t bytes;
-    if (!machine_disk_interpret(vm->directory, wish, &bytes, path, why))
+    if (!machine_disk_interpret(vm->directory, wish, &bytes, path, why) ||
+        !vm_uses_check_not_parent(path, why))
         return false;
     if (*path == '\0') // in bytes, which the supervisor of an earlier release understands too
         snprintf(path, sizeof(path), "%" PRIu64, bytes);

@@ -10,6 +10,7 @@
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/cloud_init/guest_network.h"
 #include "hypervisor/cloud_init/seed.h"
 #include "hypervisor/cloud_init/ssh_keys.h"
@@ -358,6 +359,10 @@ bool tool_cloud_init_change(const struct tool_cloud_init *wish, struct vm *vm, s
                  vm->name);
         return false;
     }
+    int index = seed_find_disk(vm);
+    if (index >= 0 &&
+        !vm_uses_check_none(&(struct vm_uses_query){.path = vm->disks[index], .except = vm}, why))
+        return false;
     if (wish->is_off) {
         drop_seed(vm);
         return true;
@@ -366,7 +371,6 @@ bool tool_cloud_init_change(const struct tool_cloud_init *wish, struct vm *vm, s
         !complete(stored.settings, wish, vm, vm->directory, why))
         return false;
     const struct user_text *data = wish->changes_data ? &wish->data : &stored.data;
-    int index = seed_find_disk(vm);
     if (index >= 0 && access(vm->disks[index], F_OK) == 0 && is_same_data(data, &before.data) &&
         json_object_equal(stored.settings, before.settings) != 0)
         return true;

@@ -72,13 +72,6 @@ bool tool_grow_file(const char *file, const char *size, struct text *why)
     return parse_new_size(file, false, size, &bytes, why) && resize_resting(file, bytes, why);
 }
 
-// A parent that is changed no longer fits its children.
-static bool is_parent(const void *context, const struct vm_use *use)
-{
-    (void)context;
-    return use->kind == VM_USE_PARENT;
-}
-
 static bool grow(struct vm *vm, const char *wish, const char *size, struct text *why)
 {
     struct vm_runner runner;
@@ -103,8 +96,7 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     text_copy(file, sizeof(file), vm->disks[index]);
     if (vm_access_check(vm, file, why) == VM_ACCESS_DENIED)
         return false;
-    if (disk_is_image(file) &&
-        !vm_uses_check_none(&(struct vm_uses_query){.path = file, .counts = is_parent}, why))
+    if (!vm_uses_check_not_parent(file, why))
         return false;
     if (!parse_new_size(file, S_ISBLK(found.st_mode), size, &bytes, why))
         return false;

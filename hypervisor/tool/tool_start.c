@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/host/progress.h"
 #include "base/text.h"
+#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/cluster/stale_claims.h"
 #include "hypervisor/devices/vm_log.h"
@@ -160,8 +161,12 @@ int tool_restore(struct vm *vm, const struct tool_options *options)
     return tool_protected_start(vm, options, take_and_restore, false);
 }
 
+// HA's own start is not checked, because it continues what was running.
 static int start(struct vm *vm, const struct tool_options *options)
 {
+    TEXT(why, 2 * PATH_MAX);
+    if (!options->is_forced && !cli_has(options->call, "no-ha") && !vm_uses_check_start(vm, &why))
+        return tool_fail("%s; or start it with --force", why.bytes);
     return tool_protected_start(vm, options, take_and_start, true);
 }
 
@@ -182,7 +187,9 @@ static int run_restore(const struct cli_call *call)
 // --- command line --------------------------------------------------------------------------------
 
 static const struct cli_option start_options[] = {
-    {.name = "force", .help = "Boot a saved VM and discard its saved state"},
+    {.name = "force",
+     .help = "Boot a saved VM and discard its saved state",
+     .details = "Also boot a VM whose disk is the parent of another, which then no longer opens."},
     {.name = "any", .help = "Start it on the least busy host that its rules allow"},
     {0},
 };

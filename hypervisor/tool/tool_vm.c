@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -77,6 +78,18 @@ void tool_find_state_in(struct json_object *survey, const struct vm *vm, struct 
     json_object_put(answer);
 }
 
+void tool_warn_if_hidden(const struct vm *vm)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    mount_type_find_volume(vm->directory, &volume);
+    size_t top = volume.count > 0 ? strlen(volume.each[0]) : 0;
+    if (top > 0 && strncmp(vm->directory, volume.each[0], top) == 0 &&
+        strstr(vm->directory + top, "/.") != NULL)
+        tool_say("warning: %s is in a hidden directory, so no list has it, and no command keeps "
+                 "its files for it",
+                 vm->directory);
+}
+
 int tool_make_machine(const char *target,
                       bool (*fill)(void *context, const char *partial, struct text *why),
                       void *context)
@@ -90,6 +103,8 @@ int tool_make_machine(const char *target,
     bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, &why);
     if (!is_done)
         machine_directory_remove(vm.directory, &ignored);
+    else
+        tool_warn_if_hidden(&vm);
     vm_unload(&vm);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }

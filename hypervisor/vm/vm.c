@@ -21,6 +21,7 @@
 #include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_nics.h"
+#include "hypervisor/vm/vm_original.h"
 #include "hypervisor/vm/vm_settings.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
@@ -397,7 +398,7 @@ bool vm_find(struct vm *vm, const char *directory, struct text *why)
     vm->inode = found.st_ino;
     vm->origin.is_user_writable = !path_is_root_only(&found);
     vm->origin.directory_owner = found.st_uid;
-    return true;
+    return vm_original_check_links(directory, vm->directory, why);
 }
 
 static void note_origin(struct vm *vm, int description)

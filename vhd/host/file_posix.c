@@ -140,6 +140,8 @@ static void close_file(struct vhd_file *file)
     const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, posix->modified};
     if (file->keeps_time)
         futimens(posix->fd, times); // else children ask for a relink, and lose nothing
+    // FUSE would end the locks only after close(2) has returned, too late for the next open.
+    (void)fcntl(posix->fd, F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK});
     close(posix->fd);
     vhd_new_file_abort(&posix->draft, posix->walk.folder);
     close(posix->walk.folder);

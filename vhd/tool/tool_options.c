@@ -241,7 +241,7 @@ static const struct cli_command rebase = {
         {CLI_OPTIONS(
              {.name = "relink",
               .help = "Change only the link: PARENT is the old parent, moved, renamed or copied"}),
-         quiet_options},
+         quiet_options, ignore_vms_options},
     .examples = "lunvhd rebase disk-2.vhdx disk.vhdx\n"
                 "lunvhd rebase disk-1.vhd /vm/old/disk.vhd --relink\n",
     .run = run,

@@ -80,6 +80,15 @@ static int rebase(struct tool_options *options, struct vhd_image *image, struct 
     return result;
 }
 
+// A VHD's UUID is checked anyway. Only its write ID tells that a VHDX has the same content.
+static bool is_known_parent(struct vhd_image *image, struct vhd_image *parent)
+{
+    struct vhd_information is;
+    TEXT(ignored, 1);
+    vhd_image_information(image, &is);
+    return is.format != VHD_FORMAT_VHDX || vhd_chain_check_parent(image, parent, 0, &ignored) == 0;
+}
+
 static int change_parent(struct tool_options *options, struct vhd_image *image,
                          struct vhd_image *parent)
 {
@@ -87,6 +96,8 @@ static int change_parent(struct tool_options *options, struct vhd_image *image,
     struct tool_link link;
     TEXT(why, 1024);
     int exit_code = tool_link_init(&link, vhd_image_file(image), path, parent, parent_path);
+    if (exit_code == TOOL_EXIT_OK && options->is_relink && !is_known_parent(image, parent))
+        exit_code = tool_check_not_parent(options, path);
     if (exit_code == TOOL_EXIT_OK) {
         int result = options->is_relink ? relink(image, parent, &link.link, &why)
                                         : rebase(options, image, parent, &link.link);

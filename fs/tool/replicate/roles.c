@@ -102,16 +102,36 @@ static bool is_within(const char *path, const char *directory)
     return strncmp(path, directory, length) == 0 && (path[length] == '\0' || path[length] == '/');
 }
 
-// A VM in a replicated directory is expected to follow its files to the other site.
-static bool stays_behind(const void *context, struct json_object *row, const char *directory)
+// Whether two targets, [USER@]HOST[,HOST...]:/DIRECTORY, name the same hosts. A replica has none.
+static bool is_same_site(const char *one, const char *other)
 {
-    struct json_object *records = (struct json_object *)context;
+    const char *end = strstr(one, ":/");
+    return end == NULL || *other == '\0' || strncmp(one, other, (size_t)(end - one) + 2) == 0;
+}
+
+struct leaving {
+    struct json_object *records;
+    const char *target;
+};
+
+// A VM that is replicated to the same site is expected to follow its files there.
+static bool stays_behind(const void *context, struct json_object *rows, struct json_object *row,
+                         const char *directory)
+{
+    const struct leaving *leaving = context;
     const char *vm = file_users_text(row, "directory");
+    (void)rows;
     if (is_within(vm, directory))
         return false;
-    for (size_t i = 0; i < json_object_array_length(records); i++) {
-        if (is_within(vm, tool_text(json_object_array_get_idx(records, i), "directory")))
+    for (size_t i = 0; i < json_object_array_length(leaving->records); i++) {
+        struct json_object *record = json_object_array_get_idx(leaving->records, i);
+        if (is_within(vm, tool_text(record, "directory")) &&
+            is_same_site(leaving->target, tool_text(record, "target"))) {
+            tool_fail(TOOL_EXIT_OK,
+                      "warning: the VM %s uses %s, and must follow it to the other site", vm,
+                      file_users_text(row, "file"));
             return false;
+        }
     }
     return true;
 }
@@ -120,8 +140,9 @@ bool roles_check_users(const struct replicated *replicated)
 {
     CLEANUP_JSON struct json_object *records =
         replicated_list(replicated->volume.name, replicated->why);
+    const struct leaving leaving = {records, tool_text(replicated->record, "target")};
     return records != NULL && tool_snapshot_vm_check_users(&replicated->directory, stays_behind,
-                                                           records, replicated->why);
+                                                           &leaving, replicated->why);
 }
 
 bool roles_demote_keeping(struct replicated *replicated)

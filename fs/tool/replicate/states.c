@@ -132,13 +132,14 @@ struct json_object *states_list(const struct replicated *replicated)
     return collect(&replicated->snapshots, add_state, replicated->why);
 }
 
-// States come and go every minute, which is too often to look at the disks of all VMs.
+// States come and go every minute, which is too often to look at the disks of all VMs. So lunvm
+// starts no VM that uses one. A revert only fills a replica, which has no files.
 static bool run_snapshot(const char *action, const char *path, const char *name, struct text *why)
 {
     const char *const plain[] = {CHILD_SELF, "snapshot", action, "--", path, name, NULL};
-    const char *const deletion[] = {CHILD_SELF, "snapshot", action, "--ignore-vms",
-                                    "--",       path,       name,   NULL};
-    return child_run(strcmp(action, "delete") == 0 ? deletion : plain, why);
+    const char *const unasked[] = {CHILD_SELF, "snapshot", action, "--ignore-vms",
+                                   "--",       path,       name,   NULL};
+    return child_run(strcmp(action, "create") == 0 ? plain : unasked, why);
 }
 
 bool states_run(const struct replicated *replicated, const char *action, const char *name)

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/host/file_users.h"
 #include "base/host/path_beneath.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/tool/trees/tool_path.h"
 
@@ -107,7 +108,7 @@ bool tool_snapshot_vm_check_users(const struct tool_directory *directory, tool_u
     bool is_free = rows != NULL || tool_tree_refuse(why, directory, NULL, FILE_USERS_UNKNOWN);
     for (size_t i = 0; is_free && i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        if (counts == NULL || counts(context, row, path))
+        if (counts == NULL || counts(context, rows, row, path))
             is_free = tool_tree_refuse(why, directory, file_users_text(row, "below"),
                                        "the VM %s uses this file (%s); " FILE_USERS_ADVICE,
                                        file_users_text(row, "vm"), file_users_text(row, "use"));
@@ -116,12 +117,67 @@ bool tool_snapshot_vm_check_users(const struct tool_directory *directory, tool_u
     return is_free;
 }
 
-static bool is_replaced(const void *context, struct json_object *row, const char *directory)
+struct reverting {
+    const struct tool_directory *directory, *snapshot;
+    const char *only;
+};
+
+static bool is_replaced(const struct reverting *revert, const char *name)
 {
-    const struct tool_directory *snapshot = context;
-    CLEANUP_CLOSE int copy =
-        path_beneath_open(snapshot->fd, file_users_text(row, "below"), O_PATH, 0);
-    return copy != -ENOENT && strcmp(file_users_text(row, "directory"), directory) != 0;
+    CLEANUP_CLOSE int copy = path_beneath_open(revert->snapshot->fd, name, O_PATH, 0);
+    return copy != -ENOENT && (revert->only == NULL || strcmp(name, revert->only) == 0);
+}
+
+// What a child remembers of its parent: a VHD's time, or the write ID in a VHDX's headers.
+struct likeness {
+    struct timespec modified;
+    uint8_t headers[192 * 1024];
+};
+
+static bool read_likeness(const struct tool_directory *directory, const char *name,
+                          struct likeness *likeness)
+{
+    struct stat status;
+    CLEANUP_CLOSE int file = path_beneath_open(directory->fd, name, O_RDONLY | O_NONBLOCK, 0);
+    if (file < 0 || fstat(file, &status) != 0)
+        return false;
+    likeness->modified = status.st_mtim;
+    return pread(file, likeness->headers, sizeof(likeness->headers), 0) >= 0;
+}
+
+static bool is_changed(const struct reverting *revert, const char *name)
+{
+    CLEANUP_FREE struct likeness *both = memory_new(2 * sizeof(*both));
+    return !read_likeness(revert->directory, name, &both[0]) ||
+           !read_likeness(revert->snapshot, name, &both[1]) ||
+           memcmp(&both[0], &both[1], sizeof(*both)) != 0;
+}
+
+static bool has_replaced_disk(const struct reverting *revert, struct json_object *rows,
+                              const char *vm)
+{
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        if (strcmp(file_users_text(row, "directory"), vm) == 0 &&
+            strcmp(file_users_text(row, "use"), "disk") == 0 &&
+            is_replaced(revert, file_users_text(row, "below")))
+            return true;
+    }
+    return false;
+}
+
+static bool is_harmed(const void *context, struct json_object *rows, struct json_object *row,
+                      const char *directory)
+{
+    const struct reverting *revert = context;
+    const char *name = file_users_text(row, "below"), *vm = file_users_text(row, "directory");
+    if (!is_replaced(revert, name) || strcmp(vm, directory) == 0)
+        return false;
+    if (faccessat(revert->directory->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ||
+        faccessat(revert->snapshot->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+        return true;
+    return strcmp(file_users_text(row, "use"), "parent") == 0 && is_changed(revert, name) &&
+           !has_replaced_disk(revert, rows, vm);
 }
 
 bool tool_snapshot_vm_check_unused(const struct tool_directory *snapshot, struct text *why)
@@ -130,8 +186,9 @@ bool tool_snapshot_vm_check_unused(const struct tool_directory *snapshot, struct
 }
 
 bool tool_snapshot_vm_check_revert(const struct tool_directory *directory,
-                                   const struct tool_directory *snapshot, struct text *why)
+                                   const struct tool_directory *snapshot, const char *only,
+                                   struct text *why)
 {
-    return faccessat(snapshot->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) != 0 ||
-           tool_snapshot_vm_check_users(directory, is_replaced, snapshot, why);
+    const struct reverting revert = {directory, snapshot, only};
+    return tool_snapshot_vm_check_users(directory, is_harmed, &revert, why);
 }

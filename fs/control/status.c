@@ -180,6 +180,7 @@ static int handle_info(struct status_source *source, struct json_object *argumen
     status_add_text(result, "device", source->device);
     status_add_text(result, "mount", source->directory);
     status_add_text(result, "options", options.bytes);
+    status_add_flag(result, "knows_direct_path", true);
     status_volume_add(result, &volume->geometry);
     add_needs_fsck(source, result);
     status_add_text(result, "state", state_text(volume));

@@ -28,7 +28,9 @@ struct supervisor_handover {
     uint8_t volume_id[16], format_id[16];
     int32_t depot[2]; // the entrance and the exit of fs/export/vhost/vhost_handover.h's
 };
-enum { SUPERVISOR_HANDOVER_VERSION = 2 };
+// The check before a restart has the next version while an export is on the direct path. Its layout
+// is the same, but a release without that path refuses it, where it would leave the disk hanging.
+enum { SUPERVISOR_HANDOVER_VERSION = 2, SUPERVISOR_HANDOVER_DIRECT = 3 };
 
 struct supervisor_config {
     struct mount_options *options;  // what a remount changed is put here for the next incarnation

@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "fs/export/export_state.h"
 #include "fs/fuse/fuse_state.h"
 #include "fs/protocol/mount_options.h"
 #include "fs/protocol/startup.h"
@@ -50,7 +51,9 @@ int supervisor_restart(const struct supervisor_config *config,
 static _Noreturn void run_check(const struct supervisor_config *config, int state, int output)
 {
     const struct supervisor_handover handover = {
-        .version = SUPERVISOR_HANDOVER_VERSION,
+        .version = export_state_has_direct(config->inherited.volume_id)
+                       ? SUPERVISOR_HANDOVER_DIRECT
+                       : SUPERVISOR_HANDOVER_VERSION,
         .run_lock = -1,
         .channel = -1,
         .state = state,
@@ -95,7 +98,8 @@ int supervisor_read_handover(int descriptor, struct supervisor_handover *handove
     if (got < 0)
         return -errno;
     close(descriptor);
-    if (got != (ssize_t)sizeof(*handover) || handover->version != SUPERVISOR_HANDOVER_VERSION)
+    if (got != (ssize_t)sizeof(*handover) || (handover->version != SUPERVISOR_HANDOVER_VERSION &&
+                                              handover->version != SUPERVISOR_HANDOVER_DIRECT))
         return -EPROTO;
     if (pread(handover->state, &state_version, sizeof(state_version), 0) < 0)
         return -errno;

@@ -269,6 +269,7 @@ static void volume_failed(void *context, int error)
     worker_mount_fail(&worker->mount);
     if (worker->exports != NULL)
         exports_fail(worker->exports);
+    volume_recall_routes(worker->volume);
     coroutine_start(worker->scheduler, "drain", drain, worker);
     worker_moved(worker);
 }

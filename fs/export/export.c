@@ -817,6 +817,13 @@ void exports_visit_unrestored(const struct exports *exports,
     const struct export_unrestored *entry;
     LIST_FOREACH (entry, &exports->retries.all, link)
         visit(context, &entry->options, entry->is_lost, entry->why);
+    const struct export *export;
+    LIST_FOREACH (export, &exports->all, link) {
+        bool is_served = export->block != NULL && export_block_is_served(export);
+        const char *why = is_served ? export_block_find_failure(export) : NULL;
+        if (why != NULL)
+            visit(context, &export->options, true, why);
+    }
 }
 
 struct wait_visit {

@@ -75,8 +75,8 @@ static const char *explain_failure(const struct export_block *block)
                                       "uses it"
                                     : error_text(error));
     else if (error == -ENOENT)
-        text_add(&why, "LUNFS-%d: %s: the ublk devices are missing in /dev", ERROR_NO_BLOCK_EXPORTS,
-                 error_text(-ERROR_NO_BLOCK_EXPORTS));
+        text_add(&why, "LUNFS-%d: %s: the driver's devices are missing in /dev",
+                 ERROR_NO_BLOCK_EXPORTS, error_text(-ERROR_NO_BLOCK_EXPORTS));
     else
         text_add(&why, "cannot start the block device: %s", error_text(error));
     return exports->why;
@@ -279,6 +279,12 @@ int export_block_start(struct export *export, bool resumes,
 bool export_block_is_served(const struct export *export)
 {
     return export->block->is_served || export->block->is_resumed;
+}
+
+const char *export_block_find_failure(const struct export *export)
+{
+    int result = export->block->start.result;
+    return result != 0 && result != -EINPROGRESS ? explain_failure(export->block) : NULL;
 }
 
 void export_block_end(struct export *export, enum blockdev_fate fate)

@@ -23,6 +23,8 @@ int export_block_start(struct export *export, bool resumes,
                        void (*ended)(void *context, bool is_abandoned), const char **why);
 // False while export_block_start waits.
 bool export_block_is_served(const struct export *export);
+// Why its device has not started, until the next call; or NULL.
+const char *export_block_find_failure(const struct export *export);
 // Does not wait. `ended` is called later.
 void export_block_end(struct export *export, enum blockdev_fate fate);
 // After `ended`. Returns whether the device is still there for the next worker.

@@ -217,3 +217,20 @@ void export_state_visit(const uint8_t run_id[16],
     }
     globfree(&paths);
 }
+
+bool export_state_has_direct(const uint8_t run_id[16])
+{
+    char pattern[RUN_PATH_BYTES];
+    glob_t paths = {.gl_pathc = 0};
+    bool has_direct = false;
+    run_path(run_id, ".*" STATE_SUFFIX, pattern);
+    glob(pattern, GLOB_NOSORT, NULL, &paths);
+    for (size_t i = 0; i < paths.gl_pathc && !has_direct; i++) {
+        struct export_options options;
+        struct disk_claim claim;
+        has_direct =
+            load(paths.gl_pathv[i], &options, &claim) && options.block_kind == BLOCKDEV_DIRECT;
+    }
+    globfree(&paths);
+    return has_direct;
+}

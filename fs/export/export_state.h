@@ -22,3 +22,5 @@ void export_state_visit(const uint8_t run_id[16],
                         void (*found)(void *context, const struct export_options *options,
                                       const struct disk_claim *claim),
                         void *context);
+// Whether one of them is of a device of lunfs_direct. Changes nothing, so any process may ask.
+bool export_state_has_direct(const uint8_t run_id[16]);

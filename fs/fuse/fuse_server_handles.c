@@ -241,7 +241,7 @@ int fuse_handle_note_lock(struct fuse_server *server, struct fuse_handle *handle
         return result;
     handle->record->resume.seen = mark;
     if (kind == HOLDER_WRITER)
-        atomic_store(&handle->has_marked, true);
+        atomic_store(&handle->has_marked, mark.claim_node_id == 0);
     bool is_unsettled = handle->young_until_ns != 0 || handle->record->resume.has_volatile_changes;
     return is_unsettled ? fuse_handle_begin_settling(server, handle) : 0;
 }

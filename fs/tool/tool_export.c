@@ -495,6 +495,8 @@ static int run_export(const struct cli_call *call)
                               .device = cli_value(call, "device"),
                               .foreign = cli_value(call, "foreign"),
                               .block = cli_value(call, "block")};
+    if (request.what == NULL && request.block != NULL && call->command->id == DELETE)
+        return tool_export_block_remove_orphan(request.block);
     if (request.what == NULL && request.device == NULL && call->command->id != LIST)
         return cli_refuse(call, "missing operand FILE, or --device");
     request.arguments = tool_export_arguments(call);
@@ -558,6 +560,8 @@ static const struct cli_command delete_command = {
     .name = "delete",
     .operands = "[FILE|MOUNT]",
     .summary = "Remove an export, even if a VM is using it",
+    .notes =
+        "--block without an operand removes a device on the direct path that no daemon serves.",
     .examples = "lunfs export delete /vm/guest1.img\n"
                 "lunfs export delete /vm --socket /run/guest1.sock\n",
     .options = {tool_export_device_options, tool_export_delete_options, tool_no_result_options},

@@ -80,7 +80,8 @@ static int run_info(const struct cli_call *call)
         return TOOL_EXIT_FAILURE;
     if (cli_has(call, "json")) {
         TEXT(why, 256);
-        status_add_flag(info, "block_exports", tool_export_block_is_available(&why));
+        bool may_be_direct = !target.is_mounted || tool_flag(info, "knows_direct_path");
+        status_add_flag(info, "block_exports", tool_export_block_is_available(may_be_direct, &why));
         return tool_print_json(info);
     }
     print_volume(info);

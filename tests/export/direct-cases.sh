@@ -155,6 +155,31 @@ survives_the_removal_of_its_lun() {
     rm "$MOUNT/filler"
 }
 
+orphan_is_removed() {
+    begin 1M
+    says "a daemon serves" lunfs export delete --block "$link"
+    exec 7< "$link"
+    lunfs_umount n1 7<&-
+    { lunfs doctor || true; } | grep "no daemon serves $device"
+    head -c 1 <&7 > /dev/shm/byte 2>&1 &
+    exec 7<&-
+    lunfs export delete --block "$link"
+    wait $! || true
+    wait_until 20 "the device and its link to go" has_no_device
+    mount_volume
+}
+
+older_release_is_refused() {
+    begin 1M
+    mount --bind "$BUILD/release-8e960478/build/lunfsd" "$BUILD/lunfsd"
+    says "cannot take over" lunfs restart "$MOUNT"
+    umount "$BUILD/lunfsd"
+    io n1 "$link" "write 0 4k"
+    finish
+}
+
+block_case orphan_is_removed "a device whose volume is away is reported, and can be removed"
+block_case older_release_is_refused "a restart does not go back to a release without the direct path"
 block_case needs_no_daemon_but_a_lease "direct I/O continues without the daemon, until the lease ends"
 block_case clones_read_directly "shared blocks are read directly, and a discard frees space"
 block_case reader_sees_a_copy "a read-only device follows a write through the mount"

@@ -24,8 +24,8 @@ enum {
 
 enum { DIRECT_READ_ONLY = 1, DIRECT_STARTED = 2, DIRECT_ATTACHED = 4 };
 
-// Each command but DIRECT_ADD fails with ENODEV unless number and label match. All of them return
-// the device's present state.
+// Each command but DIRECT_ADD fails with ENODEV unless number and label match; DIRECT_FIND with
+// label 0 needs only the number. All of them return the device's present state.
 struct direct_device {
     __u64 label;
     __u64 sectors;

@@ -3,10 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 
 #include "base/cleanup.h"
 #include "fs/export/blockdev/blockdev_helper.h"
+#include "fs/export/blockdev/blockdev_node.h"
 #include "fs/export/blockdev/blockdev_transport.h"
 #include "fs/export/direct/direct_abi.h"
 #include "fs/export/direct/direct_queue.h"
@@ -60,3 +63,38 @@ static int obey(const struct blockdev_order *order, uint64_t label, struct block
 }
 
 const struct blockdev_driver direct_driver = {.obey = obey, .start_queue = direct_queue_start};
+
+// --- devices that no daemon serves ---------------------------------------------------------------
+
+static int find_orphan(int control, const char *path, struct direct_device *device)
+{
+    CLEANUP_FREE char *real = realpath(path, NULL);
+    if (real == NULL || control < 0)
+        return -errno;
+    *device = (struct direct_device){
+        .number = (uint32_t)strtoul(real + strcspn(real, "0123456789"), NULL, 10)};
+    if (strcmp(real, blockdev_node_of(BLOCKDEV_DIRECT, device->number).path) != 0)
+        return -ENODEV;
+    if (ioctl(control, DIRECT_FIND, device) != 0)
+        return -errno;
+    return (device->flags & DIRECT_ATTACHED) != 0 ? -EBUSY : 0;
+}
+
+bool direct_driver_is_orphan(const char *path)
+{
+    struct direct_device device;
+    CLEANUP_CLOSE int control = open(DIRECT_CONTROL_PATH, O_RDWR | O_CLOEXEC);
+    return find_orphan(control, path, &device) == 0;
+}
+
+int direct_driver_remove_orphan(const char *path)
+{
+    struct direct_device device = {0};
+    CLEANUP_CLOSE int control = open(DIRECT_CONTROL_PATH, O_RDWR | O_CLOEXEC);
+    int result = find_orphan(control, path, &device);
+    if (result != 0)
+        return result;
+    const struct blockdev_node node = blockdev_node_of(BLOCKDEV_DIRECT, device.number);
+    blockdev_node_withdraw(&node, path);
+    return ioctl(control, DIRECT_REMOVE, &device) == 0 ? 0 : -errno;
+}

@@ -10,3 +10,9 @@ extern const struct blockdev_driver direct_driver;
 
 // Whether the module is loaded. Works without privileges.
 bool direct_driver_is_available(void);
+
+// An orphan is a device that no daemon serves, so its requests wait. `path` is the device or a link
+// to it. Both need root.
+bool direct_driver_is_orphan(const char *path);
+// Fails its requests. -EBUSY: it is served. -ENODEV: it is no device of the module.
+int direct_driver_remove_orphan(const char *path);

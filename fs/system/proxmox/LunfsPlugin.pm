@@ -321,7 +321,7 @@ sub plugindata {
 sub properties {
     return {
         'lunfs-block' => {
-            description => 'Give raw disks to QEMU as block devices where the kernel has ublk.',
+            description => 'Give raw disks to QEMU as block devices where the node has lunfs-dkms or ublk.',
             type        => 'boolean',
             default     => 1,
         },

@@ -56,11 +56,12 @@ static bool has_direct(void)
     return direct_driver_is_available();
 }
 
-bool tool_export_block_is_available(struct text *why)
+bool tool_export_block_is_available(bool may_be_direct, struct text *why)
 {
-    if (has_direct() || has_ublk(why))
+    if ((may_be_direct && has_direct()) || has_ublk(why))
         return true;
-    text_add(why, ", and the module lunfs_direct (package lunfs-dkms) cannot be loaded");
+    if (may_be_direct)
+        text_add(why, ", and the module lunfs_direct (package lunfs-dkms) cannot be loaded");
     return false;
 }
 
@@ -69,7 +70,7 @@ bool tool_export_block_check_host(bool may_be_direct)
     TEXT(why, 512);
     error_add_code(&why, -ERROR_NO_BLOCK_EXPORTS);
     text_add(&why, "%s: ", error_text(-ERROR_NO_BLOCK_EXPORTS));
-    if (may_be_direct ? tool_export_block_is_available(&why) : has_ublk(&why))
+    if (tool_export_block_is_available(may_be_direct, &why))
         return true;
     tool_fail(0, "%s; use the file through the mount, or --socket", why.bytes);
     return false;
@@ -136,4 +137,15 @@ void tool_export_block_find_users(struct json_object *rows)
     if (has_device)
         device_users_visit(&(struct device_query){.type = S_IFBLK}, note_user,
                            &(struct listing){rows, count, devices});
+}
+
+int tool_export_block_remove_orphan(const char *path)
+{
+    int error = direct_driver_remove_orphan(path);
+    if (error == 0)
+        return TOOL_EXIT_OK;
+    return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path,
+                     error == -EBUSY    ? "a daemon serves this device: name its mount too"
+                     : error == -ENODEV ? "not a device on the direct path: name its mount too"
+                                        : strerror(-error));
 }

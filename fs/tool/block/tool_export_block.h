@@ -10,7 +10,7 @@ struct tool_target;
 
 // Loads a kernel module if necessary. False, with the cause appended to `why`, if this host
 // cannot serve block exports.
-bool tool_export_block_is_available(struct text *why);
+bool tool_export_block_is_available(bool may_be_direct, struct text *why);
 // The same, but prints the error. Only ublk counts unless `may_be_direct`.
 bool tool_export_block_check_host(bool may_be_direct);
 
@@ -22,3 +22,5 @@ struct json_object *tool_export_block_ask(const struct tool_target *target, cons
 // For each block export among the rows of export-list: sets `connected` if a process has the device
 // open, and `user_pid` to one such process. The daemon cannot see other processes' descriptors.
 void tool_export_block_find_users(struct json_object *rows);
+// For a device on the direct path whose volume is not mounted. Returns the exit code.
+int tool_export_block_remove_orphan(const char *path);

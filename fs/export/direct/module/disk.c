@@ -204,6 +204,8 @@ int disk_obey(unsigned command, struct direct_device *device)
     mutex_lock(&disks_mutex);
     int result = command == DIRECT_ADD ? add(device) : 0;
     struct disk *disk = result == 0 ? xa_load(&disks, device->number) : NULL;
+    if (disk != NULL && command == DIRECT_FIND && device->label == 0)
+        device->label = disk->label;
     if (result == 0)
         result =
             disk != NULL && disk->label == device->label ? obey(disk, command, device) : -ENODEV;

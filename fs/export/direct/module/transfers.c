@@ -142,8 +142,8 @@ static bool is_aligned(struct bio *bio, unsigned mask)
     return (bits & mask) == 0;
 }
 
-// The lease is checked last, because the allocation may wait. The clone belongs to the root cgroup,
-// so that no limit of the sender's can hold it back after that check.
+// The lease is checked last, because the allocation may wait. The clone belongs to the root cgroup
+// and has the usual priority, so that nothing of the sender's can hold it back after that check.
 static bool send(struct disk *disk, struct bio *bio, struct lun *lun, sector_t lun_sector)
 {
     if (!is_aligned(bio, lun->alignment_mask))
@@ -153,6 +153,7 @@ static bool send(struct disk *disk, struct bio *bio, struct lun *lun, sector_t l
         return false;
     struct transfer *transfer = container_of(clone, struct transfer, clone);
     bio_associate_blkg_from_css(clone, NULL);
+    clone->bi_ioprio = 0;
     clone->bi_opf &= REQ_OP_MASK | REQ_SYNC | REQ_IDLE;
     clone->bi_iter.bi_sector = lun_sector;
     clone->bi_end_io = on_transferred;

@@ -195,18 +195,21 @@ int path_named_find(const char *path, int access)
     return with_errno(result == 0 ? found : result);
 }
 
-int path_named_resolve(const char *path, int access, char resolved[PATH_MAX])
+int path_of_found(int found, char resolved[PATH_MAX])
 {
     char link[PROC_PATH_BYTES];
-    CLEANUP_CLOSE int found = path_named_find(path, access);
-    if (found < 0)
-        return found;
     snprintf(link, sizeof(link), "/proc/self/fd/%d", found);
     ssize_t length = readlink(link, resolved, PATH_MAX);
     if (length < 0 || length == PATH_MAX)
         return with_errno(length < 0 ? -errno : -ENAMETOOLONG);
     resolved[length] = '\0';
     return with_errno(resolved[0] == '/' ? 0 : -ENOENT);
+}
+
+int path_named_resolve(const char *path, int access, char resolved[PATH_MAX])
+{
+    CLEANUP_CLOSE int found = path_named_find(path, access);
+    return found < 0 ? found : path_of_found(found, resolved);
 }
 
 int path_named_parent(const char *path, char name[NAME_MAX + 1])

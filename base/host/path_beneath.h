@@ -38,6 +38,8 @@ int path_named_find(const char *path, int access);
 int path_named_open_folder(const char *top, const char *below, bool creates);
 // As realpath(3): 0 or an error.
 int path_named_resolve(const char *path, int access, char resolved[PATH_MAX]);
+// The same for a descriptor of path_named_find.
+int path_of_found(int found, char resolved[PATH_MAX]);
 // As path_beneath_open. With O_CREAT or O_NOFOLLOW the last component is never a symbolic link.
 int path_named_open(const char *path, int flags, mode_t mode);
 // An O_PATH descriptor of the directory in which `path` is to be created, renamed or removed.

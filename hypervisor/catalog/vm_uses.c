@@ -213,7 +213,7 @@ static bool ask_vm(const char *directory, const char *path, struct finding *find
 {
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     TEXT(why, 512);
-    if (vm_load(vm, directory, &why)) {
+    if (vm_load_briefly(vm, directory, &why)) {
         bool continues = vm_uses_list(vm, visit_if_reached, finding);
         vm_unload(vm);
         return continues;

@@ -155,7 +155,7 @@ static struct json_object *describe_vm(const char *directory, struct json_object
     struct json_object *row = json_object_new_object();
     cli_json_add_text(row, "name", strrchr(directory, '/') + 1);
     cli_json_add_text(row, "directory", directory);
-    if (!vm_load(&vm, directory, &why)) {
+    if (!vm_load_briefly(&vm, directory, &why)) {
         cli_json_add_text(row, "problem", why.bytes);
         cli_json_add_text(row, "status", "unknown");
         return row;

@@ -383,22 +383,34 @@ static bool read_description(struct vm *vm, int file, const char *path, struct t
     return is_read;
 }
 
-bool vm_find(struct vm *vm, const char *directory, struct text *why)
+// Returns a descriptor of the directory, or -1.
+static int find_folder(struct vm *vm, const char *directory, struct text *why)
 {
     struct stat found;
     *vm = (struct vm){.lock = -1, .here = -1};
-    CLEANUP_CLOSE int folder = path_named_resolve(directory, R_OK | W_OK, vm->directory) == 0
-                                   ? vm_open(vm, ".", O_PATH | O_DIRECTORY, 0)
-                                   : -1;
+    CLEANUP_CLOSE int named = path_named_find(directory, R_OK | W_OK);
+    int folder = named >= 0 && path_of_found(named, vm->directory) == 0
+                     ? path_beneath_open(named, ".", O_PATH | O_DIRECTORY, 0)
+                     : -1;
     if (folder < 0 || fstat(folder, &found) != 0) {
         text_add(why, "%s: %s", directory, path_beneath_error_text(-errno));
-        return false;
+        cleanup_close_descriptor(&folder);
+        return -1;
     }
     vm->name = strrchr(vm->directory, '/') + 1;
     vm->inode = found.st_ino;
     vm->origin.is_user_writable = !path_is_root_only(&found);
     vm->origin.directory_owner = found.st_uid;
-    return vm_original_check_links(directory, vm->directory, why);
+    if (vm_original_check_links(directory, vm->directory, why))
+        return folder;
+    close(folder);
+    return -1;
+}
+
+bool vm_find(struct vm *vm, const char *directory, struct text *why)
+{
+    CLEANUP_CLOSE int folder = find_folder(vm, directory, why);
+    return folder >= 0;
 }
 
 static void note_origin(struct vm *vm, int description)
@@ -445,11 +457,9 @@ bool vm_read(struct vm *vm, int input, const char *file, const char *directory, 
     return read_description(vm, input, file, why);
 }
 
-bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct text *why)
+static bool load_found(struct vm *vm, const char *name, struct text *why)
 {
     char path[VM_PATH_BYTES];
-    if (!vm_find(vm, directory, why))
-        return false;
     vm_path(vm, name, path);
     CLEANUP_CLOSE int file = vm_open(vm, name, O_RDONLY, 0);
     if (file == -ENOENT) {
@@ -458,6 +468,22 @@ bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct
     }
     note_origin(vm, file);
     return read_description(vm, file, path, why);
+}
+
+bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct text *why)
+{
+    return vm_find(vm, directory, why) && load_found(vm, name, why);
+}
+
+bool vm_load_briefly(struct vm *vm, const char *directory, struct text *why)
+{
+    int folder = find_folder(vm, directory, why);
+    vm->folder = folder;
+    vm->is_pinned = folder >= 0;
+    if (vm->is_pinned && load_found(vm, VM_DESCRIPTION, why))
+        return true;
+    vm_unload(vm);
+    return false;
 }
 
 bool vm_load(struct vm *vm, const char *directory, struct text *why)
@@ -474,6 +500,8 @@ void vm_unload(struct vm *vm)
         close(vm->lock);
     if (vm->here >= 0)
         close(vm->here);
+    if (vm->is_pinned)
+        close(vm->folder);
     *vm = (struct vm){.lock = -1, .here = -1};
 }
 
@@ -494,6 +522,8 @@ const char *vm_inside(const struct vm *vm, const char *path)
 // The directory is looked up each time: a descriptor would not survive a new mount of the volume.
 int vm_open(const struct vm *vm, const char *name, int flags, mode_t mode)
 {
+    if (vm->is_pinned)
+        return path_beneath_open(vm->folder, name, flags, mode);
     CLEANUP_CLOSE int directory = path_named_find(vm->directory, R_OK | W_OK);
     return directory >= 0 ? path_beneath_open(directory, name, flags, mode) : directory;
 }
@@ -521,7 +551,7 @@ bool vm_is_saved(const struct vm *vm)
 {
     char path[VM_PATH_BYTES];
     vm_path(vm, VM_STATE, path);
-    return access(path, F_OK) == 0;
+    return (vm->is_pinned ? faccessat(vm->folder, VM_STATE, F_OK, 0) : access(path, F_OK)) == 0;
 }
 
 bool vm_sync(const struct vm *vm)

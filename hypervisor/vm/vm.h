@@ -71,8 +71,10 @@ struct vm {
     enum vm_loss on_disk_loss;
     enum vm_host_shutdown on_host_shutdown;
     struct vm_memory memory;
-    int lock; // -1: not held
-    int here; // a lock of this node's, which stays when the volume goes; -1: not held
+    int lock;       // -1: not held
+    int here;       // a lock of this node's, which stays when the volume goes; -1: not held
+    bool is_pinned; // by vm_load_briefly: `folder` is open
+    int folder;
     struct json_object *json;
     char *strings[VM_STRINGS_MAX]; // that `machine` and `disks` point to
     unsigned string_count;
@@ -82,6 +84,9 @@ struct vm {
 // that follow; then there is nothing to unload.
 bool vm_find(struct vm *vm, const char *directory, struct text *why);
 bool vm_load(struct vm *vm, const char *directory, struct text *why);
+// For a list. Each part of a path costs a request to the daemon, so the directory is found only
+// once: until vm_unload, vm_open does not notice that it was renamed.
+bool vm_load_briefly(struct vm *vm, const char *directory, struct text *why);
 void vm_unload(struct vm *vm); // and unlocks it
 // Copies that last as long as the machine, or until they are forgotten; what is not one of them is
 // not touched. A file that is named without a way stands in the machine's directory.

@@ -72,7 +72,8 @@ reader_sees_a_copy() {
 
 holds_a_file_system() {
     begin 32M
-    modprobe --dirname "$MODULE_TREE" -a crc32c_generic ext4
+    modprobe --dirname "$MODULE_TREE" --quiet crc32c_generic || true # newer kernels have it built in
+    modprobe --dirname "$MODULE_TREE" ext4
     mkfs.ext4 -q "$link"
     mkdir /run/inner
     head -c 3M /dev/urandom > /dev/shm/data

@@ -54,13 +54,13 @@ guest_finish() { call h1 peers guest_stop; }
 guest_turn() {
     local row
     local -A disk=([lvm]=/dev/vda [direct]=/dev/vdb)
-    for row in "${DATA_ROWS[@]%% *}"; do measure "$row" rate call h1 peers guest_run "$row" "${disk[$TARGET]}" $((JOB_MS * 2 / 3)); done
+    for row in "${DATA_ROWS[@]%% *}"; do measure "$row.guest" rate call h1 peers guest_run "$row" "${disk[$TARGET]}" $((JOB_MS * 2 / 3)); done
 }
 
 guest_print() {
     local row
     table_head "In one guest of stock QEMU with both disks" "LVM, requests a second" "direct path, of LVM"
-    for row in "${DATA_ROWS[@]}"; do table_row "${row#* } | $(cell "${row%% *}" lvm)" _ratio_to_lvm "${row%% *}" direct; done
+    for row in "${DATA_ROWS[@]}"; do table_row "${row#* } | $(cell "${row%% *}.guest" lvm)" _ratio_to_lvm "${row%% *}.guest" direct; done
 }
 
 # --- thin disks ----------------------------------------------------------------------------------------

@@ -128,6 +128,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/shares
 	@BUILD=$(BUILD) tests/bench/block
 	@BUILD=$(BUILD) tests/bench/block direct
+	@BUILD=$(BUILD) tests/bench/direct-scale
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/slices
 	@BUILD=$(BUILD) tests/bench/scale

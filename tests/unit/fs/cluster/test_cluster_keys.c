@@ -277,7 +277,8 @@ static void member_registers(void *context, unsigned nexus)
 {
     (void)context, (void)nexus;
     assert_false(may_write());
-    assert_false(world.core_in_flight > 0 || world.has_lane_io || world.has_routes || world.cluster.keeps_claim);
+    assert_false(world.core_in_flight > 0 || world.has_lane_io || world.has_routes ||
+                 world.cluster.keeps_claim);
     if (world.fences_at_registration)
         assert_int_equal(peer_acts(RESERVATION_SHUT_OUT, world.cluster.reservation_key), 0);
 }

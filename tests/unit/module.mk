@@ -497,7 +497,7 @@ tests/unit/test_sandbox_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_helper_process
 tests/unit/test_helper_process_SOURCES   := tests/unit/fs/guard/test_helper_process.c
-tests/unit/test_helper_process_LIBRARIES := fs dlm base
+tests/unit/test_helper_process_LIBRARIES := fs dlm vhd base
 tests/unit/test_helper_process_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_format_quota

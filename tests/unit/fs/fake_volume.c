@@ -505,6 +505,18 @@ void operation_watch_claim(struct volume *volume, uint64_t inode, struct lock_wa
     (void)volume, (void)inode, (void)watcher;
 }
 
+int operation_await_claim(struct volume *volume, uint64_t inode, const uint8_t offer[16])
+{
+    (void)volume, (void)inode, (void)offer;
+    return 0;
+}
+
+int operation_receive_claim(struct volume *volume, struct open_file *file)
+{
+    (void)volume, (void)file;
+    return 0;
+}
+
 void operation_request_claim(struct volume *volume, uint64_t inode)
 {
     (void)volume, (void)inode;

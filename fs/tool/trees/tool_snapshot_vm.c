@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/tool/trees/tool_path.h"
+#include "vhd/host/name.h"
 
 #define DESCRIPTION "vm.json"
 
@@ -166,6 +168,32 @@ static bool has_replaced_disk(const struct reverting *revert, struct json_object
     return false;
 }
 
+static bool is_of_vm(const struct reverting *revert)
+{
+    return faccessat(revert->directory->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ||
+           faccessat(revert->snapshot->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+// Only a VHD or VHDX image can be a parent. Looks as deep as lunvm looks for VMs.
+static bool has_image(const struct tool_directory *snapshot)
+{
+    enum { DEPTH_MAX = 64 };
+    struct tool_path_of_fd top = tool_path_of_fd(snapshot->fd);
+    FTS *tree = fts_open((char *[]){top.bytes, NULL},
+                         FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_NOSTAT, NULL);
+    if (tree == NULL)
+        return true;
+    bool is_found = false;
+    for (FTSENT *entry; !is_found && (entry = fts_read(tree)) != NULL;) {
+        enum vhd_format format = vhd_format_of_name(entry->fts_name);
+        is_found = format == VHD_FORMAT_VHD || format == VHD_FORMAT_VHDX;
+        if (entry->fts_info == FTS_D && entry->fts_level > DEPTH_MAX)
+            fts_set(tree, entry, FTS_SKIP);
+    }
+    fts_close(tree);
+    return is_found;
+}
+
 static bool is_harmed(const void *context, struct json_object *rows, struct json_object *row,
                       const char *directory)
 {
@@ -173,8 +201,7 @@ static bool is_harmed(const void *context, struct json_object *rows, struct json
     const char *name = file_users_text(row, "below"), *vm = file_users_text(row, "directory");
     if (!is_replaced(revert, name) || strcmp(vm, directory) == 0)
         return false;
-    if (faccessat(revert->directory->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ||
-        faccessat(revert->snapshot->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+    if (is_of_vm(revert))
         return true;
     return strcmp(file_users_text(row, "use"), "parent") == 0 && is_changed(revert, name) &&
            !has_replaced_disk(revert, rows, vm);
@@ -190,5 +217,6 @@ bool tool_snapshot_vm_check_revert(const struct tool_directory *directory,
                                    struct text *why)
 {
     const struct reverting revert = {directory, snapshot, only};
-    return tool_snapshot_vm_check_users(directory, is_harmed, &revert, why);
+    return (!is_of_vm(&revert) && !has_image(snapshot)) ||
+           tool_snapshot_vm_check_users(directory, is_harmed, &revert, why);
 }

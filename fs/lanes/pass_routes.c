@@ -122,7 +122,7 @@ static void add_held(struct pass_routes *routes, uint64_t offset, bool is_write,
 {
     struct route planned[ROUTE_BATCH_MAX];
     size_t count = plan_routes(routes, offset, planned);
-    may_write &= !atomic_load(&routes->pass->is_unsettled) || SABOTAGE(route_unsettled);
+    may_write &= !atomic_load(&routes->pass->is_unsettled);
     for (size_t i = 0; i < count; i++)
         planned[i].is_writable &= may_write;
     if (count > 0 && (may_write || !is_write))

@@ -428,7 +428,8 @@ static void let_go(void *argument)
 static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
 {
     CHECK(ring2_mount(&guest->node, 1, &guest->world, lun, false) == 0);
-    kernel_routes_start(&guest->kernel, guest->node.path, guest->node.volume->scheduler);
+    kernel_routes_start(&guest->kernel, guest->node.path, guest->node.volume->scheduler,
+                        guest->node.volume->environment);
     if (guest->inode == 0)
         ring2_run(&guest->world, make_disk, guest);
     ring2_run(&guest->world, write_other, guest);

@@ -6,6 +6,7 @@
 #include "base/block/block_device.h"
 #include "base/check.h"
 #include "base/runtime/coroutine.h"
+#include "base/runtime/environment.h"
 
 static void add(struct route_table *table, const struct route *routes, size_t count)
 {
@@ -68,6 +69,8 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
         return false;
     }
     kernel->transfer_count++;
+    if (is_write && kernel->write_count++ % 3 == 0) // a LUN may hold it while a whole clone is made
+        environment_sleep(kernel->environment, 200000000);
     int result = is_write ? block_device_write(kernel->lun, kernel->scheduler, place, buffer, bytes)
                           : block_device_read(kernel->lun, kernel->scheduler, place, buffer, bytes);
     kernel->transfer_count--;
@@ -76,10 +79,12 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
 }
 
 void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,
-                         struct scheduler *scheduler)
+                         struct scheduler *scheduler, struct environment *environment)
 {
-    *kernel =
-        (struct kernel_routes){.table = {add, forget, recall}, .lun = lun, .scheduler = scheduler};
+    *kernel = (struct kernel_routes){.table = {add, forget, recall},
+                                     .lun = lun,
+                                     .scheduler = scheduler,
+                                     .environment = environment};
     gate_init(&kernel->gate);
     atomic_store(&kernel->gate.state, GATE_RUNNING);
     atomic_store(&kernel->gate.lease_until_ns, UINT64_MAX);

@@ -9,6 +9,7 @@
 #include "fs/volume/gate.h"
 
 struct block_device;
+struct environment;
 struct scheduler;
 
 enum { KERNEL_ROUTES_BLOCKS = 4096 };
@@ -21,6 +22,8 @@ struct kernel_routes {
     struct lun_map luns;
     struct block_device *lun;
     struct scheduler *scheduler;
+    struct environment *environment;
+    unsigned write_count;
     struct {
         uint64_t lun_offset; // 0: no route
         bool is_writable;
@@ -30,7 +33,7 @@ struct kernel_routes {
 };
 
 void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,
-                         struct scheduler *scheduler);
+                         struct scheduler *scheduler, struct environment *environment);
 // No transfer is in flight.
 void kernel_routes_stop(struct kernel_routes *kernel);
 

@@ -80,6 +80,11 @@ uint64_t environment_event_now_ns(void)
     return clock_ns(CLOCK_BOOTTIME);
 }
 
+uint64_t environment_event_wall_ns_at(uint64_t boot_ns)
+{
+    return clock_ns(CLOCK_REALTIME) - (environment_event_now_ns() - boot_ns);
+}
+
 // Reading the CPU clock is a system call, which would cost as much as a short turn.
 static void turn_begin(struct event_environment *self)
 {

@@ -80,3 +80,5 @@ void environment_event_slice_reset(struct environment *environment);
 
 // CLOCK_BOOTTIME in nanoseconds. Any thread.
 uint64_t environment_event_now_ns(void);
+// The time of day, in nanoseconds since 1970, at a past moment of that clock.
+uint64_t environment_event_wall_ns_at(uint64_t boot_ns);

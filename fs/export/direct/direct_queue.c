@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -65,14 +64,6 @@ static void recall_routes(struct route_table *table)
 
 // --- counting ------------------------------------------------------------------------------------
 
-static uint64_t wall_ns_at(uint64_t boot_ns)
-{
-    struct timespec wall;
-    uint64_t age_ns = environment_event_now_ns() - boot_ns;
-    clock_gettime(CLOCK_REALTIME, &wall);
-    return (uint64_t)wall.tv_sec * 1000000000 + (uint64_t)wall.tv_nsec - age_ns;
-}
-
 static void note_count(struct direct_queue *queue, bool is_write, const struct direct_count *count,
                        struct io_kind_meter *meter)
 {
@@ -84,7 +75,8 @@ static void note_count(struct direct_queue *queue, bool is_write, const struct d
     uint64_t transfers = histogram_count(&meter->latency);
     counter_add(is_write ? &counters->writes : &counters->reads, transfers);
     counter_add(is_write ? &counters->written_bytes : &counters->read_bytes, count->bytes);
-    pass_routes_note(queue->routes, is_write, transfers, wall_ns_at(count->last_ns));
+    pass_routes_note(queue->routes, is_write, transfers,
+                     environment_event_wall_ns_at(count->last_ns));
 }
 
 static void collect(struct direct_queue *queue)

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -13,6 +12,7 @@
 #include <sys/wait.h>
 
 #include "base/cleanup.h"
+#include "base/host/program_find.h"
 #include "base/text.h"
 #include "fs/tool/setup/setup.h"
 
@@ -21,27 +21,10 @@ bool setup_has_systemd(void)
     return access("/run/systemd/system", F_OK) == 0; // as sd_booted(3)
 }
 
-static bool find_program(const char *name, struct text *path)
-{
-    char self[PATH_MAX] = "";
-    TEXT(directories, 3 * PATH_MAX);
-    const char *search = getenv("PATH");
-    if (readlink("/proc/self/exe", self, sizeof(self) - 1) > 0)
-        text_add(&directories, "%s:", dirname(self));
-    text_add(&directories, "%s:/usr/sbin", search != NULL ? search : "/usr/bin");
-    for (char *rest = directories.bytes, *directory; (directory = strsep(&rest, ":")) != NULL;) {
-        text_init(path, path->bytes, path->capacity);
-        text_add(path, "%s/%s", directory, name);
-        if (directory[0] == '/' && access(path->bytes, X_OK) == 0)
-            return true;
-    }
-    return false;
-}
-
 bool setup_program_exists(const char *name)
 {
     TEXT(path, PATH_MAX);
-    return find_program(name, &path);
+    return program_find(name, &path);
 }
 
 static _Noreturn void become(const char *path, const char *const *words, int output,
@@ -63,7 +46,7 @@ static _Noreturn void become(const char *path, const char *const *words, int out
 static pid_t spawn(const char *const *words, int output, bool is_detached)
 {
     TEXT(path, PATH_MAX);
-    if (!find_program(words[0], &path)) {
+    if (!program_find(words[0], &path)) {
         setup_fail("cannot run %s: it is not installed", words[0]);
         return -1;
     }

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+// Where another program is installed.
+#pragma once
+
+#include <stdbool.h>
+
+struct text;
+
+// Looks beside this program, in PATH, and in the sbin directories, which cron's PATH lacks.
+// Relative directories do not count. `path` is the result only on true.
+bool program_find(const char *name, struct text *path);

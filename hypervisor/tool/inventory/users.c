@@ -7,7 +7,6 @@
 
 #include "base/cli/json.h"
 #include "base/cli/table.h"
-#include "base/host/mount_type.h"
 #include "base/text.h"
 #include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/tool/tool.h"
@@ -40,16 +39,11 @@ static void print_rows(struct json_object *rows)
 
 static int run_users(const struct cli_call *call)
 {
-    CLEANUP_PATHS struct paths volume = {.count = 0};
-    struct vm_uses_query query = {.path = call->operands[0]};
+    const struct vm_uses_query query = {.path = call->operands[0]};
     struct stat found;
     TEXT(why, 3 * PATH_MAX);
     if (lstat(query.path, &found) != 0)
         return tool_fail("%s: %s", query.path, strerror(errno));
-    if (cli_has(call, "same-volume")) {
-        mount_type_find_volume(query.path, &volume);
-        query.volumes = &volume;
-    }
     struct json_object *rows = json_object_new_array();
     bool is_whole = vm_uses_find(&query, add_row, rows, &why);
     if (is_whole && cli_has(call, "json"))
@@ -68,8 +62,6 @@ const struct cli_command tool_users_command = {
     .summary = "List the VMs that use a file, or any file in a directory",
     .notes = "Includes stopped VMs, and the parents of differencing disks.",
     .examples = "lunvm users /vm/templates/base.vhdx\n",
-    .options = {CLI_OPTIONS({.name = "same-volume",
-                             .help = "Look only at the VMs of the volume that has PATH"}),
-                cli_json_options},
+    .options = {cli_json_options},
     .run = run_users,
 };

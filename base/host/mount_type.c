@@ -86,3 +86,32 @@ void mount_type_find_volume(const char *path, struct paths *volumes)
             paths_add(volumes, all.each[i]);
     }
 }
+
+static bool is_below(const char *place, const char *path)
+{
+    size_t length = strlen(path);
+    return strncmp(place, path, length) == 0 && place[length] == '/';
+}
+
+bool mount_type_is_volume_throughout(const char *path)
+{
+    struct statx found;
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &found) != 0)
+        return false;
+    FILE *mounts = fopen("/proc/self/mountinfo", "re");
+    if (mounts == NULL)
+        return false;
+    CLEANUP_FREE char *line = NULL;
+    size_t capacity = 0;
+    bool is_volume = false, has_mount = false;
+    while (getline(&line, &capacity, mounts) > 0) {
+        char place[PATH_MAX] = "";
+        sscanf(line, "%*s %*s %*s %*s %4095s", place);
+        unescape(place);
+        has_mount |= is_below(place, path);
+        is_volume |= strtoull(line, NULL, 10) == found.stx_mnt_id &&
+                     strstr(line, " - " FUSE_MOUNT_TYPE " ") != NULL;
+    }
+    fclose(mounts);
+    return is_volume && !has_mount;
+}

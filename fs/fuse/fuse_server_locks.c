@@ -270,7 +270,7 @@ static int run_set_lock(struct fuse_request *request)
     return fuse_handle_note_lock(request->server, request->handle, &request->in.lock.lock);
 }
 
-static int run_test_lock(struct fuse_request *request)
+int fuse_request_test_lock(struct fuse_request *request)
 {
     struct range_locks *locks = request->server->config.range_locks;
     struct lock_waiter *waiter = waiter_new(request);
@@ -312,8 +312,8 @@ static int run_flush(struct fuse_request *request)
 }
 
 static const struct fuse_request_type set_lock_type = {"setlk", run_set_lock, NULL, false, NULL};
-static const struct fuse_request_type test_lock_type = {"getlk", run_test_lock, reply_test_lock,
-                                                        false, NULL};
+static const struct fuse_request_type test_lock_type = {"getlk", fuse_request_test_lock,
+                                                        reply_test_lock, false, NULL};
 static const struct fuse_request_type flush_type = {"flush", run_flush, NULL, true, NULL};
 
 void fuse_server_describe_lock_wait(const struct fuse_request *request, struct request_wait *wait)

@@ -12,6 +12,7 @@
 
 #include "fs/format/format.h"
 #include "fs/fuse/fuse_caller.h"
+#include "fs/protocol/peek_request.h"
 #include "fs/volume/volume.h"
 
 // What the three worlds call it.
@@ -184,6 +185,8 @@ static void handle_ioctl(fuse_req_t fuse, fuse_ino_t node, unsigned command, voi
         forward_set_extended(fuse, node, in);
     } else if (command == FITRIM && in_bytes >= sizeof(struct fstrim_range)) {
         fuse_server_handle_trim(fuse, node, in);
+    } else if (command == LUNFS_IOC_PEEK && in_bytes >= sizeof(struct peek_message)) {
+        fuse_server_handle_peek(fuse, node, in);
     } else if (!fuse_server_handle_clone(fuse, node, command, info, in, in_bytes)) {
         fuse_reply_err(fuse, ENOTTY);
     }

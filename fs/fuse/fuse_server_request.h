@@ -523,3 +523,8 @@ bool fuse_server_handle_clone(fuse_req_t fuse, fuse_ino_t node, unsigned command
                               struct fuse_file_info *info, const void *in, size_t in_bytes);
 // FITRIM; `in` is a struct fstrim_range.
 void fuse_server_handle_trim(fuse_req_t fuse, fuse_ino_t node, const void *in);
+// LUNFS_IOC_PEEK; `in` is a struct peek_message.
+void fuse_server_handle_peek(fuse_req_t fuse, fuse_ino_t node, const void *in);
+// Core, in the request's coroutine: F_GETLK for `in.lock.lock`. Sets `in.lock.unlocks` if the range
+// is free, and else `out.conflict`.
+int fuse_request_test_lock(struct fuse_request *request);

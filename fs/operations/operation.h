@@ -57,6 +57,8 @@ enum { SET_XATTR_KILL_SGID = 1 << 16 };
 
 int operation_lookup(struct volume *volume, uint64_t parent, const char *name,
                      struct attributes *out);
+// The DT_* of the entry, without the lock of its file.
+int operation_lookup_type(struct volume *volume, uint64_t parent, const char *name);
 int operation_get_attributes(struct volume *volume, uint64_t inode, struct attributes *out);
 int operation_set_attributes(struct volume *volume, uint64_t inode, const struct attributes *wanted,
                              unsigned fields, struct attributes *out);
@@ -159,8 +161,11 @@ int operation_trim(struct volume *volume, const struct trim_request *request, ui
 // full volume (write, unless the file's `writes_whole`).
 ssize_t operation_read(struct volume *volume, struct open_file *file, uint64_t offset, void *buffer,
                        size_t length);
-// The same for pages that the kernel fills: on a mount that lends them it keeps them until they are
-// called in from `node`, its name for the inode.
+// All of a regular file that need not be open, into any buffer. Leaves its access time. Bytes;
+// -EFBIG if it has more than `capacity`.
+ssize_t operation_read_whole(struct volume *volume, uint64_t inode, void *buffer, size_t capacity);
+// As operation_read, for pages that the kernel fills: on a mount that lends them it keeps them
+// until they are called in from `node`, its name for the inode.
 ssize_t operation_fill(struct volume *volume, struct open_file *file, uint64_t node,
                        uint64_t offset, void *buffer, size_t length);
 // O_APPEND in the file's flags: `offset` is ignored and the end of file is taken under the lock.

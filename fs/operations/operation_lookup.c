@@ -159,3 +159,10 @@ int operation_lookup(struct volume *volume, uint64_t parent, const char *name,
     } while (result == PLAN_CHANGED);
     return result;
 }
+
+int operation_lookup_type(struct volume *volume, uint64_t parent, const char *name)
+{
+    struct directory_item item;
+    int result = operation_look_up_name(volume, parent, name, &item);
+    return result != 0 ? result : item.type;
+}

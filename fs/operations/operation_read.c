@@ -2,13 +2,16 @@
 // Reading what lanes cannot: holes, unwritten and inline content, and the first read after the
 // right came to this node (which lets lanes do the rest). Where nodes write the file they read it
 // under the right that lets the others go on (fs/operations/operation_together.c).
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 
 #include "base/block/block_device.h"
+#include "base/cleanup.h"
 #include "fs/data/data_io.h"
 #include "fs/data/file_inline.h"
 #include "fs/files/file_map.h"
+#include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"
@@ -107,4 +110,51 @@ ssize_t operation_read(struct volume *volume, struct open_file *file, uint64_t o
     result = operation_read_locked(file, &inode, offset, buffer, length);
     live_inode_release(&inode, &set);
     return result;
+}
+
+// -EAGAIN: the file must be opened, which costs one more cluster lock.
+static ssize_t read_unopened(struct inode *inode, void *buffer, size_t capacity)
+{
+    if (!inode_is_regular(inode))
+        return -EINVAL;
+    uint64_t size = inode_size(inode);
+    if (size > capacity)
+        return -EFBIG;
+    if (open_inode_find(inode->volume, inode->number) != NULL)
+        return -EAGAIN;
+    if (size == 0)
+        return 0;
+    int result = file_is_inline(inode);
+    if (result != 1)
+        return result == 0 ? -EAGAIN : result;
+    result = file_inline_read(inode, 0, buffer, size);
+    return result != 0 ? result : (ssize_t)size;
+}
+
+static ssize_t read_opened(struct volume *volume, uint64_t number, void *buffer, size_t capacity)
+{
+    struct open_file *file;
+    int result = operation_open(volume, number, O_RDONLY | O_NOATIME, &file);
+    if (result != 0)
+        return result;
+    CLEANUP_FREE void *blocks = block_buffer_new((capacity / BLOCK_BYTES + 1) * BLOCK_BYTES);
+    ssize_t count = operation_read(volume, file, 0, blocks, capacity + 1);
+    operation_release(volume, file);
+    if (count > (ssize_t)capacity)
+        return -EFBIG;
+    if (count > 0)
+        memcpy(buffer, blocks, (size_t)count);
+    return count;
+}
+
+ssize_t operation_read_whole(struct volume *volume, uint64_t number, void *buffer, size_t capacity)
+{
+    struct inode inode;
+    LOCK_SET(set);
+    ssize_t result = live_inode_acquire(&inode, &set, volume, number, LOCK_SHARED);
+    if (result != 0)
+        return result;
+    result = read_unopened(&inode, buffer, capacity);
+    live_inode_release(&inode, &set);
+    return result == -EAGAIN ? read_opened(volume, number, buffer, capacity) : result;
 }

@@ -10,9 +10,13 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/peek.h"
 #include "hypervisor/vm/vm.h"
+
+enum { PEEK_FROM_ENTRIES = 4 }; // fewer do not pay for opening the folder again
 
 struct directory_id {
     dev_t device;
@@ -75,22 +79,48 @@ static unsigned depth_of(const struct search *search, const char *path)
     return depth;
 }
 
-static bool visit(struct search *search, const char *folder, const struct dirent *entry,
-                  bool follows_links)
+// What the daemon has said of an entry. False if the ordinary way must tell.
+static bool find_seen(const struct peek *peek, const char *name, struct stat *status, int *error)
 {
-    struct stat status;
+    const struct peek_answer *directory = peek_find(peek, PEEK_STATUS, name, "", "");
+    const struct peek_answer *description = peek_find(peek, PEEK_TYPE, name, VM_DESCRIPTION, "");
+    if (directory == NULL || !S_ISDIR(directory->mode) || description == NULL ||
+        S_ISLNK(description->mode))
+        return false;
+    status->st_ino = directory->inode;
+    status->st_nlink = directory->link_count;
+    *error = description->error;
+    return true;
+}
+
+// The entries of a folder, and what the daemon has said of the next ones.
+struct reading {
+    const char *folder;
+    bool follows_links;
+    int descriptor; // for peek_ask, or -1
+    dev_t device;   // of that
+    struct peek peek;
+};
+
+static bool visit(struct search *search, const struct reading *reading, const struct dirent *entry)
+{
+    const char *folder = reading->folder;
+    struct stat status = {.st_dev = reading->device};
+    int error;
     TEXT(path, PATH_MAX);
     TEXT(description, PATH_MAX + sizeof(VM_DESCRIPTION) + 1);
     text_add(&path, "%s/%s", folder, entry->d_name);
     text_add(&description, "%s/" VM_DESCRIPTION, path.bytes);
     bool is_link = entry->d_type == DT_LNK;
-    if (path.truncated || (is_link && !follows_links))
+    if (path.truncated || (is_link && !reading->follows_links))
         return true;
-    if (stat(path.bytes, &status) != 0)
-        return is_absent(errno) || errno == EACCES || fail(search, folder);
-    if (!S_ISDIR(status.st_mode))
-        return true;
-    int error = access(description.bytes, F_OK) == 0 ? 0 : errno;
+    if (!find_seen(&reading->peek, entry->d_name, &status, &error)) {
+        if (stat(path.bytes, &status) != 0)
+            return is_absent(errno) || errno == EACCES || fail(search, folder);
+        if (!S_ISDIR(status.st_mode))
+            return true;
+        error = access(description.bytes, F_OK) == 0 ? 0 : errno;
+    }
     if (error != 0 && error != EACCES && !is_absent(error))
         return fail(search, folder);
     if ((error == 0 || (error == EACCES && is_named_vms(folder))) &&
@@ -110,6 +140,27 @@ static int may_be_vm(const struct dirent *entry)
            (entry->d_type == DT_DIR || entry->d_type == DT_LNK || entry->d_type == DT_UNKNOWN);
 }
 
+static void open_for_peeks(struct reading *reading)
+{
+    struct stat status;
+    reading->descriptor = peek_open(reading->folder);
+    if (reading->descriptor >= 0 && fstat(reading->descriptor, &status) == 0)
+        reading->device = status.st_dev;
+    else
+        cleanup_close_descriptor(&reading->descriptor);
+}
+
+// How many of the entries it has asked for.
+static int peek_at(struct reading *reading, struct dirent *const *entries, int count)
+{
+    int asked = 0;
+    reading->peek = (struct peek){.count = 0};
+    while (asked < count && peek_add(&reading->peek, PEEK_STATUS, entries[asked]->d_name, "", "") &&
+           peek_add(&reading->peek, PEEK_TYPE, entries[asked]->d_name, VM_DESCRIPTION, ""))
+        asked++;
+    return peek_ask(&reading->peek, reading->descriptor) ? asked : count;
+}
+
 // False with errno if `folder` cannot be read; then `why` is left to the caller.
 static bool read_folder(struct search *search, const char *folder, bool follows_links,
                         bool *is_whole)
@@ -118,10 +169,16 @@ static bool read_folder(struct search *search, const char *folder, bool follows_
     int count = scandir(folder, &entries, may_be_vm, alphasort);
     if (count < 0)
         return false;
-    for (int i = 0; i < count; i++) {
-        *is_whole = *is_whole && visit(search, folder, entries[i], follows_links);
+    struct reading reading = {.folder = folder, .follows_links = follows_links, .descriptor = -1};
+    if (count >= PEEK_FROM_ENTRIES)
+        open_for_peeks(&reading);
+    for (int i = 0, asked_end = 0; i < count; i++) {
+        if (i == asked_end)
+            asked_end += peek_at(&reading, entries + i, count - i);
+        *is_whole = *is_whole && visit(search, &reading, entries[i]);
         free(entries[i]);
     }
+    cleanup_close_descriptor(&reading.descriptor);
     free((void *)entries);
     return true;
 }

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/files/new_file.h"
+#include "hypervisor/vm/vm_glance.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
@@ -78,6 +79,12 @@ const char *vm_notes_summarize(struct vm_notes *notes)
 bool vm_notes_read(const struct vm *vm, struct vm_notes *notes, struct text *why)
 {
     char bytes[2 * VM_NOTES_BYTES_MAX + 1]; // room for CRLF
+    const struct peek_answer *seen = vm_glance_find(vm, PEEK_CONTENT, VM_NOTES, "");
+    if (seen != NULL) {
+        vm_glance_copy(seen, bytes, sizeof(bytes));
+        normalize(notes, bytes);
+        return true;
+    }
     notes->text[0] = '\0';
     CLEANUP_CLOSE int file = vm_open(vm, VM_NOTES, O_RDONLY, 0);
     if (file == -ENOENT)

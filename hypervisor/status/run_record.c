@@ -11,10 +11,11 @@
 #include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/text.h"
+#include "hypervisor/vm/vm_glance.h"
 
-#define RUN       "user.lunvm.run"
+#define RUN       VM_RUN_ATTRIBUTE
 #define CRASHES   "user.lunvm.crashes"
-#define PROTECTED "user.lunvm.protected"
+#define PROTECTED VM_PROTECTED_ATTRIBUTE
 
 enum { VALUE_BYTES = 1024, LOCK_MODE = S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH };
 
@@ -24,12 +25,23 @@ static const char *const end_names[] = {[RUN_STOPPED] = "stopped",
                                         [RUN_PANICKED] = "panicked",
                                         [RUN_WATCHDOG] = "watchdog"};
 
+// `value` is zeroed.
+static bool read_value(const struct vm *vm, const char *name, char value[VALUE_BYTES])
+{
+    const struct peek_answer *seen = vm_glance_find(vm, PEEK_ATTRIBUTE, VM_LOCK, name);
+    if (seen != NULL) {
+        vm_glance_copy(seen, value, VALUE_BYTES);
+        return seen->length > 0;
+    }
+    CLEANUP_CLOSE int file = vm_open(vm, VM_LOCK, O_RDONLY, 0);
+    return file >= 0 && fgetxattr(file, name, value, VALUE_BYTES - 1) > 0;
+}
+
 // Each value names the VM's directory, so a copy made with `cp -a` does not inherit it.
 static struct json_object *load(const struct vm *vm, const char *name)
 {
     char value[VALUE_BYTES] = "";
-    CLEANUP_CLOSE int file = vm_open(vm, VM_LOCK, O_RDONLY, 0);
-    if (file < 0 || fgetxattr(file, name, value, sizeof(value) - 1) <= 0)
+    if (!read_value(vm, name, value))
         return NULL;
     struct json_object *object = json_tokener_parse(value);
     if (json_object_get_uint64(json_object_object_get(object, "inode")) == vm->inode)

@@ -15,6 +15,7 @@
 #include "hypervisor/ha/vm_status.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_glance.h"
 
 // Fewer VMs are asked one by one, which is as fast as a survey and needs no listener.
 enum { SURVEY_FROM_VMS = 8 };
@@ -147,7 +148,8 @@ static void add_networks(struct json_object *row, const struct vm *vm)
     json_object_object_add(row, "networks", networks);
 }
 
-static struct json_object *describe_vm(const char *directory, struct json_object *survey)
+static struct json_object *describe_vm(const char *directory, struct json_object *survey,
+                                       struct vm_glance *glance)
 {
     static struct vm vm;
     static struct vm_notes notes;
@@ -155,7 +157,7 @@ static struct json_object *describe_vm(const char *directory, struct json_object
     struct json_object *row = json_object_new_object();
     cli_json_add_text(row, "name", strrchr(directory, '/') + 1);
     cli_json_add_text(row, "directory", directory);
-    if (!vm_load_briefly(&vm, directory, &why)) {
+    if (!vm_glance_load(glance, &vm, directory, &why)) {
         cli_json_add_text(row, "problem", why.bytes);
         cli_json_add_text(row, "status", "unknown");
         return row;
@@ -174,7 +176,10 @@ static struct json_object *describe_vm(const char *directory, struct json_object
 
 static struct json_object *describe(const void *directory)
 {
-    return describe_vm(directory, NULL);
+    struct vm_glance glance = {.folder = ""};
+    struct json_object *row = describe_vm(directory, NULL, &glance);
+    vm_glance_end(&glance);
+    return row;
 }
 
 static struct json_object *describe_unknown(const char *directory, const char *reason)
@@ -198,8 +203,11 @@ static struct json_object *describe_part(const void *context, size_t first, size
 {
     const struct listing *listing = context;
     struct json_object *rows = json_object_new_array();
+    struct vm_glance glance = {.folder = ""};
     for (size_t i = first; i < end; i++)
-        json_object_array_add(rows, describe_vm(listing->directories->each[i], listing->survey));
+        json_object_array_add(rows,
+                              describe_vm(listing->directories->each[i], listing->survey, &glance));
+    vm_glance_end(&glance);
     return rows;
 }
 

@@ -15,6 +15,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 
@@ -114,12 +115,21 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     tool_cloud_init_print(vm);
 }
 
+static bool find_capacity(const struct vm *vm, const char *disk, uint64_t *bytes)
+{
+    const struct peek_answer *seen = vm_glance_find(vm, PEEK_STATUS, vm_inside(vm, disk), "");
+    if (seen == NULL || seen->error != 0 || disk_is_image(disk))
+        return disk_capacity(disk, bytes) == 0;
+    *bytes = seen->size;
+    return true;
+}
+
 struct json_object *tool_disk_capacities(const struct vm *vm)
 {
     struct json_object *capacities = json_object_new_array();
     for (unsigned i = 0; i < vm->disk_count; i++) {
         uint64_t bytes;
-        bool is_known = disk_capacity(vm->disks[i], &bytes) == 0;
+        bool is_known = find_capacity(vm, vm->disks[i], &bytes);
         json_object_array_add(capacities, is_known ? json_object_new_uint64(bytes) : NULL);
     }
     return capacities;

@@ -20,6 +20,7 @@
 #include "base/text.h"
 #include "hypervisor/devices/vhost/vhost_vsock.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_original.h"
 #include "hypervisor/vm/vm_settings.h"
@@ -383,6 +384,14 @@ static bool read_description(struct vm *vm, int file, const char *path, struct t
     return is_read;
 }
 
+static void note_folder(struct vm *vm, const struct stat *found)
+{
+    vm->name = strrchr(vm->directory, '/') + 1;
+    vm->inode = found->st_ino;
+    vm->origin.is_user_writable = !path_is_root_only(found);
+    vm->origin.directory_owner = found->st_uid;
+}
+
 // Returns a descriptor of the directory, or -1.
 static int find_folder(struct vm *vm, const char *directory, struct text *why)
 {
@@ -397,10 +406,7 @@ static int find_folder(struct vm *vm, const char *directory, struct text *why)
         cleanup_close_descriptor(&folder);
         return -1;
     }
-    vm->name = strrchr(vm->directory, '/') + 1;
-    vm->inode = found.st_ino;
-    vm->origin.is_user_writable = !path_is_root_only(&found);
-    vm->origin.directory_owner = found.st_uid;
+    note_folder(vm, &found);
     if (vm_original_check_links(directory, vm->directory, why))
         return folder;
     close(folder);
@@ -413,15 +419,19 @@ bool vm_find(struct vm *vm, const char *directory, struct text *why)
     return folder >= 0;
 }
 
+static void note_description(struct vm *vm, const struct stat *found)
+{
+    vm->origin.is_user_writable |= !path_is_root_only(found);
+    vm->origin.owner = found->st_uid;
+    vm->origin.group = found->st_gid;
+    vm->origin.mode = found->st_mode & DEFFILEMODE;
+}
+
 static void note_origin(struct vm *vm, int description)
 {
     struct stat found;
-    if (description < 0 || fstat(description, &found) != 0)
-        return;
-    vm->origin.is_user_writable |= !path_is_root_only(&found);
-    vm->origin.owner = found.st_uid;
-    vm->origin.group = found.st_gid;
-    vm->origin.mode = found.st_mode & DEFFILEMODE;
+    if (description >= 0 && fstat(description, &found) == 0)
+        note_description(vm, &found);
 }
 
 // A file in memory with all that comes through a pipe or from a terminal; -1 with errno.
@@ -481,6 +491,20 @@ bool vm_load_briefly(struct vm *vm, const char *directory, struct text *why)
     vm->folder = folder;
     vm->is_pinned = folder >= 0;
     if (vm->is_pinned && load_found(vm, VM_DESCRIPTION, why))
+        return true;
+    vm_unload(vm);
+    return false;
+}
+
+bool vm_load_text(struct vm *vm, const char *directory, const struct stat *folder,
+                  const struct stat *file, const char *bytes, size_t count)
+{
+    TEXT(ignored, 300);
+    *vm = (struct vm){.lock = -1, .here = -1};
+    text_copy(vm->directory, sizeof(vm->directory), directory);
+    note_folder(vm, folder);
+    note_description(vm, file);
+    if (parse(vm, bytes, count, &ignored))
         return true;
     vm_unload(vm);
     return false;
@@ -550,6 +574,9 @@ const char *vm_find_outside_disk(const struct vm *vm)
 bool vm_is_saved(const struct vm *vm)
 {
     char path[VM_PATH_BYTES];
+    const struct peek_answer *seen = vm_glance_find(vm, PEEK_STATUS, VM_STATE, "");
+    if (seen != NULL)
+        return seen->error == 0;
     vm_path(vm, VM_STATE, path);
     return (vm->is_pinned ? faccessat(vm->folder, VM_STATE, F_OK, 0) : access(path, F_OK)) == 0;
 }

@@ -20,7 +20,9 @@
 #include "hypervisor/machine/machine.h"
 
 struct json_object;
+struct stat;
 struct text;
+struct vm_glance;
 
 enum {
     VM_VERSION = 2, // of vm.json; one that has only the members of version 1 is written as that
@@ -75,6 +77,7 @@ struct vm {
     int here;       // a lock of this node's, which stays when the volume goes; -1: not held
     bool is_pinned; // by vm_load_briefly: `folder` is open
     int folder;
+    const struct vm_glance *glance; // NULL, except after vm_glance_load
     struct json_object *json;
     char *strings[VM_STRINGS_MAX]; // that `machine` and `disks` point to
     unsigned string_count;
@@ -87,6 +90,9 @@ bool vm_load(struct vm *vm, const char *directory, struct text *why);
 // For a list. Each part of a path costs a request to the daemon, so the directory is found only
 // once: until vm_unload, vm_open does not notice that it was renamed.
 bool vm_load_briefly(struct vm *vm, const char *directory, struct text *why);
+// For a caller that has read vm.json itself, and has the status of both. `directory` has no links.
+bool vm_load_text(struct vm *vm, const char *directory, const struct stat *folder,
+                  const struct stat *file, const char *bytes, size_t count);
 void vm_unload(struct vm *vm); // and unlocks it
 // Copies that last as long as the machine, or until they are forgotten; what is not one of them is
 // not touched. A file that is named without a way stands in the machine's directory.
@@ -123,6 +129,10 @@ uint64_t vm_reserved_bytes(const struct vm *vm);
 #define VM_SERIALS     "serials.json"
 #define VM_CLOCK       "clock.json"
 #define VM_NOTES       "vm.notes"
+
+// Extended attributes of VM_LOCK (hypervisor/status/run_record.h).
+#define VM_RUN_ATTRIBUTE       "user.lunvm.run"
+#define VM_PROTECTED_ATTRIBUTE "user.lunvm.protected"
 
 #define VM_UEFI_CODE        "uefi-code"
 #define VM_UEFI_SECURE_CODE "uefi-code-secure"

@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_glance.h"
 
 enum { SETTLE_TRIES = 300, SETTLE_REST_US = 10000 };
 
@@ -49,12 +50,11 @@ static int lock(const struct vm *vm, int command, struct flock part)
     return -1;
 }
 
+enum { RUNNER_BYTES = HOST_NAME_MAX + VM_GROUP_BYTES + 2 };
+
 // "NODE GROUP"
-static void read_runner(int file, struct vm_runner *runner)
+static void parse_runner(char *bytes, struct vm_runner *runner)
 {
-    char bytes[HOST_NAME_MAX + VM_GROUP_BYTES + 2];
-    ssize_t count = pread(file, bytes, sizeof(bytes) - 1, 0);
-    bytes[count > 0 ? count : 0] = '\0';
     char *space = strchr(bytes, ' ');
     if (space != NULL)
         *space = '\0';
@@ -62,9 +62,17 @@ static void read_runner(int file, struct vm_runner *runner)
     text_copy(runner->group, sizeof(runner->group), space != NULL ? space + 1 : "");
 }
 
+static void read_runner(int file, struct vm_runner *runner)
+{
+    char bytes[RUNNER_BYTES];
+    ssize_t count = pread(file, bytes, sizeof(bytes) - 1, 0);
+    bytes[count > 0 ? count : 0] = '\0';
+    parse_runner(bytes, runner);
+}
+
 static bool write_runner(int file, const struct vm_runner *runner)
 {
-    TEXT(line, HOST_NAME_MAX + VM_GROUP_BYTES + 2);
+    TEXT(line, RUNNER_BYTES);
     text_add(&line, "%s %s", runner->node, runner->group);
     // With its 0: no reader finds it empty, or takes the rest of a longer one for a part of it.
     return pwrite(file, line.bytes, line.length + 1, 0) > (ssize_t)line.length &&
@@ -81,10 +89,26 @@ bool vm_choose_runner(struct vm_runner *runner)
     return count == sizeof(chosen);
 }
 
+static bool find_runner_at_glance(const struct vm *vm, struct vm_runner *runner)
+{
+    char bytes[RUNNER_BYTES];
+    const struct peek_answer *lock = vm_glance_find(vm, PEEK_LOCK, VM_LOCK, "");
+    const struct peek_answer *content = vm_glance_find(vm, PEEK_CONTENT, VM_LOCK, "");
+    if (lock == NULL || content == NULL)
+        return false;
+    runner->is_running = lock->is_locked;
+    vm_glance_copy(content, bytes, sizeof(bytes));
+    if (runner->is_running)
+        parse_runner(bytes, runner);
+    return true;
+}
+
 void vm_find_runner(const struct vm *vm, struct vm_runner *runner)
 {
     struct flock held = run_part;
     *runner = (struct vm_runner){.is_running = false};
+    if (find_runner_at_glance(vm, runner))
+        return;
     int file = open_lock(vm, O_RDONLY);
     if (file < 0 && errno == ENOENT)
         return; // it has never run

@@ -234,3 +234,20 @@ bool export_state_has_direct(const uint8_t run_id[16])
     globfree(&paths);
     return has_direct;
 }
+
+// The file of the receipts is made before the disk is taken, and the state is saved afterwards.
+struct json_object *export_state_list_inodes(const uint8_t run_id[16])
+{
+    char pattern[RUN_PATH_BYTES];
+    glob_t paths = {.gl_pathc = 0};
+    run_path(run_id, ".[0-9]*{" STATE_SUFFIX "," RECEIPTS_SUFFIX "}", pattern);
+    int result = glob(pattern, GLOB_NOSORT | GLOB_BRACE | GLOB_ERR, NULL, &paths);
+    struct json_object *inodes =
+        result == 0 || result == GLOB_NOMATCH ? json_object_new_array() : NULL;
+    for (size_t i = 0; inodes != NULL && i < paths.gl_pathc; i++) {
+        const char *number = strchr(strrchr(paths.gl_pathv[i], '/'), '.') + 1;
+        json_object_array_add(inodes, json_object_new_uint64(strtoull(number, NULL, 10)));
+    }
+    globfree(&paths);
+    return inodes;
+}

@@ -8,6 +8,8 @@
 #include "fs/export/export.h"
 #include "fs/operations/operation.h"
 
+struct json_object;
+
 // Writes the file: 0 or -errno. One that was cut off in the middle is none.
 int export_state_save(const uint8_t run_id[16], const struct export_options *options,
                       const struct disk_claim *claim);
@@ -24,3 +26,6 @@ void export_state_visit(const uint8_t run_id[16],
                         void *context);
 // Whether one of them is of a device of lunfs_direct. Changes nothing, so any process may ask.
 bool export_state_has_direct(const uint8_t run_id[16]);
+// The inodes that a worker of this boot may own, now or when it is restarted: a JSON array, or NULL
+// if that cannot be told.
+struct json_object *export_state_list_inodes(const uint8_t run_id[16]);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/memory.h"
 #include "fs/fuse/fuse_caller.h"
 #include "fs/protocol/peek_request.h"
 
@@ -38,6 +39,20 @@ static int test_lock(struct fuse_request *request, uint64_t inode, struct peek_a
     return result;
 }
 
+// An offer of lunvm, whose ID is zero, belongs to no export.
+static ssize_t find_owner(struct volume *volume, uint64_t inode, void *bytes, size_t room)
+{
+    struct disk_claim claim;
+    int result = operation_get_claim(volume, inode, &claim);
+    if (result != 0 || claim.node_id == 0 ||
+        memory_is_zero(claim.export_id, sizeof(claim.export_id)))
+        return result;
+    if (room < sizeof(claim.node_id))
+        return -EFBIG;
+    memcpy(bytes, &claim.node_id, sizeof(claim.node_id));
+    return sizeof(claim.node_id);
+}
+
 // The count of bytes in the answer, or an error.
 static ssize_t look_into(struct fuse_request *request, const struct question *question,
                          uint64_t inode, struct peek_answer *answer, size_t room)
@@ -52,6 +67,8 @@ static ssize_t look_into(struct fuse_request *request, const struct question *qu
                    : operation_get_xattr(volume, inode, question->attribute, answer->bytes, room);
     case PEEK_LOCK:
         return test_lock(request, inode, answer);
+    case PEEK_OWNER:
+        return find_owner(volume, inode, answer->bytes, room);
     default:
         return 0;
     }

@@ -23,6 +23,7 @@ enum peek_kind {
     PEEK_CONTENT,   // of a regular file
     PEEK_ATTRIBUTE, // an extended attribute
     PEEK_LOCK,      // whether the last possible byte has an fcntl lock, on any node
+    PEEK_OWNER,     // the uint32_t ID of the node whose export owns the disk; else no bytes
     PEEK_KINDS,
 };
 

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether this host's block exports are on the direct path.
+// Whether this host's block exports are on the direct path, and what exports have left behind.
 #include <glob.h>
 #include <json-c/json.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "fs/export/direct/direct_driver.h"
 #include "fs/protocol/control_client.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/doctor/check.h"
+#include "fs/tool/tool_export_owners.h"
 
-enum { NAMED_MAX = 5 };
+enum { NAMED_MAX = 5, SEARCH_MS = 3000 };
 
 static void report(struct json_object *list)
 {
@@ -57,9 +60,37 @@ static void check_orphans(const struct host_facts *host, const struct volume_fac
         "Mount its volume. If that will not return, run `lunfs export delete --block DEVICE`.");
 }
 
+static void check_owners(const struct host_facts *host, const struct volume_facts *volume)
+{
+    (void)host;
+    if (geteuid() != 0) {
+        check_denied();
+        return;
+    }
+    struct json_object *found =
+        tool_export_owners_find(volume->directory, tool_text(volume->answers, "socket"), SEARCH_MS);
+    unsigned count = tool_count(found, "disks");
+    for (unsigned i = 0; i < count && i < NAMED_MAX; i++) {
+        struct json_object *disk = tool_element(found, "disks", i);
+        TEXT(line, PATH_MAX + 300);
+        tool_export_owners_describe(disk, &line);
+        check_finding(strcmp(tool_text(disk, "state"), "ended") == 0 ? CHECK_NOTE : CHECK_WARNING,
+                      "%s", line.bytes);
+    }
+    if (count > NAMED_MAX)
+        check_finding(CHECK_NOTE, "`lunfs export list` shows %u more", count - NAMED_MAX);
+    check_remedy("If such a host runs, mount the volume there. If it cannot, and the VM is off, "
+                 "take the disk with `lunfs export create FILE --force`.");
+    if (!tool_flag(found, "complete"))
+        check_finding(CHECK_SKIPPED, "not all files were searched within %d s", SEARCH_MS / 1000);
+    json_object_put(found);
+}
+
 const struct check exports_checks[] = {
     {"exports.direct", "Block exports are on the direct path", FOR_MOUNT | NEEDS_INFO,
      check_direct},
     {"exports.orphans", "Each device on the direct path has a daemon", 0, check_orphans},
+    {"exports.owners", "Each disk that a node owns has an export", FOR_MOUNT | NEEDS_INFO,
+     check_owners},
     {0},
 };

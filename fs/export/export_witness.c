@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/export/export_witness.h"
+
+#include <json-c/json.h>
+
+#include "fs/export/export_private.h"
+#include "fs/export/export_state.h"
+
+struct json_object *export_witness_answer(const struct exports *exports)
+{
+    struct json_object *answer = json_object_new_object();
+    struct json_object *inodes = export_state_list_inodes(exports->run_id);
+    const struct export *export;
+    if (inodes == NULL)
+        return answer;
+    LIST_FOREACH (export, &exports->all, link) // someone may have cleaned /run
+        json_object_array_add(inodes, json_object_new_uint64(export->options.inode));
+    json_object_object_add(answer, "inodes", inodes);
+    return answer;
+}
+
+bool export_witness_denies(struct json_object *answer, uint64_t inode)
+{
+    struct json_object *inodes = json_object_object_get(answer, "inodes");
+    if (!json_object_is_type(inodes, json_type_array))
+        return false;
+    for (size_t i = 0; i < json_object_array_length(inodes); i++) {
+        if (json_object_get_uint64(json_object_array_get_idx(inodes, i)) == inode)
+            return false;
+    }
+    return true;
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// What this node says when it is asked whether it still has an export for a disk (rule 80).
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct exports;
+struct json_object;
+
+// {"inodes": [...]}, which the caller releases. The member is missing if that cannot be told.
+struct json_object *export_witness_answer(const struct exports *exports);
+// Whether such an answer, which may be NULL, shows that its node has no export of the inode.
+bool export_witness_denies(struct json_object *answer, uint64_t inode);

@@ -8,12 +8,15 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/runtime/errand.h"
 #include "fs/cluster/cluster.h"
 #include "fs/control/long_waits.h"
 #include "fs/control/status.h"
 #include "fs/control/status_holders.h"
+#include "fs/export/export_witness.h"
+#include "fs/files/claim_witness.h"
 #include "fs/guard/guard_luns.h"
 #include "fs/locks/lock_statistics.h"
 #include "fs/protocol/status_json.h"
@@ -28,6 +31,8 @@ struct status_queries {
     struct query_exchange *exchange;
     struct process_reader *processes;
     struct stats_history history;
+    unsigned witness_count; // calls of has_claim_ended that wait for answers
+    struct wait_queue witness_ended;
 };
 
 // Passes the text through as it is: parsing megabytes would hold up the metadata thread.
@@ -139,17 +144,21 @@ static char *answer_activity(struct status_source *source, struct status_queries
     return to_text(source, answer);
 }
 
+static char *answer_exported(struct status_source *source, struct status_queries *queries)
+{
+    (void)queries;
+    return to_text(source, export_witness_answer(source->exports));
+}
+
 // A question's index is its number on the wire: add new ones at the end.
 static const struct {
     const char *name;
     char *(*answer)(struct status_source *source, struct status_queries *queries);
 } questions[] = {
-    {"stats", answer_stats},
-    {"holders", answer_holders},
-    {"activity", answer_activity},
-    {"history", answer_history},
+    {"stats", answer_stats},     {"holders", answer_holders},   {"activity", answer_activity},
+    {"history", answer_history}, {"exported", answer_exported},
 };
-enum { QUESTION_COUNT = sizeof(questions) / sizeof(questions[0]) };
+enum { QUESTION_EXPORTED = 4, QUESTION_COUNT = sizeof(questions) / sizeof(questions[0]) };
 _Static_assert((int)QUESTION_COUNT <= (int)QUERY_QUESTIONS_MAX, "too many questions");
 
 static char *produce(void *context, unsigned question)
@@ -261,7 +270,7 @@ int status_query(struct status_source *source, struct json_object *arguments,
     struct dlm_node members[DLM_NODES_MAX];
     unsigned question = find_question(arguments);
     if (question == QUESTION_COUNT) {
-        *why = "invalid question: use stats, history, holders or activity";
+        *why = "invalid question: use stats, history, holders, activity or exported";
         return -EINVAL;
     }
     struct json_object *view = result_of(source, "nodes");
@@ -278,6 +287,45 @@ int status_query(struct status_source *source, struct json_object *arguments,
     query_round_release(round);
     json_object_put(view);
     return 0;
+}
+
+// --- whether another node still has an export (rule 80)
+// -------------------------------------------
+
+static bool round_denies(struct status_queries *queries, const struct dlm_node *members,
+                         uint32_t count, struct dlm_node owner, uint64_t inode)
+{
+    struct query_round *round =
+        query_exchange_ask(queries->exchange, QUESTION_EXPORTED, members, count);
+    const struct query_reply *reply = query_round_find(round, owner);
+    struct json_object *answer =
+        reply != NULL && reply->error == 0 ? json_tokener_parse(reply->text) : NULL;
+    bool denies = export_witness_denies(answer, inode);
+    json_object_put(answer);
+    query_round_release(round);
+    return denies;
+}
+
+static bool has_claim_ended(void *context, uint32_t node_id, uint64_t inode)
+{
+    struct status_source *source = context;
+    struct status_queries *queries = source->queries;
+    struct dlm_node members[DLM_NODES_MAX];
+    struct json_object *view = result_of(source, "nodes");
+    uint32_t count = list_members(view, members), owner = 0;
+    json_object_put(view);
+    while (owner < count && members[owner].node_id != node_id)
+        owner++;
+    if (owner == count)
+        return count > 0 && source->cluster != NULL && !cluster_sees_node(source->cluster, node_id);
+    // The first round may be shared with an earlier caller, and so be older than the ownership.
+    bool has_ended = true;
+    queries->witness_count++;
+    for (unsigned i = 0; i < 2 && has_ended; i++)
+        has_ended = round_denies(queries, members, count, members[owner], inode);
+    queries->witness_count--;
+    wait_queue_wake_all(source->volume->scheduler, &queries->witness_ended);
+    return has_ended;
 }
 
 // --- wiring --------------------------------------------------------------------------------------
@@ -308,6 +356,8 @@ void status_queries_start(struct status_source *source)
     });
     source->queries = queries;
     queries->source = source;
+    wait_queue_init(&queries->witness_ended);
+    *inode_table_claim_witness(source->volume) = (struct claim_witness){has_claim_ended, source};
     queries->next_sample.fire = take_sample;
     take_sample(&queries->next_sample);
 }
@@ -317,6 +367,10 @@ void status_queries_stop(struct status_source *source)
     struct status_queries *queries = source->queries;
     if (queries == NULL)
         return;
+    if (source->volume->inodes != NULL)
+        inode_table_claim_witness(source->volume)->has_ended = NULL;
+    while (queries->witness_count > 0)
+        wait_queue_wait(source->volume->scheduler, &queries->witness_ended);
     struct query_exchange *exchange = queries->exchange;
     queries->exchange = NULL; // no new question is taken while the last answers are produced
     query_exchange_free(exchange);

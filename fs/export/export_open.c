@@ -16,6 +16,7 @@
 #include "fs/export/export_image.h"
 #include "fs/export/export_state.h"
 #include "fs/files/open_file.h"
+#include "fs/operations/claim_expiry.h"
 #include "fs/volume/volume.h"
 
 void export_choose_id(const struct exports *exports, const struct export_options *options,
@@ -54,7 +55,14 @@ int export_claim(struct export *export, bool resumes, const char **why)
         export_choose_id(export->exports, &export->options, wish.claim.export_id);
         wish.claim.node_id = config->node_id;
     }
-    int result = operation_claim(config->volume, export->served.core.file, &wish);
+    struct open_file *file = export->served.core.file;
+    const struct disk_claim wanted = wish.claim;
+    int result = operation_claim(config->volume, file, &wish);
+    if (result == -EBUSY && !resumes && !export_is_foreign(&export->options) &&
+        operation_expire_claim(config->volume, file) > 0) {
+        wish.claim = wanted;
+        result = operation_claim(config->volume, file, &wish);
+    }
     if (result == -EBUSY)
         log_error(config->volume->log, 0,
                   "%s: cannot export it: the disk is owned by a VM on node %u",

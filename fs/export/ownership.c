@@ -11,6 +11,7 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/claim_exchange.h"
+#include "fs/operations/claim_expiry.h"
 
 // The history of a guest that was refused before it ever owned the disk. No record has it.
 static const uint64_t refused_generation = INT64_MAX;
@@ -130,6 +131,8 @@ int ownership_take(struct ownership *ownership, struct open_file *file,
             return result;
         *holder = found.node_id;
         result = decide(ownership, &found, position);
+        if (result == -EBUSY && operation_expire_claim(ownership->volume, file) > 0)
+            continue;
         if (result != 0)
             return result == -ESTALE ? refuse(ownership) : result;
         result = take_from(ownership, file, &found);

@@ -10,6 +10,7 @@
 //   offer with its position           takes       takes            takes
 //   its own last offer                -           -                takes
 //   of this node, or of a dead one    takes       refused          refused
+//   of a node without its export      takes       refused          refused      (rule 80)
 //   anything else                     waits       refused          refused
 //
 // A new guest has all ring indices at 0; a restored one came from a migration or a saved state. A

@@ -11,6 +11,7 @@
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
 #include "fs/files/awaited_disks.h"
+#include "fs/files/claim_witness.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/intent_flag.h"
@@ -44,6 +45,7 @@ struct inode_table {
     struct wait_queue flush_ended;
     struct look_ahead_listing listings[LOOK_AHEAD_LISTINGS];
     struct awaited_disks awaited_disks;
+    struct claim_witness claim_witness;
 };
 
 // --- life --------------------------------------------------------------------------------------
@@ -99,6 +101,11 @@ void inode_table_enter(struct inode_table *table, struct open_inode *open)
 void inode_table_leave(struct inode_table *table, struct open_inode *open)
 {
     HASH_DELETE(by_number, table->by_number, open);
+}
+
+struct claim_witness *inode_table_claim_witness(struct volume *volume)
+{
+    return &volume->inodes->claim_witness;
 }
 
 struct awaited_disks *inode_table_awaited_disks(struct volume *volume)

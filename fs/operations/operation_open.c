@@ -15,6 +15,7 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/cluster_lock.h"
+#include "fs/operations/claim_expiry.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 
@@ -98,14 +99,22 @@ static int refuse_disk(struct volume *volume, const struct attributes *now)
     return -EBUSY;
 }
 
-static int check_protection(struct volume *volume, const struct open_inode *open, int flags)
+static bool is_refused(const struct open_inode *open, const struct attributes *now)
 {
+    bool is_awaited = open->awaited_offer != NULL && open->owner_lock == NULL;
+    return now->claim_node_id != 0 && !is_awaited && !SABOTAGE(disk_lets_others_write);
+}
+
+static int check_protection(struct volume *volume, struct open_file *file, int flags)
+{
+    const struct open_inode *open = file->inode;
     struct attributes now;
     if ((flags & O_ACCMODE) == O_RDONLY && (flags & O_TRUNC) == 0)
         return 0;
     int result = operation_get_attributes(volume, open->number, &now);
-    bool is_awaited = open->awaited_offer != NULL && open->owner_lock == NULL;
-    if (result == 0 && now.claim_node_id != 0 && !is_awaited && !SABOTAGE(disk_lets_others_write))
+    if (result == 0 && now.claim_node_id != 0 && operation_expire_claim(volume, file) > 0)
+        result = operation_get_attributes(volume, open->number, &now);
+    if (result == 0 && is_refused(open, &now))
         return refuse_disk(volume, &now);
     if (result != 0 || now.protection == 0)
         return result;
@@ -127,7 +136,7 @@ int operation_open(struct volume *volume, uint64_t number, int flags, struct ope
         return result;
     *file = open_file_new(open, flags);
     awaited_disk_note_open(open);
-    result = check_protection(volume, open, flags);
+    result = check_protection(volume, *file, flags);
     if (result == 0 && (flags & O_TRUNC) != 0 && (flags & O_ACCMODE) != O_RDONLY)
         result = truncate_opened(volume, number);
     if (result != 0) {

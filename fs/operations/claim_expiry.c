@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/operations/claim_expiry.h"
+
+#include "base/memory.h"
+#include "base/runtime/environment.h"
+#include "fs/files/claim_witness.h"
+#include "fs/files/open_file.h"
+#include "fs/files/open_inode.h"
+#include "fs/locks/cluster_lock.h"
+#include "fs/locks/lock_types.h"
+#include "fs/operations/claim_exchange.h"
+#include "fs/operations/operation.h"
+#include "fs/structures/transaction.h"
+#include "fs/volume/volume.h"
+
+static const uint64_t look_ns = 200000;
+
+// A dead node keeps the lock until it is fenced.
+static bool is_served(struct volume *volume, uint64_t inode)
+{
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_owner(inode));
+    while (cluster_lock_is_going(lock) && volume_check(volume) == 0) // after this node's last try
+        environment_sleep(volume->environment, look_ns);
+    int result = cluster_lock_acquire(lock, LOCK_EXCLUSIVE, LOCK_TRY);
+    if (result == 0) {
+        cluster_lock_release(lock, LOCK_EXCLUSIVE);
+        cluster_lock_give_back(lock);
+    }
+    cluster_lock_put(lock);
+    return result != 0;
+}
+
+int operation_expire_claim(struct volume *volume, struct open_file *file)
+{
+    const struct claim_witness *witness = inode_table_claim_witness(volume);
+    uint64_t inode = file->inode->number;
+    struct disk_claim found;
+    if (transaction_check_writable(volume) != 0)
+        return 0;
+    int result = operation_get_claim(volume, inode, &found);
+    // An ID of zeroes is an offer of lunvm, whose VM may be saved.
+    if (result != 0 || found.node_id == 0 ||
+        memory_is_zero(found.export_id, sizeof(found.export_id)))
+        return result;
+    // The first look saves the question for a disk that is in use. The node may leave the cluster
+    // after it, just when its next worker has resumed the export.
+    if (is_served(volume, inode) || witness->has_ended == NULL ||
+        !witness->has_ended(witness->context, found.node_id, inode) || is_served(volume, inode))
+        return 0;
+    log_notice(volume->log, "inode %llu: node %u has lost its export, so its ownership ends",
+               (unsigned long long)inode, found.node_id);
+    result = operation_withdraw_offer(volume, file, &found);
+    return result != 0 ? result : 1;
+}

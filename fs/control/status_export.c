@@ -28,6 +28,7 @@ static void add_export(struct json_object *row, const struct export_status *stat
     status_add_number(row, "lane_errors", status->lane_errors);
     status_add_number(row, "core_requests", status->core_requests);
     if (status->options->block[0] != '\0') {
+        status_add_flag(row, "resizable", status->can_resize);
         status_add_flag(row, "direct", status->direct_obstacle == NULL);
         if (status->direct_obstacle != NULL)
             status_add_text(row, "not_direct_reason", status->direct_obstacle);

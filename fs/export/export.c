@@ -75,8 +75,9 @@ static void end_abandoned(void *argument)
 {
     struct export *export = argument;
     struct volume *volume = export->exports->volume;
-    log_notice(volume->log, "export %s: deleted because its hypervisor has exited",
-               export->options.path);
+    log_notice(volume->log, "export %s: deleted because %s", export_name(&export->options),
+               export_is_block(&export->options) ? "no program uses it"
+                                                 : "its hypervisor has exited");
     export->keeps = volume_check(volume) != 0;
     if (!export->keeps && export_is_foreign(&export->options))
         unlink(export->options.changes);
@@ -381,8 +382,8 @@ static int check_options(const struct exports *exports, const struct export_opti
         *why = "--no-image-lock needs --block and --migratable";
         return -EINVAL;
     }
-    if (options->avoids_direct && !export_is_block(options)) {
-        *why = "--no-direct needs --block";
+    if ((options->avoids_direct || options->is_transient) && !export_is_block(options)) {
+        *why = options->avoids_direct ? "--no-direct needs --block" : "--transient needs --block";
         return -EINVAL;
     }
     if (options->is_migratable &&

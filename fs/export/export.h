@@ -94,6 +94,7 @@ struct export_options {
     // Not "": the disk is a block device with this link, and has no socket.
     char block[EXPORT_LINK_BYTES];
     bool has_no_image_lock; // its QEMU takes none, so another node's write moves the disk
+    bool is_transient;      // it ends when nobody uses it (blockdev/blockdev_idle.h)
     bool avoids_direct;     // it uses ublk even if the module lunfs_direct is loaded
     // Chosen by the daemon, and saved for the next worker:
     enum blockdev_kind block_kind;
@@ -133,8 +134,9 @@ struct export_status {
     // Of a block export. The first two are also counted in those of the lanes.
     uint64_t direct_reads, direct_writes;
     const char *direct_obstacle; // why it is not on the direct path; NULL: it is
-    unsigned waiting_count;      // requests that wait for space
-    uint64_t waiting_since_s;    // of CLOCK_REALTIME, the first of them; 0: none waits
+    bool can_resize;
+    unsigned waiting_count;   // requests that wait for space
+    uint64_t waiting_since_s; // of CLOCK_REALTIME, the first of them; 0: none waits
 
     bool is_controlled;        // I/O control is on, and the disk is on the volume
     bool is_throttled;         // in the last period

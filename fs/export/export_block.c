@@ -82,6 +82,13 @@ static const char *explain_failure(const struct export_block *block)
     return exports->why;
 }
 
+static bool is_nameless(const struct export *export)
+{
+    struct attributes found;
+    int result = operation_get_attributes(export->exports->volume, export->options.inode, &found);
+    return result == 0 ? found.stat.st_nlink == 0 : result == -ENOENT || result == -ESTALE;
+}
+
 static int handle_report(struct export_block *block, const struct blockdev_report *report)
 {
     struct export *export = block->export;
@@ -105,6 +112,8 @@ static int handle_report(struct export_block *block, const struct blockdev_repor
                   blockdev_node_of(export->options.block_kind, report->number).path,
                   error_text(report->result));
         break;
+    case BLOCKDEV_IS_NAMELESS:
+        return is_nameless(export);
     default:
         return export_block_owner_handle(export, report);
     }
@@ -178,6 +187,7 @@ void export_block_status(const struct export *export, struct export_status *stat
     const struct lane_volume *volume = &export->exports->lane_volume;
     status->direct_reads = atomic_load(&export->block->routes.reads);
     status->direct_writes = atomic_load(&export->block->routes.writes);
+    status->can_resize = export->block->start.can_resize;
     status->direct_obstacle = find_lasting_obstacle(export);
     if (status->direct_obstacle == NULL && volume->writes != NULL &&
         write_log_is_on(volume->writes))
@@ -213,6 +223,7 @@ static int start_server(struct export_block *block, void (*ended)(void *context,
         .resumes = export->options.block_number != EXPORT_NO_BLOCK_NUMBER,
         .is_migratable = export->migration != NULL,
         .has_no_image_lock = export->options.has_no_image_lock,
+        .is_transient = export->options.is_transient,
         .writer = {export->options.writer, export->options.writer_uses_locks},
         .host = &block->host,
         .ended = ended,

@@ -14,6 +14,7 @@ static void add_block(struct json_object *object, const struct export_options *o
     status_add_text(object, "block", options->block);
     status_add_flag(object, "no_image_lock", options->has_no_image_lock);
     status_add_flag(object, "no_direct", options->avoids_direct);
+    status_add_flag(object, "transient", options->is_transient);
     if (options->block_number == EXPORT_NO_BLOCK_NUMBER)
         return;
     status_add_text(object, "block_device",
@@ -159,6 +160,7 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
         options->has_no_image_lock = json_object_get_boolean(member);
     options->avoids_direct =
         json_object_get_boolean(json_object_object_get(arguments, "no_direct"));
+    options->is_transient = json_object_get_boolean(json_object_object_get(arguments, "transient"));
     options->inode_generation = status_export_take_number(arguments, "inode_generation");
     options->folder = status_export_take_number(arguments, "folder");
     options->requests_per_s = status_export_take_number(arguments, "requests_per_s");

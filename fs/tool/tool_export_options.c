@@ -25,6 +25,7 @@ enum {
     ID_MIGRATABLE,
     ID_NO_IMAGE_LOCK,
     ID_NO_DIRECT,
+    ID_TRANSIENT,
     ID_QUEUES,
     ID_SERIAL,
     ID_FORCE,
@@ -86,6 +87,12 @@ const struct cli_option tool_export_create_options[] = {
     {.name = "no-direct",
      .help = "With --block: use ublk even if the module lunfs_direct is installed",
      .id = ID_NO_DIRECT},
+    {.name = "transient",
+     .help = "With --block: delete the export when no program uses it",
+     .details =
+         "That is 30 seconds after the last program has closed the device, or after 5 minutes if "
+         "none was seen to open it. If the file is removed, it is within 10 seconds.",
+     .id = ID_TRANSIENT},
     {.name = "queues",
      .value = "N",
      .help = "Maximum number of queues, 1 to 256 (default: 256)",
@@ -194,6 +201,7 @@ static const struct {
     [ID_MIGRATABLE] = {"migratable", KIND_FLAG},
     [ID_NO_IMAGE_LOCK] = {"no_image_lock", KIND_FLAG},
     [ID_NO_DIRECT] = {"no_direct", KIND_FLAG},
+    [ID_TRANSIENT] = {"transient", KIND_FLAG},
     [ID_QUEUES] = {"queues", KIND_COUNT},
     [ID_SERIAL] = {"serial", KIND_TEXT},
     [ID_FORCE] = {"force", KIND_FLAG},

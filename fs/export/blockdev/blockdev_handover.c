@@ -13,7 +13,7 @@
 // the owner's fast path.
 enum { WAIT_MS_MAX = 20000, PAUSE_MS_MIN = 10, PAUSE_MS_MAX = 1280 };
 
-static uint64_t now_ms(void)
+uint64_t blockdev_now_ms(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
@@ -123,8 +123,8 @@ static int take(struct blockdev_handover *handover, const struct blockdev_writer
     blockdev_queue_close(handover->queue);
     meet_writer(handover, writer);
     if (handover->pause_ms == 0)
-        handover->deadline_ms = now_ms() + handover->wait_ms_max;
-    bool is_final = now_ms() >= handover->deadline_ms;
+        handover->deadline_ms = blockdev_now_ms() + handover->wait_ms_max;
+    bool is_final = blockdev_now_ms() >= handover->deadline_ms;
     int result = tell(handover, BLOCKDEV_TAKE_DISK, is_final);
     if (result == 0) {
         handover->pause_ms = 0;

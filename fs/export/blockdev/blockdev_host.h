@@ -12,6 +12,7 @@ enum blockdev_event {
     BLOCKDEV_STARTED,     // it is served, or `result` says why not
     BLOCKDEV_RESIZED,     // to `size_bytes`, with `result`
     BLOCKDEV_NOT_REMOVED, // because of `result`
+    BLOCKDEV_IS_NAMELESS, // returns 1 if its file has been removed
 
     // Only for a migratable export. The queue is closed and drained for those with a star.
     BLOCKDEV_IS_OWNER,      // returns 1 or 0

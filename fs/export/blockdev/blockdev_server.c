@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "fs/export/blockdev/blockdev_idle.h"
 #include "fs/export/blockdev/blockdev_queue.h"
 #include "fs/export/queue/export_queue_private.h"
 
@@ -24,6 +25,9 @@ struct blockdev_server {
     struct blockdev_handover handover;
     struct blockdev_reply reply; // the last one
     bool has_device, can_resize;
+    struct blockdev_idle idle;
+    struct process_identity user; // the last one that was seen
+    bool is_abandoned;
 };
 
 static bool must_end(const struct blockdev_server *server)
@@ -130,6 +134,37 @@ static void resize(struct blockdev_server *server)
     report(server, BLOCKDEV_RESIZED, server->can_resize ? order(server, BLOCKDEV_DO_RESIZE) : 0);
 }
 
+// The last user first, because a look at all processes is slow. An error counts as a user.
+static bool has_user(struct blockdev_server *server)
+{
+    struct blockdev_users users;
+    if (server->user.pid != 0 && find_users(&server->handover, &server->user, true, &users) == 0 &&
+        users.is_open_by_known)
+        return true;
+    if (find_users(&server->handover, &server->user, false, &users) != 0)
+        return true;
+    server->user = users.any;
+    return users.any.pid != 0;
+}
+
+// Returns the milliseconds until it must be called again.
+static int end_if_idle(struct blockdev_server *server)
+{
+    bool is_owner = server->handover.is_owner;
+    if (blockdev_idle_next_look(&server->idle, is_owner, blockdev_now_ms()) == 0) {
+        // The daemon may make this wait, so the look at the users comes last.
+        bool is_nameless = server->idle.is_idle && report(server, BLOCKDEV_IS_NAMELESS, 0) == 1;
+        bool is_used = has_user(server);
+        int none = NO_FATE;
+        if (blockdev_idle_note(&server->idle, is_used, blockdev_now_ms()) ||
+            (is_nameless && !is_used))
+            server->is_abandoned =
+                atomic_compare_exchange_strong(&server->fate, &none, BLOCKDEV_REMOVE_DEVICE);
+    }
+    return must_end(server) ? 0
+                            : blockdev_idle_next_look(&server->idle, is_owner, blockdev_now_ms());
+}
+
 static void serve(struct blockdev_server *server)
 {
     struct blockdev_handover *handover = &server->handover;
@@ -137,6 +172,7 @@ static void serve(struct blockdev_server *server)
     handover->find_users = find_users;
     handover->context = server;
     handover->has_no_image_lock = server->config.has_no_image_lock;
+    server->idle.looked_ms = blockdev_now_ms();
     while (!must_end(server)) {
         int timeout_ms = -1;
         if (server->config.is_migratable)
@@ -144,6 +180,9 @@ static void serve(struct blockdev_server *server)
                 blockdev_handover_step(handover, atomic_exchange(&server->is_wanted, false));
         if (atomic_exchange(&server->is_resized, false))
             resize(server);
+        int idle_ms = server->config.is_transient ? end_if_idle(server) : -1;
+        if (timeout_ms < 0 || (idle_ms >= 0 && idle_ms < timeout_ms))
+            timeout_ms = idle_ms;
         wait_for_news(server, handover->writer_exit, timeout_ms);
     }
     blockdev_handover_deinit(handover);
@@ -186,7 +225,7 @@ static void *run(void *argument)
     while (!must_end(server))
         wait_for_news(server, -1, -1);
     finish(server);
-    server->config.ended(server->config.context, false);
+    server->config.ended(server->config.context, server->is_abandoned);
     return NULL;
 }
 

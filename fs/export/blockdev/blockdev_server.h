@@ -22,6 +22,7 @@ struct blockdev_server_config {
     struct blockdev_order device;
     bool resumes;
     bool is_migratable, has_no_image_lock;
+    bool is_transient;             // it ends as abandoned when nobody uses it (blockdev_idle.h)
     struct blockdev_writer writer; // as the previous worker saved it
     struct blockdev_host *host;
     // On the server's thread, its last action.

@@ -714,6 +714,15 @@ static int resize_block(struct exports *exports, uint64_t inode)
     return 0;
 }
 
+// A block export is in standby until its VM first writes to that disk. If another node owns the
+// disk, setting the size fails.
+static int check_file_grows(struct exports *exports, uint64_t inode, uint64_t size_bytes)
+{
+    struct attributes found;
+    int result = operation_get_attributes(exports->volume, inode, &found);
+    return result == 0 && (uint64_t)found.stat.st_size > size_bytes ? -EINVAL : result;
+}
+
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
 {
     struct export *export = find_served(exports, inode);
@@ -722,14 +731,17 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
         return -ENOENT;
     if (export->options.format != EXPORT_RAW || export_is_foreign(&export->options))
         return -EOPNOTSUPP;
-    if (atomic_load(&export->served.disk.is_standby)) // its size may be out of date
+    bool is_standby = atomic_load(&export->served.disk.is_standby); // its size may be out of date
+    if (is_standby && export->block == NULL)
         return -EBUSY;
     struct virtio_block_disk *disk = &export->served.disk.block;
     if (size_bytes < disk->size_bytes)
         return -EINVAL;
     int result = export->block != NULL ? export_block_check_size(export, size_bytes) : 0;
-    if (result != 0)
-        return result;
+    if (result == 0 && is_standby)
+        result = check_file_grows(exports, inode, size_bytes);
+    if (result != 0 || find_served(exports, inode) != export)
+        return result != 0 ? result : -ENOENT;
     result = export_is_device(&export->options)
                  ? export_device_grow(export->served.device, size_bytes)
                  : operation_set_attributes(exports->volume, inode, &wanted, SET_SIZE, &out);

@@ -174,8 +174,8 @@ void exports_expect(struct exports *exports, uint64_t inode);
 // Its VM is about to arrive on the mount, from a migratable block export of another node. Waits.
 int exports_await(struct exports *exports, uint64_t inode);
 // The file and the disk grow to `size_bytes`; a guest that is connected hears of it. -ENOENT;
-// -EINVAL: a disk does not get smaller; -ENOSPC: its device is not so large; -EBUSY: the export is
-// in standby; those of export_block_check_size. Waits.
+// -EINVAL: a disk does not get smaller; -ENOSPC: its device is not so large; -EBUSY: another
+// node owns the disk, or a socket is in standby; those of export_block_check_size. Waits.
 int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes);
 // Goes on with what an earlier process of this node served, if the claims are still ours: guests
 // that have waited come back to their sockets. What is not ours any more is gone for good; the

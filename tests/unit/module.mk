@@ -565,6 +565,10 @@ tests/unit/test_blockdev_handover_SOURCES   := tests/unit/fs/export/test_blockde
 tests/unit/test_blockdev_handover_LIBRARIES := base
 tests/unit/test_blockdev_handover_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_blockdev_idle
+tests/unit/test_blockdev_idle_SOURCES := tests/unit/fs/export/test_blockdev_idle.c fs/export/blockdev/blockdev_idle.c
+tests/unit/test_blockdev_idle_LDLIBS  := -lcmocka
+
 UNIT_TESTS += tests/unit/test_ublk_ring
 tests/unit/test_ublk_ring_SOURCES   := tests/unit/fs/export/test_ublk_ring.c
 tests/unit/test_ublk_ring_LIBRARIES := fs/export/ublk fs/export/blockdev fs/export/queue base

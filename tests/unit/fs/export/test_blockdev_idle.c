@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/blockdev/blockdev_idle.h"
-
-#include <cmocka.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+
+#include <cmocka.h>
+
+#include "fs/export/blockdev/blockdev_idle.h"
 
 // Looks whenever it is due, and returns when the export ends; 0 if it has not by `until_ms`.
 static uint64_t look_until(struct blockdev_idle *idle, bool has_user, uint64_t until_ms)

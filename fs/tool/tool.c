@@ -25,6 +25,7 @@ extern const struct cli_command tool_info_command;
 extern const struct cli_command tool_label_command;
 extern const struct cli_command tool_io_control_command;
 extern const struct cli_command tool_locks_command;
+extern const struct cli_command tool_delta_command;
 extern const struct cli_command tool_loop_command;
 extern const struct cli_command tool_map_command;
 extern const struct cli_command tool_metrics_command;
@@ -66,6 +67,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_allocate_command,
     &tool_clone_command,
     &tool_snapshot_command,
+    &tool_delta_command,
     &tool_replicate_command,
     &tool_schedule_command,
     &tool_export_command,

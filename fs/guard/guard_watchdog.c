@@ -7,6 +7,7 @@
 #include <linux/watchdog.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
@@ -21,6 +22,7 @@
 #include "fs/protocol/run_lock.h"
 
 #define MULTIPLEXER_SOCKET "/run/watchdog-mux.sock"
+#define MULTIPLEXER_UNIT   "/run/systemd/units/invocation:watchdog-mux.service" // while it runs
 
 enum {
     PERIOD_MS = 500,
@@ -28,6 +30,8 @@ enum {
     // watchdog-mux pets the hardware only after a whole second without a message, and gives its
     // clients 60 s. So all guards write to it rarely, and at the same moments.
     MULTIPLEXER_PERIOD_MS = 10000,
+    MULTIPLEXER_LOOKS = 100,
+    MULTIPLEXER_LOOK_US = 100000,
     TIMEOUT_S_MAX = 600,
     GUARDS_MAX = 128,
 };
@@ -190,9 +194,27 @@ static int open_multiplexer(struct guard_watchdog *watchdog, const char *path)
     return 0;
 }
 
+// systemd counts watchdog-mux as started before it has loaded the driver and opened the device. If
+// a guard were faster, watchdog-mux would exit, and Proxmox's HA with it.
+static bool joins_started_multiplexer(struct guard_watchdog *watchdog, const char *path)
+{
+    struct stat found;
+    if (strcmp(path, "/dev/watchdog") != 0 && strcmp(path, "/dev/watchdog0") != 0 &&
+        strcmp(path, MULTIPLEXER_SOCKET) != 0)
+        return false;
+    for (unsigned i = 0; i < MULTIPLEXER_LOOKS && lstat(MULTIPLEXER_UNIT, &found) == 0; i++) {
+        if (open_multiplexer(watchdog, MULTIPLEXER_SOCKET) == 0)
+            return true;
+        usleep(MULTIPLEXER_LOOK_US);
+    }
+    return false;
+}
+
 static int open_any(struct guard_watchdog *watchdog, const char *path, int seconds)
 {
     struct stat found;
+    if (joins_started_multiplexer(watchdog, path))
+        return 0;
     if (stat(path, &found) != 0)
         return -errno;
     if (S_ISSOCK(found.st_mode))

@@ -15,12 +15,12 @@
 #include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_volume.h"
 
-// Guests start after the mount and stop before it, under libvirt and under Proxmox.
+// libvirt's guests start after the mount and stop before it. The generator orders those of Proxmox.
 #define BOOT_OPTIONS                                                                               \
-    "_netdev,nofail,x-systemd.after=corosync.service,x-systemd.before=libvirt-guests.service,"     \
-    "x-systemd.before=pve-storage.target"
+    "_netdev,nofail,x-systemd.after=corosync.service,x-systemd.before=libvirt-guests.service"
+#define OLD_BOOT_OPTION "x-systemd.before=pve-storage.target"
 // In an entry that names a device.
-#define UUID_OPTION "x-lunfs.uuid="
+#define UUID_OPTION     "x-lunfs.uuid="
 
 enum { LINE_BYTES = 8 * PATH_MAX };
 
@@ -121,7 +121,8 @@ void setup_fstab_options(const struct setup_volume *volume, const char *director
     for (char *rest = found.entry.options, *option; (option = strsep(&rest, ",")) != NULL;) {
         TEXT(item, sizeof(found.entry.options) + 2);
         text_add(&item, ",%s,", option);
-        if (strstr("," BOOT_OPTIONS ",", item.bytes) == NULL && strstr(option, UUID_OPTION) == NULL)
+        if (strstr("," BOOT_OPTIONS "," OLD_BOOT_OPTION ",", item.bytes) == NULL &&
+            strstr(option, UUID_OPTION) == NULL)
             text_add(&out, "%s%s", out.length > 0 ? "," : "", option);
     }
 }

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/loop.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -16,6 +17,8 @@
 #include "base/text.h"
 #include "fs/tool/client/tool.h"
 #include "vhd/host/file_locks.h"
+
+#define REFERENCE "lunfs guest" // what the device says in the place of its file's name
 
 enum {
     WRITES = VHD_LOCK_DOES + VHD_LOCK_WRITE,
@@ -102,6 +105,7 @@ static int attach(const struct cli_call *call, int descriptor, bool is_read_only
     const struct loop_config config = {
         .fd = (unsigned)descriptor,
         .block_size = SECTOR_BYTES,
+        .info.lo_file_name = REFERENCE,
         .info.lo_flags = LO_FLAGS_DIRECT_IO | (is_read_only ? LO_FLAGS_READ_ONLY : 0),
     };
     int result = -EBUSY;
@@ -132,8 +136,21 @@ static int run_is_attached(const struct cli_call *call)
     return is_attached ? TOOL_EXIT_OK : TOOL_EXIT_NOTHING;
 }
 
+// For 59-lunfs-block.rules. This reads nothing from the device.
+static int run_udev(const char *path)
+{
+    struct loop_info64 info;
+    CLEANUP_CLOSE int device = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (device >= 0 && ioctl(device, LOOP_GET_STATUS64, &info) == 0 &&
+        memcmp(info.lo_file_name, REFERENCE, sizeof(REFERENCE)) == 0)
+        puts("LUNFS_EXPORT=1");
+    return TOOL_EXIT_OK;
+}
+
 static int run_loop(const struct cli_call *call)
 {
+    if (cli_has(call, "udev"))
+        return run_udev(call->operands[0]);
     if (cli_has(call, "is-attached"))
         return run_is_attached(call);
     struct stat found;
@@ -162,6 +179,7 @@ static const struct cli_option loop_options[] = {
      .details = "A file that an export owns is refused, except after 'lunfs export await'."},
     {.name = "is-attached",
      .help = "Only tell whether the file is attached on any node; exit with 3 if it is not"},
+    {.name = "udev", .is_hidden = true},
     {0},
 };
 

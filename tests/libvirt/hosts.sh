@@ -7,6 +7,8 @@
 # network exists only inside the test. LIBVIRT_ROOTS is where the roots are kept between runs.
 # shellcheck disable=SC2016
 
+. "$REPOSITORY/tests/lib/manual.sh"
+
 LIBVIRT_ROOTS=${LIBVIRT_ROOTS:-$BUILD/libvirt}
 
 # host_exec NODE COMMAND...
@@ -84,14 +86,7 @@ hosts_stop() {
     lunfs_stop_all
 }
 
-# manual_block NAME: prints the indented block that follows <!-- test: NAME --> in the manual's page.
-manual_block() {
-    awk -v mark="<!-- test: $1 -->" '
-        $0 == mark { inside = 1; next }
-        inside && /^    / { print substr($0, 5); found = 1; next }
-        found && NF { exit }
-        END { exit !found }' "$REPOSITORY/docs/admin/libvirt.md"
-}
+manual_block() { manual_page_block libvirt "$1"; }
 
 # manual_run NODE NAME: runs that block's commands on a host.
 manual_run() {

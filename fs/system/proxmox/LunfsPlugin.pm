@@ -20,8 +20,10 @@ use Errno qw(EACCES EAGAIN EBUSY EEXIST ENOENT);
 use Fcntl qw(F_WRLCK O_DIRECTORY O_RDONLY O_RDWR SEEK_SET);
 use File::Basename qw(dirname);
 use IO::Handle;
-use JSON::PP qw(decode_json);
+use IO::Select;
+use JSON::PP qw(decode_json encode_json);
 use List::Util qw(first min);
+use POSIX ();
 use Time::HiRes ();
 
 use PVE::Tools ();
@@ -31,7 +33,13 @@ use parent qw(PVE::Storage::DirPlugin);
 my $API_VERSION_MAX = 15;
 my $F_OFD_SETLK     = 37;
 my $CLOSE_WAIT_S    = 10;
+my $HEALTH_WAIT_S   = 2;    # covers `lunfs restart`
+my $STATUS_WAIT_S   = 8;
 my $DEVICE_LINKS    = '/run/lunfs-proxmox';
+
+# A stream with snapshots begins with this. Other storages take it for a size that no disk can have.
+my $STREAM_MAGIC         = 'lunfs1:~';
+my $STREAM_INDEX_BYTES_MAX = 1 << 20;
 
 # The places in the result of parse_volname.
 my $VOLUME_TYPE    = 0;
@@ -41,7 +49,7 @@ my $VOLUME_FORMAT  = 6;
 # Where each feature of a raw disk applies: the disk itself, a template's disk, a snapshot.
 my %RAW_FEATURES = (
     snapshot   => { current => 1, snap => 1 },
-    clone      => { base    => 1, snap => 1 },
+    clone      => { current => 1, base => 1, snap => 1 },
     template   => { current => 1 },
     copy       => { current => 1, base => 1, snap => 1 },
     sparseinit => { current => 1, base => 1 },
@@ -50,15 +58,27 @@ my %RAW_FEATURES = (
 
 # --- the host ------------------------------------------------------------------------------------
 
+sub _now { return Time::HiRes::clock_gettime(Time::HiRes::CLOCK_MONOTONIC()) }
+
+# Repeats `attempt` until it returns something true, for at most that long.
+sub _retry {
+    my ($seconds, $attempt) = @_;
+    my $deadline = _now() + $seconds;
+    my $result   = $attempt->();
+    while (!$result && _now() < $deadline) {
+        Time::HiRes::sleep(0.1);
+        $result = $attempt->();
+    }
+    return $result;
+}
+
+# A hash before the arguments has Proxmox's options `input` or `output`.
 sub _run_lunfs {
     my @arguments = @_;
     my ($output, @errors) = ('');
+    my %streams = ref $arguments[0] ? %{ shift @arguments } : (outfunc => sub { $output .= "$_[0]\n" });
     my $is_done = eval {
-        PVE::Tools::run_command(
-            ['lunfs', @arguments],
-            outfunc => sub { $output .= "$_[0]\n" },
-            errfunc => sub { push @errors, $_[0] },
-        );
+        PVE::Tools::run_command(['lunfs', @arguments], %streams, errfunc => sub { push @errors, $_[0] });
         1;
     };
     return $output if $is_done;
@@ -67,29 +87,67 @@ sub _run_lunfs {
     die "$cause\n";
 }
 
-# Reads only the mount table: any access to a suspended volume would block.
-sub _filesystem_type {
+# The mount point of the volume that has the path, or nothing. Reads only the mount table: any
+# access to a suspended volume would block.
+sub _find_mount {
     my ($path) = @_;
     open(my $table, '<', '/proc/self/mounts') or die "cannot read the mount table: $!\n";
     my @lines = <$table>;
     close $table;
-    my ($longest, $found) = (-1, '');
+    my ($longest, $found) = (-1, undef);
     for my $line (@lines) {
         my (undef, $point, $type) = split / /, $line;
         $point =~ s/\\([0-7]{3})/chr oct $1/ge;
         $point =~ s{/\z}{};
         next if index("$path/", "$point/") != 0 || length $point < $longest;
-        ($longest, $found) = (length $point, $type);
+        ($longest, $found) = (length $point, $type eq 'fuse.lunfs' ? $point : undef);
     }
-    return $found;
+    return defined $found ? ($found =~ /\A(.*)\z/s)[0] : undef;
 }
 
 sub _is_on_lunfs {
     my ($path) = @_;
     $path =~ s{/+}{/}g;
-    return 1 if $path !~ m{/\.\.?(?:/|\z)} && _filesystem_type($path) eq 'fuse.lunfs';
+    return 1 if $path !~ m{/\.\.?(?:/|\z)} && defined _find_mount($path);
     $path = dirname($path) while !-e $path && $path ne dirname($path);
-    return _filesystem_type(abs_path($path) // '/') eq 'fuse.lunfs';
+    return defined _find_mount(abs_path($path) // '/');
+}
+
+# In a child that may hang. It must keep none of its caller's pipes and locks open.
+sub _answer_and_exit {
+    my ($pipe, $work) = @_;
+    my $null = POSIX::open('/dev/null', O_RDWR);
+    POSIX::dup2($null, $_) for 0 .. 2;
+    POSIX::close($_) for grep { $_ > 2 && $_ != fileno $pipe } _list_directory('/proc/self/fd');
+    my $answer = eval { +{ results => [$work->()] } } // { error => "$@" };
+    print {$pipe} encode_json($answer);
+    $pipe->flush;
+    return POSIX::_exit(0);
+}
+
+# Returns the results of `work`, or dies in time. Proxmox's own helper waits for a child that it has
+# killed, which a request to a stalled volume can outlast. So this one is left to init.
+sub _in_time {
+    my ($storeid, $work) = @_;
+    pipe my $reader, my $writer or die "cannot create a pipe: $!\n";
+    my $group = fork // die "cannot start a process: $!\n";
+    if (!$group) {
+        POSIX::setsid();
+        my $child = fork;
+        eval { _answer_and_exit($writer, $work); 1 } or POSIX::_exit(1) if defined $child && !$child;
+        POSIX::_exit(0);
+    }
+    close $writer;
+    waitpid $group, 0;
+    my ($text, $deadline) = ('', _now() + $STATUS_WAIT_S);
+    while ((my $left = $deadline - _now()) > 0) {
+        next if !IO::Select->new($reader)->can_read($left) || (sysread($reader, $text, 4096, length $text) // 1);
+        my $answer = eval { decode_json($text) } // { error => "storage '$storeid': its check has failed\n" };
+        die $answer->{error} if $answer->{error};    ## no critic (RequireCarping)
+        return @{ $answer->{results} };
+    }
+    kill 'KILL', -$group;
+    die "storage '$storeid' has not answered within $STATUS_WAIT_S s: see `lunfs nodes`\n";
 }
 
 sub _sync_directory {
@@ -133,14 +191,14 @@ sub _rename {
 
 # The clone appears under its name complete or not at all, and never replaces a file.
 sub _clone {
-    my ($source, $target, $is_writable) = @_;
+    my ($source, $target, $is_writable, $permissions) = @_;
     _make_directory(dirname($target));
     if (!eval { _run_lunfs('clone', '--', $source, $target); 1 }) {
         chomp(my $cause = $@);
         rmdir dirname($target);
         die "$cause\n";
     }
-    my $mode = (stat $target)[2] // die "cannot read the mode of '$target': $!\n";
+    my $mode = $permissions // (stat $target)[2] // die "cannot read the mode of '$target': $!\n";
     $mode = $is_writable ? $mode | oct 200 : $mode & ~oct 222;
     chmod $mode & oct(7777), $target or die "cannot set the mode of '$target': $!\n";
 
@@ -168,13 +226,8 @@ sub _try_lock {
 # The lock of a QEMU that has just exited is released a moment later, so this waits.
 sub _lock_unused {
     my ($path) = @_;
-    my $deadline = Time::HiRes::time() + $CLOSE_WAIT_S;
-    while (Time::HiRes::time() < $deadline) {
-        my $file = _try_lock($path);
-        return $file if $file;
-        Time::HiRes::sleep(0.1);
-    }
-    die "cannot roll back '$path': the disk is in use; stop the VM first\n";
+    return _retry($CLOSE_WAIT_S, sub { _try_lock($path) })
+        || die "cannot roll back '$path': the disk is in use; stop the VM first\n";
 }
 
 # --- names ---------------------------------------------------------------------------------------
@@ -245,32 +298,46 @@ sub _find_export {
     return first { ($_->{block} // '') eq $link } @{ $list->{exports} };
 }
 
-# Deleting an export would fail the I/O of a QEMU that has its device open.
+# False if the export stays, because a program has its device open. It may end by itself meanwhile.
+sub _delete_unused_export {
+    my ($storeid, $scfg, $volname) = @_;
+    my $export = _find_export($storeid, $scfg, $volname) or return 1;
+    return 0 if $export->{user_pid};
+    my $link = _device_link($storeid, $volname);
+    return 1 if eval { _run_lunfs('export', 'delete', "--block=$link", '--', $scfg->{path}); 1 };
+    chomp(my $cause = $@);
+    die "$cause\n" if !_retry($CLOSE_WAIT_S, sub { !_find_export($storeid, $scfg, $volname) });
+    return 1;
+}
+
+# Proxmox does not always wait for the end of a QEMU.
 sub _delete_export {
     my ($storeid, $scfg, $volname) = @_;
-    my $export = _find_export($storeid, $scfg, $volname) or return;
-    die "'$volname': the disk is in use by process $export->{user_pid}; stop the VM first\n"
-        if $export->{user_pid};
-    _run_lunfs('export', 'delete', '--block=' . _device_link($storeid, $volname),
-        '--', $scfg->{path});
+    _retry($CLOSE_WAIT_S, sub { _delete_unused_export($storeid, $scfg, $volname) })
+        or die "'$volname': the disk is in use; stop the VM first\n";
     return;
 }
 
-# Returns the device's link, or nothing if this node cannot serve the disk as a block device.
+# Returns the device's link, or nothing if the file serves better on this node.
 sub _ensure_export {
     my ($class, $storeid, $scfg, $volname) = @_;
     my $link = _device_link($storeid, $volname) // return;
     my $path = $class->filesystem_path($scfg, $volname);
     my ($inode, $size) = (stat $path)[1, 7] or die "cannot read '$path': $!\n";
-    my $export = _find_export($storeid, $scfg, $volname);
 
-    # Another node may have replaced or resized the disk since this one last ran the VM.
-    return $link if $export && $export->{inode} == $inode && $export->{size_bytes} == $size;
-    _delete_export($storeid, $scfg, $volname);
+    # An unused export may be about to end, or have a disk that was replaced or resized since.
+    if (!_delete_unused_export($storeid, $scfg, $volname)) {
+        my $export = _find_export($storeid, $scfg, $volname);
+        return $link if $export && $export->{inode} == $inode;
+        _delete_export($storeid, $scfg, $volname);
+    }
+    return if $size % 512;    # the state of a TPM, which swtpm has cut
     return if !decode_json(_run_lunfs('info', '--json', '--', $scfg->{path}))->{block_exports};
     _make_directory($DEVICE_LINKS);
-    _run_lunfs('export', 'create', "--block=$link", qw(--migratable --no-image-lock --), $path);
-    return $link;
+    my @options = ("--block=$link", qw(--migratable --no-image-lock --transient --json));
+    return $link if decode_json(_run_lunfs('export', 'create', @options, '--', $path))->{resizable} // 1;
+    _delete_export($storeid, $scfg, $volname);    # ublk before Linux 6.16
+    return;
 }
 
 # Only QEMU's disks come through here. Containers and tools use the file that `path` names.
@@ -278,23 +345,23 @@ sub qemu_blockdev_options {
     my ($class, @arguments) = @_;
     my ($scfg, $storeid, $volname, undef, $options) = @arguments;
     if (!$options->{'snapshot-name'} && $class->_can_be_exported($volname)) {
-        my $link = ($scfg->{'lunfs-block'} // 1) && $class->_ensure_export($storeid, $scfg, $volname);
+        my $link;
+        eval { $link = ($scfg->{'lunfs-block'} // 1) && $class->_ensure_export($storeid, $scfg, $volname); 1 }
+            or print {*STDERR} "lunfs: '$volname' is served through the mount: $@";
         return { driver => 'host_device', filename => $link } if $link;
 
         # The VM may come from a block export. A daemon of the second release refuses this.
         my $path = $class->filesystem_path($scfg, $volname);
-        eval { _run_lunfs('export', 'await', '--', $path); 1 } or print "lunfs: $@";
+        eval { _run_lunfs('export', 'await', '--', $path); 1 } or print {*STDERR} "lunfs: $@";
     }
     return $class->SUPER::qemu_blockdev_options(@arguments);
 }
 
+# Proxmox calls this too early, not at all, or for a running VM. An export that stays ends by itself.
 sub deactivate_volume {
     my ($class, @arguments) = @_;
     my ($storeid, $scfg, $volname, $snap) = @arguments;
-
-    # Proxmox also deactivates the disks of a running VM, for example after cloning them.
-    my $export = $snap ? undef : _find_export($storeid, $scfg, $volname);
-    _delete_export($storeid, $scfg, $volname) if $export && !$export->{user_pid};
+    eval { $snap || _delete_unused_export($storeid, $scfg, $volname); 1 } or print {*STDERR} "lunfs: $@";
     return $class->SUPER::deactivate_volume(@arguments);
 }
 
@@ -342,19 +409,35 @@ sub check_config {
     return $checked;
 }
 
+# Proxmox asks all storages from one process, so these three never wait for long.
+sub check_connection {
+    my ($class, $storeid, $scfg) = @_;
+    my $mount = _find_mount($scfg->{path}) // return 1;    # activate_storage says what is wrong
+    my $state = '';
+    my $is_running = sub {
+        eval { _run_lunfs({ outfunc => sub { $state = $_[0] } }, 'health', '--', $mount); 1 };
+    };
+    return 1 if _retry($HEALTH_WAIT_S, $is_running) || $state !~ /\A(?:waiting|stalled|joining|dead)\b/;
+    die "the volume at '$mount' is $state: see `lunfs nodes`\n";
+}
+
 # Without the check, disks would be created on the root file system below the empty mount point.
 sub activate_storage {
     my ($class, $storeid, $scfg, @rest) = @_;
-    die "unable to activate storage '$storeid': '$scfg->{path}' is not on a mounted lunfs volume; "
-        . "mount the volume on this node, or run `lunfs doctor`\n"
-        if !_is_on_lunfs($scfg->{path});
-    return $class->SUPER::activate_storage($storeid, $scfg, @rest);
+    my $activate = sub {
+        die "unable to activate storage '$storeid': '$scfg->{path}' is not on a mounted lunfs volume; "
+            . "mount the volume on this node, or run `lunfs doctor`\n"
+            if !_is_on_lunfs($scfg->{path});
+        $class->SUPER::activate_storage($storeid, $scfg, @rest);
+        return;
+    };
+    return _in_time($storeid, $activate);
 }
 
 sub status {
     my ($class, $storeid, $scfg, @rest) = @_;
-    return if !_is_on_lunfs($scfg->{path});
-    return $class->SUPER::status($storeid, $scfg, @rest);
+    my $ask = sub { _is_on_lunfs($scfg->{path}) ? $class->SUPER::status($storeid, $scfg, @rest) : () };
+    return map { ($_ // '') =~ /\A([\d.e+]+)\z/ } _in_time($storeid, $ask);
 }
 
 sub get_identity {
@@ -369,10 +452,13 @@ sub get_identity {
 
 sub volume_has_feature {
     my ($class, @arguments) = @_;
-    my (undef, $feature, undef, $volname, $snap) = @arguments;
+    my (undef, $feature, undef, $volname, $snap, $is_running) = @arguments;
     return $class->SUPER::volume_has_feature(@arguments) if !$class->_is_raw_disk($volname);
     my $is_base = ($class->parse_volname($volname))[$VOLUME_IS_BASE];
-    my $places  = $RAW_FEATURES{$feature} // {};
+
+    # Proxmox would clone a running guest's disks one by one, without stopping it.
+    return if $feature eq 'clone' && $is_running && !$snap;
+    my $places = $RAW_FEATURES{$feature} // {};
     return $places->{ $snap ? 'snap' : $is_base ? 'base' : 'current' };
 }
 
@@ -390,14 +476,12 @@ sub clone_image {
     my ($class, @arguments) = @_;
     my ($scfg, $storeid, $volname, $vmid, $snap) = @arguments;
     return $class->SUPER::clone_image(@arguments) if !$class->_is_raw_disk($volname);
-    die "cannot make a linked clone of '$volname': it is not a template; clone a snapshot of it\n"
-        if !$snap && !($class->parse_volname($volname))[$VOLUME_IS_BASE];
     my $source =
           $snap
         ? $class->_existing_snapshot($scfg, $volname, $snap)
         : $class->filesystem_path($scfg, $volname);
     my $clone = "$vmid/" . $class->find_free_diskname($storeid, $scfg, $vmid, 'raw', 1);
-    _clone($source, scalar $class->filesystem_path($scfg, $clone), 1);
+    _clone($source, scalar $class->filesystem_path($scfg, $clone), 1, oct 640);
     return $clone;
 }
 
@@ -445,7 +529,8 @@ sub volume_resize {
     die "cannot resize snapshot '$snap' of '$volname': snapshots are read-only\n" if $snap;
 
     # QEMU grows a file by itself, but only takes note of a block device's new size.
-    if ($is_running && _find_export($storeid, $scfg, $volname)) {
+    my $export = $is_running && _find_export($storeid, $scfg, $volname);
+    if ($export && $export->{user_pid}) {
         my $path = $class->filesystem_path($scfg, $volname);
         _run_lunfs('export', 'resize', "--size=$size", '--', $path);
         return 1;
@@ -535,6 +620,105 @@ sub volume_snapshot_info {
     my $order = 0;
     $info{$_}{order} = $order++ for sort { $taken{$a} <=> $taken{$b} } keys %info;
     return \%info;
+}
+
+# --- export and import ---------------------------------------------------------------------------
+#
+# Proxmox has a fixed list of stream formats, and no other storage offers raw+size with snapshots.
+# Ours is: $STREAM_MAGIC, a 32-bit length, a JSON list of {name, time} with the oldest snapshot
+# first, and then a `lunfs delta` for each of these and for the disk, from the one before it.
+
+sub _has_own_stream {
+    my ($class, $volname, $base_snapshot, $with_snapshots) = @_;
+    return $with_snapshots && !defined $base_snapshot && $class->_is_raw_disk($volname);
+}
+
+sub volume_export_formats {
+    my ($class, @arguments) = @_;
+    my (undef, undef, $volname, $snap, @base_and_with) = @arguments;
+    return 'raw+size' if !defined $snap && $class->_has_own_stream($volname, @base_and_with);
+    return $class->SUPER::volume_export_formats(@arguments);
+}
+
+sub volume_import_formats {
+    my ($class, @arguments) = @_;
+    my (undef, undef, $volname, undef, @base_and_with) = @arguments;
+    return 'raw+size' if $class->_has_own_stream($volname, @base_and_with);
+    return $class->SUPER::volume_import_formats(@arguments);
+}
+
+sub volume_export {
+    my ($class, @arguments) = @_;
+    my ($scfg, $storeid, $stream, $volname, $format, $snap, $base_snapshot, $wanted) = @arguments;
+    return $class->SUPER::volume_export(@arguments)
+        if $format ne 'raw+size' || defined $snap || !$class->_has_own_stream($volname, $base_snapshot, $wanted);
+    my $info  = $class->volume_snapshot_info($scfg, $storeid, $volname);
+    my @names = ref $wanted ? @$wanted : sort { $info->{$a}{order} <=> $info->{$b}{order} } keys %$info;
+    my @paths = map { $class->_existing_snapshot($scfg, $volname, $_) } @names;
+    my $index = encode_json([map { { name => $names[$_], time => (Time::HiRes::stat($paths[$_]))[9] } } keys @names]);
+    my $head  = pack 'a8 V/a', $STREAM_MAGIC, $index;
+    (syswrite($stream, $head) // -1) == length $head or die "cannot write the stream: $!\n";
+    my @base;
+
+    for my $path (@paths, scalar $class->filesystem_path($scfg, $volname)) {
+        _run_lunfs({ output => '>&' . fileno $stream }, 'delta', 'send', @base, '--', $path);
+        @base = ("--base=$path");
+    }
+    return;
+}
+
+sub _read_exactly {
+    my ($stream, $count) = @_;
+    my $bytes = '';
+    while (length $bytes < $count) {
+        sysread($stream, $bytes, $count - length $bytes, length $bytes) or die "the stream is cut short\n";
+    }
+    return $bytes;
+}
+
+sub _read_index {
+    my ($stream) = @_;
+    my ($magic, $length) = unpack 'a8 V', _read_exactly($stream, 12);
+    die "the stream was not exported from a lunfs storage with its snapshots\n" if $magic ne $STREAM_MAGIC;
+    my $index = $length <= $STREAM_INDEX_BYTES_MAX && eval { decode_json(_read_exactly($stream, $length)) };
+    die "the stream's list of snapshots is damaged\n"
+        if ref $index ne 'ARRAY' || grep { ref ne 'HASH' || ($_->{time} // '') !~ /\A\d+(?:[.]\d+)?\z/a } @$index;
+    return @$index;
+}
+
+sub _receive_states {
+    my ($class, $scfg, $stream, $volname, @snapshots) = @_;
+    my $disk  = $class->filesystem_path($scfg, $volname);
+    my @apply = ({ input => '<&' . fileno $stream }, 'delta', 'apply', '--', $disk);
+    truncate $disk, 0 or die "cannot empty '$disk': $!\n";
+    for my $snapshot (@snapshots) {
+        my $path = $class->_new_snapshot($scfg, $volname, $snapshot->{name});
+        my ($time) = $snapshot->{time} =~ /(.+)/;
+        _run_lunfs(@apply);
+        _clone($disk, $path, 0);
+        Time::HiRes::utime($time, $time, $path) or die "cannot set the time of '$path': $!\n";
+    }
+    _run_lunfs(@apply);
+    return;
+}
+
+sub volume_import {
+    my ($class, @arguments) = @_;
+    my ($scfg, $storeid, $stream, $volname, $format, undef, @rest) = @arguments;
+    my ($base_snapshot, $with_snapshots, $may_rename) = @rest;
+    return $class->SUPER::volume_import(@arguments)
+        if $format ne 'raw+size' || !$class->_has_own_stream($volname, $base_snapshot, $with_snapshots);
+    my (undef, $name, $vmid) = $class->parse_volname($volname);
+    if (-e $class->filesystem_path($scfg, $volname)) {
+        die "volume '$volname' already exists\n" if !$may_rename;
+        $name = undef;
+    }
+    my @snapshots = _read_index($stream);
+    $volname = $class->alloc_image($storeid, $scfg, $vmid, 'raw', $name, 1);
+    return "$storeid:$volname" if eval { $class->_receive_states($scfg, $stream, $volname, @snapshots); 1 };
+    chomp(my $cause = $@);
+    eval { $class->free_image($storeid, $scfg, $volname, 0, 'raw'); 1 } or print {*STDERR} "lunfs: $@";
+    die "$cause\n";
 }
 
 1;

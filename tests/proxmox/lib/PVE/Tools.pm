@@ -6,15 +6,17 @@ use strict;
 use warnings;
 
 use File::Temp ();
+use POSIX ();
 
 # Runs a command without a shell, hands each line of its output to outfunc or errfunc, and dies if
-# it fails.
+# it fails. `input` and `output` name a descriptor, as '<&3' and '>&4'.
 sub run_command {
     my ($command, %handlers) = @_;
     my %files = (outfunc => File::Temp->new, errfunc => File::Temp->new);
     my $child = fork // die "fork: $!\n";
     if (!$child) {
-        open STDOUT, '>&', $files{outfunc} or die "dup: $!\n";
+        POSIX::dup2(substr($handlers{input}, 2), 0) if $handlers{input};
+        POSIX::dup2($handlers{output} ? substr($handlers{output}, 2) : fileno $files{outfunc}, 1);
         open STDERR, '>&', $files{errfunc} or die "dup: $!\n";
         exec { $command->[0] } @$command or die "exec $command->[0]: $!\n";
     }

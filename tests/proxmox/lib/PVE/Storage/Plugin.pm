@@ -50,7 +50,24 @@ sub qemu_blockdev_options {
     return { driver => 'file', filename => scalar $class->path($scfg, $volname, $storeid, $snap) };
 }
 
+sub check_connection { return 1 }
+
+sub activate_volume {
+    my ($class, $storeid, $scfg, $volname, $snap) = @_;
+    die "volume '$storeid:$volname' does not exist\n" if !-e $class->filesystem_path($scfg, $volname, $snap);
+    return;
+}
+
+sub map_volume {
+    my ($class, $storeid, $scfg, $volname, $snap) = @_;
+    return scalar $class->path($scfg, $volname, $storeid, $snap);
+}
+
 sub deactivate_volume { return }
+
+# Of a raw disk. With snapshots the base class has no format for it.
+sub volume_export_formats { my @arguments = @_; return $arguments[6] ? () : 'raw+size' }
+sub volume_import_formats { my @arguments = @_; return $arguments[6] ? () : 'raw+size' }
 
 sub status {
     my (undef, undef, $scfg) = @_;

@@ -35,6 +35,7 @@ my $F_OFD_SETLK     = 37;
 my $CLOSE_WAIT_S    = 10;
 my $HEALTH_WAIT_S   = 2;    # covers `lunfs restart`
 my $STATUS_WAIT_S   = 8;
+my $DISK_MODE       = oct 640;    # as Proxmox's tasks create disks
 my $DEVICE_LINKS    = '/run/lunfs-proxmox';
 
 # A stream with snapshots begins with this. Other storages take it for a size that no disk can have.
@@ -481,7 +482,7 @@ sub clone_image {
         ? $class->_existing_snapshot($scfg, $volname, $snap)
         : $class->filesystem_path($scfg, $volname);
     my $clone = "$vmid/" . $class->find_free_diskname($storeid, $scfg, $vmid, 'raw', 1);
-    _clone($source, scalar $class->filesystem_path($scfg, $clone), 1, oct 640);
+    _clone($source, scalar $class->filesystem_path($scfg, $clone), 1, $DISK_MODE);
     return $clone;
 }
 
@@ -690,7 +691,7 @@ sub _receive_states {
     my ($class, $scfg, $stream, $volname, @snapshots) = @_;
     my $disk  = $class->filesystem_path($scfg, $volname);
     my @apply = ({ input => '<&' . fileno $stream }, 'delta', 'apply', '--', $disk);
-    truncate $disk, 0 or die "cannot empty '$disk': $!\n";
+    truncate $disk, 0 and chmod $DISK_MODE, $disk or die "cannot prepare '$disk': $!\n";
     for my $snapshot (@snapshots) {
         my $path = $class->_new_snapshot($scfg, $volname, $snapshot->{name});
         my ($time) = $snapshot->{time} =~ /(.+)/;

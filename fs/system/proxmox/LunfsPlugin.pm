@@ -114,12 +114,12 @@ sub _is_on_lunfs {
     return defined _find_mount(abs_path($path) // '/');
 }
 
-# In a child that may hang. It must keep none of its caller's pipes and locks open.
+# In a child that may hang. It must keep none of its caller's pipes and locks open. They are
+# replaced and not closed: Perl counts its handles, and would never close a number that is reused.
 sub _answer_and_exit {
     my ($pipe, $work) = @_;
     my $null = POSIX::open('/dev/null', O_RDWR);
-    POSIX::dup2($null, $_) for 0 .. 2;
-    POSIX::close($_) for grep { $_ > 2 && $_ != fileno $pipe } _list_directory('/proc/self/fd');
+    POSIX::dup2($null, $_) for grep { $_ != fileno $pipe && -l "/proc/self/fd/$_" } _list_directory('/proc/self/fd');
     my $answer = eval { +{ results => [$work->()] } } // { error => "$@" };
     print {$pipe} encode_json($answer);
     $pipe->flush;

@@ -7,6 +7,7 @@ use strict;
 use warnings;
 
 use File::Path qw(make_path);
+use POSIX ();
 
 use parent qw(PVE::Storage::Plugin);
 
@@ -29,8 +30,14 @@ sub check_config {
     return {%$config};
 }
 
+# As Proxmox does, it reads a child's answer to the end of a pipe.
 sub activate_storage {
     my (undef, undef, $scfg) = @_;
+    pipe my $reader, my $writer or die "pipe: $!\n";
+    POSIX::_exit(0) if !(fork // die "fork: $!\n");
+    close $writer;
+    sysread $reader, my $answer, 1;
+    wait;
     make_path("$scfg->{path}/images", "$scfg->{path}/template/iso");
     return;
 }

@@ -39,7 +39,7 @@ my $DISK_MODE       = oct 640;    # as Proxmox's tasks create disks
 my $DEVICE_LINKS    = '/run/lunfs-proxmox';
 
 # A stream with snapshots begins with this. Other storages take it for a size that no disk can have.
-my $STREAM_MAGIC         = 'lunfs1:~';
+my $STREAM_MAGIC         = "lunfs1:\xff";
 my $STREAM_INDEX_BYTES_MAX = 1 << 20;
 
 # The places in the result of parse_volname.

@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 
-enum { INODE_BYTES = 4096 };
+enum { BLOCK_BYTES = 4096, INODE_BYTES = BLOCK_BYTES };
 
 static uint64_t number_of(struct json_object *object, const char *name)
 {
@@ -42,6 +42,7 @@ int changes_add_extents(struct file_extents *extents, struct json_object *answer
     if (answer == NULL)
         return -1;
     uint64_t end = add_rows(extents, json_object_object_get(answer, "extents"));
+    extents->size = number_of(answer, "size");
     if (number_of(answer, "truncated") != 0) {
         bool advances = end > *from;
         *from = end;
@@ -61,8 +62,8 @@ static bool read_extents(struct file_extents *extents, const char *path, struct 
     for (uint64_t from = 0; result > 0;) {
         TEXT(offset, 24);
         text_add(&offset, "%" PRIu64, from);
-        struct json_object *answer =
-            program_ask((const char *const[]){lunfs, "stat", path, offset.bytes, "--json", NULL});
+        struct json_object *answer = program_ask(
+            (const char *const[]){lunfs, "stat", "--json", "--", path, offset.bytes, NULL});
         result = changes_add_extents(extents, answer, &from);
         json_object_put(answer);
     }
@@ -73,14 +74,14 @@ static bool read_extents(struct file_extents *extents, const char *path, struct 
 
 bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why)
 {
-    *changes = (struct changes){{NULL, 0}, {NULL, 0}};
+    *changes = (struct changes){.before.count = 0};
     return read_extents(&changes->before, before, why) && read_extents(&changes->after, after, why);
 }
 
 void changes_init_foreign(struct changes *changes, int file)
 {
     struct file_extents *extents = &changes->after;
-    *changes = (struct changes){{NULL, 0}, {NULL, 0}};
+    *changes = (struct changes){.before.count = 0};
     for (off_t first, end = 0;
          end < INT64_MAX && ((first = lseek(file, end, SEEK_DATA)) >= 0 || errno != ENXIO);) {
         first = first >= 0 ? first : end;
@@ -128,5 +129,13 @@ enum change changes_find(const struct changes *changes, uint64_t offset, uint64_
         return before == NULL ? CHANGE_NONE : CHANGE_TO_ZEROES;
     bool is_same = before != NULL && before->is_shared && after->is_shared &&
                    before->place - before->offset == after->place - after->offset;
-    return is_same ? CHANGE_NONE : CHANGE_TO_DATA;
+    if (!is_same || changes->after.size <= changes->before.size)
+        return is_same ? CHANGE_NONE : CHANGE_TO_DATA;
+    // A file that was cut inside a block still shares that block, but lacks its last bytes.
+    uint64_t whole_bytes = changes->before.size / BLOCK_BYTES * BLOCK_BYTES;
+    if (offset >= whole_bytes)
+        return CHANGE_TO_DATA;
+    if (*length > whole_bytes - offset)
+        *length = whole_bytes - offset;
+    return CHANGE_NONE;
 }

@@ -19,6 +19,7 @@ struct file_extent {
 struct file_extents {
     struct file_extent *each; // the written ones, in their order
     size_t count;
+    uint64_t size; // of the file
 };
 
 struct changes {

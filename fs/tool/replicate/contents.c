@@ -68,7 +68,7 @@ static bool read_extents(const struct replicated *replicated, int file,
 bool contents_changes(const struct replicated *replicated, int before, int after,
                       struct changes *changes)
 {
-    *changes = (struct changes){{NULL, 0}, {NULL, 0}};
+    *changes = (struct changes){.before.count = 0};
     return (before < 0 || read_extents(replicated, before, &changes->before)) &&
            read_extents(replicated, after, &changes->after);
 }

@@ -85,7 +85,8 @@ bool holder_mark_shows_rival(const struct view_history *history, const struct ho
 {
     if (now->claim_generation != seen->claim_generation)
         return true;
-    if (kind == HOLDER_WRITER && (seen->claim_node_id != 0 || now->claim_node_id != 0))
+    // An owner that has only finished is no rival: a VM may have arrived from its block export.
+    if (kind == HOLDER_WRITER && now->claim_node_id != 0)
         return true;
     return holder_mark_shows_writer(seen, now) && !is_from_shared_view(history, now);
 }

@@ -593,6 +593,7 @@ EXPORT_HANDLER(create)
 EXPORT_HANDLER(offer)
 EXPORT_HANDLER(expect)
 EXPORT_HANDLER(await)
+EXPORT_HANDLER(release)
 EXPORT_HANDLER(delete)
 EXPORT_HANDLER(resize)
 EXPORT_HANDLER(set)
@@ -729,6 +730,7 @@ static const struct {
     {"export-offer", handle_export_offer, NEEDS_VOLUME},
     {"export-expect", handle_export_expect, NEEDS_VOLUME},
     {"export-await", handle_export_await, NEEDS_WRITABLE},
+    {"export-release", handle_export_release, NEEDS_WRITABLE},
     {"export-delete", handle_export_delete, NEEDS_VOLUME},
     {"export-resize", handle_export_resize, NEEDS_VOLUME},
     {"export-list", handle_export_list, NEEDS_VOLUME},

@@ -9,6 +9,7 @@
 #include "fs/control/status_volume.h"
 #include "fs/export/export.h"
 #include "fs/export/export_json.h"
+#include "fs/export/export_witness.h"
 
 static void add_export(struct json_object *row, const struct export_status *status)
 {
@@ -94,6 +95,16 @@ int status_export_await(struct exports *exports, struct json_object *arguments,
     (void)result;
     return status_export_take_inode(arguments, &inode, why) ? exports_await(exports, inode)
                                                             : -EINVAL;
+}
+
+int status_export_release(struct exports *exports, struct json_object *arguments,
+                          struct json_object *result, const char **why)
+{
+    uint64_t inode;
+    (void)result;
+    if (!status_export_take_inode(arguments, &inode, why))
+        return -EINVAL;
+    return (inode & EXPORT_DEVICE) != 0 ? -ENOENT : export_witness_release(exports, inode);
 }
 
 int status_export_delete(struct exports *exports, struct json_object *arguments,

@@ -12,6 +12,7 @@
 //   export-resize {"inode": 8241, "size_bytes": 21474836480}  the file and the disk grow
 //   export-set    {"inode": 8241, "shares": 2000}             also "socket", to choose one export
 //   export-await  {"inode": 8241}                             its VM will arrive on the mount
+//   export-release {"inode": 8241}                            ends an ownership without an export
 //   export-list                                               "exports": one object each
 //
 // In the place of "inode" may stand "device", the number of a block device whose path is "file".
@@ -32,6 +33,8 @@ int status_export_expect(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);
 int status_export_await(struct exports *exports, struct json_object *arguments,
                         struct json_object *result, const char **why);
+int status_export_release(struct exports *exports, struct json_object *arguments,
+                          struct json_object *result, const char **why);
 int status_export_delete(struct exports *exports, struct json_object *arguments,
                          struct json_object *result, const char **why);
 int status_export_resize(struct exports *exports, struct json_object *arguments,

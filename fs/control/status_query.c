@@ -31,7 +31,7 @@ struct status_queries {
     struct query_exchange *exchange;
     struct process_reader *processes;
     struct stats_history history;
-    unsigned witness_count; // calls of has_claim_ended that wait for answers
+    unsigned witness_count; // calls of ask_owner that wait for answers
     struct wait_queue witness_ended;
 };
 
@@ -306,7 +306,7 @@ static bool round_denies(struct status_queries *queries, const struct dlm_node *
     return denies;
 }
 
-static bool has_claim_ended(void *context, uint32_t node_id, uint64_t inode)
+static enum claim_finding ask_owner(void *context, uint32_t node_id, uint64_t inode)
 {
     struct status_source *source = context;
     struct status_queries *queries = source->queries;
@@ -316,8 +316,10 @@ static bool has_claim_ended(void *context, uint32_t node_id, uint64_t inode)
     json_object_put(view);
     while (owner < count && members[owner].node_id != node_id)
         owner++;
+    if (count == 0 || (owner == count && source->cluster == NULL))
+        return CLAIM_STANDS;
     if (owner == count)
-        return count > 0 && source->cluster != NULL && !cluster_sees_node(source->cluster, node_id);
+        return cluster_sees_node(source->cluster, node_id) ? CLAIM_STANDS : CLAIM_OF_ABSENT;
     // The first round may be shared with an earlier caller, and so be older than the ownership.
     bool has_ended = true;
     queries->witness_count++;
@@ -325,7 +327,7 @@ static bool has_claim_ended(void *context, uint32_t node_id, uint64_t inode)
         has_ended = round_denies(queries, members, count, members[owner], inode);
     queries->witness_count--;
     wait_queue_wake_all(source->volume->scheduler, &queries->witness_ended);
-    return has_ended;
+    return has_ended ? CLAIM_ENDED : CLAIM_STANDS;
 }
 
 // --- wiring --------------------------------------------------------------------------------------
@@ -357,7 +359,7 @@ void status_queries_start(struct status_source *source)
     source->queries = queries;
     queries->source = source;
     wait_queue_init(&queries->witness_ended);
-    *inode_table_claim_witness(source->volume) = (struct claim_witness){has_claim_ended, source};
+    *inode_table_claim_witness(source->volume) = (struct claim_witness){ask_owner, source};
     queries->next_sample.fire = take_sample;
     take_sample(&queries->next_sample);
 }
@@ -368,7 +370,7 @@ void status_queries_stop(struct status_source *source)
     if (queries == NULL)
         return;
     if (source->volume->inodes != NULL)
-        inode_table_claim_witness(source->volume)->has_ended = NULL;
+        inode_table_claim_witness(source->volume)->ask = NULL;
     while (queries->witness_count > 0)
         wait_queue_wait(source->volume->scheduler, &queries->witness_ended);
     struct query_exchange *exchange = queries->exchange;

@@ -59,7 +59,7 @@ int export_claim(struct export *export, bool resumes, const char **why)
     const struct disk_claim wanted = wish.claim;
     int result = operation_claim(config->volume, file, &wish);
     if (result == -EBUSY && !resumes && !export_is_foreign(&export->options) &&
-        operation_expire_claim(config->volume, file) > 0) {
+        operation_expire_claim(config->volume, file, false) > 0) {
         wish.claim = wanted;
         result = operation_claim(config->volume, file, &wish);
     }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/export/export_witness.h"
 
+#include <fcntl.h>
 #include <json-c/json.h>
 
 #include "fs/export/export_private.h"
 #include "fs/export/export_state.h"
+#include "fs/operations/claim_expiry.h"
 
 struct json_object *export_witness_answer(const struct exports *exports)
 {
@@ -29,4 +31,15 @@ bool export_witness_denies(struct json_object *answer, uint64_t inode)
             return false;
     }
     return true;
+}
+
+int export_witness_release(struct exports *exports, uint64_t inode)
+{
+    struct open_file *file;
+    int result = operation_open(exports->volume, inode, O_RDONLY, &file);
+    if (result != 0)
+        return result;
+    result = operation_expire_claim(exports->volume, file, true);
+    operation_release(exports->volume, file);
+    return result < 0 ? result : 0;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What this node says when it is asked whether it still has an export for a disk (rule 80).
+// Whether a node still has an export for a disk that it owns (rule 80).
 #pragma once
 
 #include <stdbool.h>
@@ -10,5 +10,7 @@ struct json_object;
 
 // {"inodes": [...]}, which the caller releases. The member is missing if that cannot be told.
 struct json_object *export_witness_answer(const struct exports *exports);
+// Ends the file's ownership if its node is absent or has no export of it; else does nothing. Waits.
+int export_witness_release(struct exports *exports, uint64_t inode);
 // Whether such an answer, which may be NULL, shows that its node has no export of the inode.
 bool export_witness_denies(struct json_object *answer, uint64_t inode);

@@ -131,7 +131,7 @@ int ownership_take(struct ownership *ownership, struct open_file *file,
             return result;
         *holder = found.node_id;
         result = decide(ownership, &found, position);
-        if (result == -EBUSY && operation_expire_claim(ownership->volume, file) > 0)
+        if (result == -EBUSY && operation_expire_claim(ownership->volume, file, false) > 0)
             continue;
         if (result != 0)
             return result == -ESTALE ? refuse(ownership) : result;

@@ -5,9 +5,13 @@
 //   n2                      wants D: (n1, 5), lock is free ─ asks ─┴─► still (n1, 5)? no owner
 #pragma once
 
+#include <stdbool.h>
+
 struct open_file;
 struct volume;
 
-// For a caller that was refused the disk. 1: its ownership record was such a leftover, and has been
-// ended or replaced, so try again. 0: it stands, or there is none. Else an error. Waits.
-int operation_expire_claim(struct volume *volume, struct open_file *file);
+// For a caller that was refused the disk. 1: its ownership record was such a leftover, or has
+// changed, so try again. 0: it stands. Else an error. Waits.
+// An absent host may only be cut off, and its VM would lose the disk for good. So its ownership
+// ends only with `ends_absent`, for a caller that means to take the VM over.
+int operation_expire_claim(struct volume *volume, struct open_file *file, bool ends_absent);

@@ -112,7 +112,7 @@ static int check_protection(struct volume *volume, struct open_file *file, int f
     if ((flags & O_ACCMODE) == O_RDONLY && (flags & O_TRUNC) == 0)
         return 0;
     int result = operation_get_attributes(volume, open->number, &now);
-    if (result == 0 && now.claim_node_id != 0 && operation_expire_claim(volume, file) > 0)
+    if (result == 0 && now.claim_node_id != 0 && operation_expire_claim(volume, file, false) > 0)
         result = operation_get_attributes(volume, open->number, &now);
     if (result == 0 && is_refused(open, &now))
         return refuse_disk(volume, &now);

@@ -374,6 +374,11 @@ static int await(struct request *request)
     return name_file(request) ? change(request, "export-await") : TOOL_EXIT_FAILURE;
 }
 
+static int release(struct request *request)
+{
+    return name_file(request) ? change(request, "export-release") : TOOL_EXIT_FAILURE;
+}
+
 static int list(struct request *request)
 {
     struct tool_target target;
@@ -390,11 +395,11 @@ static int list(struct request *request)
 
 // --- the subcommands -----------------------------------------------------------------------------
 
-enum action { CREATE, LIST, RESIZE, SET, DELETE, OFFER, AWAIT, RESOLVE };
+enum action { CREATE, LIST, RESIZE, SET, DELETE, OFFER, AWAIT, RELEASE, RESOLVE };
 
 static int (*const actions[])(struct request *request) = {
-    [CREATE] = create, [LIST] = list,       [RESIZE] = resize, [DELETE] = delete,
-    [OFFER] = offer,   [RESOLVE] = resolve, [SET] = set,       [AWAIT] = await,
+    [CREATE] = create,   [LIST] = list, [RESIZE] = resize, [DELETE] = delete,   [OFFER] = offer,
+    [RESOLVE] = resolve, [SET] = set,   [AWAIT] = await,   [RELEASE] = release,
 };
 
 static int run_export(const struct cli_call *call)
@@ -503,6 +508,18 @@ static const struct cli_command await_command = {
     .id = AWAIT,
 };
 
+static const struct cli_command release_command = {
+    .name = "release",
+    .operands = "FILE",
+    .summary = "End the ownership of a disk whose node has failed",
+    .notes = "Does nothing if that node still has the export, or is not fenced yet. If the node "
+             "was only cut off, its VM loses the disk.",
+    .examples = "lunfs export release /vm/guest1.img\n",
+    .options = {tool_no_result_options},
+    .run = run_export,
+    .id = RELEASE,
+};
+
 static const struct cli_command resolve_command = {
     .name = "resolve",
     .operands = "[FILE|MOUNT]",
@@ -516,6 +533,7 @@ static const struct cli_command resolve_command = {
 const struct cli_command tool_export_command = {
     .name = "export",
     .summary = "Serve disks to VMs through vhost-user-blk or as block devices",
-    .subcommands = CLI_COMMANDS(&create_command, &list_command, &resize_command, &set_command,
-                                &delete_command, &offer_command, &await_command, &resolve_command),
+    .subcommands =
+        CLI_COMMANDS(&create_command, &list_command, &resize_command, &set_command, &delete_command,
+                     &offer_command, &await_command, &release_command, &resolve_command),
 };

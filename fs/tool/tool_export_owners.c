@@ -141,7 +141,6 @@ void tool_export_owners_describe(struct json_object *disk, struct text *text)
     else
         text_add(text, "node %llu", tool_number(disk, "node_id"));
     text_add(text, "%s",
-             strcmp(tool_text(disk, "state"), "ended") == 0
-                 ? "; the next VM or writer takes it"
-                 : ", which is not a member; it is free while corosync does not see that host");
+             strcmp(tool_text(disk, "state"), "ended") == 0 ? "; the next VM or writer takes it"
+                                                            : ", which is not a member");
 }

@@ -319,6 +319,14 @@ sub _delete_export {
     return;
 }
 
+# Proxmox uses a disk here only if its VM is dead elsewhere, or is on its way, and then this does nothing.
+sub _release {
+    my ($class, $scfg, $volname) = @_;
+    return if !$class->_can_be_exported($volname);
+    my $path = $class->filesystem_path($scfg, $volname);
+    return eval { _run_lunfs('export', 'release', '--', $path) };    # an older daemon refuses it
+}
+
 # Returns the device's link, or nothing if the file serves better on this node.
 sub _ensure_export {
     my ($class, $storeid, $scfg, $volname) = @_;
@@ -356,6 +364,13 @@ sub qemu_blockdev_options {
         eval { _run_lunfs('export', 'await', '--', $path); 1 } or print {*STDERR} "lunfs: $@";
     }
     return $class->SUPER::qemu_blockdev_options(@arguments);
+}
+
+sub activate_volume {
+    my ($class, @arguments) = @_;
+    my (undef, $scfg, $volname, $snap) = @arguments;
+    $class->_release($scfg, $volname) if !$snap;
+    return $class->SUPER::activate_volume(@arguments);
 }
 
 # Proxmox calls this too early, not at all, or for a running VM. An export that stays ends by itself.
@@ -537,6 +552,7 @@ sub volume_resize {
         return 1;
     }
     _delete_export($storeid, $scfg, $volname);
+    $class->_release($scfg, $volname);
     return $class->SUPER::volume_resize(@arguments);
 }
 
@@ -578,6 +594,7 @@ sub volume_snapshot_rollback {
     my $disk     = $class->filesystem_path($scfg, $volname);
     my $staged   = dirname($snapshot) . '/rollback.partial';
     _delete_export($storeid, $scfg, $volname);
+    $class->_release($scfg, $volname);
     my $lock = -e $disk ? _lock_unused($disk) : undef;
     _remove_file($staged);
     _clone($snapshot, $staged, 1);

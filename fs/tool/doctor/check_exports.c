@@ -79,8 +79,10 @@ static void check_owners(const struct host_facts *host, const struct volume_fact
     }
     if (count > NAMED_MAX)
         check_finding(CHECK_NOTE, "`lunfs export list` shows %u more", count - NAMED_MAX);
-    check_remedy("If such a host runs, mount the volume there. If it cannot, and the VM is off, "
-                 "take the disk with `lunfs export create FILE --force`.");
+    check_remedy(
+        "If such a host runs, mount the volume there. If it is off, a new export gets the disk, "
+        "and `lunfs export release FILE` frees it. Otherwise make sure that the VM is off, and "
+        "take the disk with `lunfs export create FILE --force`.");
     if (!tool_flag(found, "complete"))
         check_finding(CHECK_SKIPPED, "not all files were searched within %d s", SEARCH_MS / 1000);
     json_object_put(found);

@@ -27,6 +27,8 @@ on() {
     host_exec "$1" timeout 300 virsh --quiet --connect qemu:///system "${@:2}"
 }
 
+_host_has_settled() { [ -s "$1/pid" ] || ! kill -0 "$2"; }
+
 # host_start NODE SUITE: the root, without libvirtd yet.
 host_start() {
     local node=$1 folder=$RUN_DIR/$1/host other
@@ -34,7 +36,8 @@ host_start() {
     node_spawn "$node" "$RUN_DIR/$node/log/host-init" unshare --mount --propagation private \
         "$REPOSITORY/tests/libvirt/host-init" "$LIBVIRT_ROOTS/$2/tree" "$folder" "$MOUNT"
     disown "$SPAWNED_PID"
-    wait_until 60 "the root of $node" test -s "$folder/pid"
+    wait_until 60 "the root of $node" _host_has_settled "$folder" "$SPAWNED_PID"
+    [ -s "$folder/pid" ] || fail "no root for $node: $(< "$RUN_DIR/$node/log/host-init")"
     for other in "${!NODE_ADDRESS[@]}"; do
         echo "${NODE_ADDRESS[$other]} $other"
     done | host_write "$node" /etc/hosts

@@ -16,7 +16,7 @@
 #include "fs/export/export_image.h"
 #include "fs/export/export_state.h"
 #include "fs/files/open_file.h"
-#include "fs/operations/claim_expiry.h"
+#include "fs/operations/claim_request.h"
 #include "fs/volume/volume.h"
 
 void export_choose_id(const struct exports *exports, const struct export_options *options,

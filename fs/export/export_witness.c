@@ -6,7 +6,7 @@
 
 #include "fs/export/export_private.h"
 #include "fs/export/export_state.h"
-#include "fs/operations/claim_expiry.h"
+#include "fs/operations/claim_request.h"
 
 struct json_object *export_witness_answer(const struct exports *exports)
 {

@@ -11,7 +11,7 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/claim_exchange.h"
-#include "fs/operations/claim_expiry.h"
+#include "fs/operations/claim_request.h"
 
 // The history of a guest that was refused before it ever owned the disk. No record has it.
 static const uint64_t refused_generation = INT64_MAX;

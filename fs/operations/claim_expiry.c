@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/operations/claim_expiry.h"
+#include "fs/operations/claim_request.h"
 
 #include "base/memory.h"
 #include "base/runtime/environment.h"

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // One node asks the owner of a disk for it (rule 63). This is only a signal: the ownership record
-// decides, and an owner that does not watch ignores it.
+// decides, and an owner that does not watch ignores it. An owner that is gone is not asked.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct lock_watcher;
@@ -23,3 +24,14 @@ int operation_await_claim(struct volume *volume, uint64_t inode, const uint8_t o
 // it, and ends the ownership once it is offered. -EBUSY: that has not happened within 20 s. The
 // file is not awaited afterwards.
 int operation_receive_claim(struct volume *volume, struct open_file *file);
+
+// An ownership ends with the host, or the boot of it, that held it (rule 80).
+//
+//   n1  owns D ── reset ── boots, mounts ─────────── has no export of D
+//   n2                      wants D: (n1, 5), lock is free ─ asks ─┴─► still (n1, 5)? no owner
+//
+// For a caller that was refused the disk. 1: its ownership record was such a leftover, or has
+// changed, so try again. 0: it stands. Else an error. Waits.
+// An absent host may only be cut off, and its VM would lose the disk for good. So its ownership
+// ends only with `ends_absent`, for a caller that means to take the VM over.
+int operation_expire_claim(struct volume *volume, struct open_file *file, bool ends_absent);

@@ -15,7 +15,7 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/cluster_lock.h"
-#include "fs/operations/claim_expiry.h"
+#include "fs/operations/claim_request.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
 

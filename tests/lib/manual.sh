@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 # The examples of a page of the manual, for tests that run them as they are written.
 
-# manual_page_block PAGE NAME: prints the indented block that follows <!-- test: NAME --> in docs/admin/PAGE.md.
+# manual_page_block PAGE NAME: prints the indented block that follows <!-- test: NAME --> in that page of docs/admin.
 manual_page_block() {
     awk -v mark="<!-- test: $2 -->" '
         $0 == mark { inside = 1; next }

@@ -10,7 +10,7 @@
 #include "fs/protocol/control_client.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/doctor/check.h"
-#include "fs/tool/tool_export_owners.h"
+#include "fs/tool/doctor/export_owners.h"
 
 enum { NAMED_MAX = 5, SEARCH_MS = 3000 };
 

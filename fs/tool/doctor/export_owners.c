@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_export_owners.h"
+#include "fs/tool/doctor/export_owners.h"
 
 #include <json-c/json.h>
 #include <string.h>

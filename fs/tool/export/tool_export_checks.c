@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_export_checks.h"
+#include "fs/tool/export/tool_export_checks.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_export_options.h"
+#include "fs/tool/export/tool_export_options.h"
 
 #include <grp.h>
 #include <json-c/json.h>

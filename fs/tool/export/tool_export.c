@@ -19,9 +19,9 @@
 #include "fs/control/status_volume.h"
 #include "fs/tool/block/tool_export_block.h"
 #include "fs/tool/client/tool.h"
-#include "fs/tool/tool_export_checks.h"
-#include "fs/tool/tool_export_list.h"
-#include "fs/tool/tool_export_options.h"
+#include "fs/tool/export/tool_export_checks.h"
+#include "fs/tool/export/tool_export_list.h"
+#include "fs/tool/export/tool_export_options.h"
 
 struct request {
     const struct cli_call *call;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/tool/tool_export_list.h"
+#include "fs/tool/export/tool_export_list.h"
 
 #include <json-c/json.h>
 #include <stdio.h>
@@ -12,9 +12,9 @@
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/client/tool.h"
+#include "fs/tool/doctor/export_owners.h"
 #include "fs/tool/doctor/task.h"
-#include "fs/tool/tool_export_names.h"
-#include "fs/tool/tool_export_owners.h"
+#include "fs/tool/export/tool_export_names.h"
 
 enum { SEARCH_MS = 2000, ANSWERS_MS = 1000 };
 

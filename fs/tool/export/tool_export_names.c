@@ -2,7 +2,7 @@
 // A child process does the lookups: a request to a suspended mount cannot be interrupted, and the
 // list of exports is needed most in that state. The search reads only directories, so it takes no
 // lock of another VM's disk.
-#include "fs/tool/tool_export_names.h"
+#include "fs/tool/export/tool_export_names.h"
 
 #include <errno.h>
 #include <fcntl.h>

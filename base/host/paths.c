@@ -20,3 +20,12 @@ void paths_deinit(struct paths *paths)
     free(paths->each);
     *paths = (struct paths){.count = 0};
 }
+
+bool paths_have(const struct paths *paths, const char *path)
+{
+    for (size_t i = 0; i < paths->count; i++) {
+        if (strcmp(paths->each[i], path) == 0)
+            return true;
+    }
+    return false;
+}

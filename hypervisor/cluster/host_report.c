@@ -10,6 +10,7 @@
 #include "base/host/local_socket.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "hypervisor/host/host_fitness.h"
 #include "hypervisor/host/host_shutdown.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/keeper/control_call.h"
@@ -131,7 +132,18 @@ static struct json_object *list_running(void)
     return directories;
 }
 
-struct json_object *host_report_make(uint64_t measure_ms)
+static void add_objection(struct json_object *report, const char *directory)
+{
+    static struct vm vm;
+    TEXT(why, LINE_BYTES);
+    bool is_loaded = vm_load(&vm, directory, &why);
+    if (!is_loaded || !host_fitness_check(&vm, false, &why))
+        cli_json_add_text(report, "objection", why.bytes);
+    if (is_loaded)
+        vm_unload(&vm);
+}
+
+struct json_object *host_report_make(uint64_t measure_ms, const char *directory)
 {
     struct json_object *report = json_object_new_object();
     uint64_t cpus = (uint64_t)sysconf(_SC_NPROCESSORS_ONLN);
@@ -139,6 +151,9 @@ struct json_object *host_report_make(uint64_t measure_ms)
     cli_json_add_number(report, "cpus", cpus);
     cli_json_add_flag(report, "shutting_down", host_shutdown_has_begun());
     json_object_object_add(report, "running", list_running());
+    cli_json_add_flag(report, "plans", true);
+    if (directory != NULL)
+        add_objection(report, directory);
     if (measure_ms > 0)
         add_load(report, cpus, measure_ms);
     return report;

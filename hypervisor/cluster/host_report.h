@@ -3,6 +3,7 @@
 //
 //   memory_bytes    its pool for VMs         cpus       how many it has
 //   shutting_down   it takes no VM            running    the directories of its VMs
+//   plans           it follows the restart plan   objection  what it lacks for the VM in question
 //   cpu_milli       thousandths of a CPU in use                     } only with a measurement
 //   vms             by directory: cpu_milli, memory_bytes, disk_bytes_per_s }
 #pragma once
@@ -11,5 +12,5 @@
 
 struct json_object;
 
-// The caller's. Takes `measure_ms`; with 0 nothing is measured.
-struct json_object *host_report_make(uint64_t measure_ms);
+// The caller's. Takes `measure_ms`; with 0 nothing is measured. `directory` is a VM's, or NULL.
+struct json_object *host_report_make(uint64_t measure_ms, const char *directory);

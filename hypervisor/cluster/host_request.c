@@ -11,6 +11,7 @@
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/cluster/host_report.h"
+#include "hypervisor/cluster/host_steps.h"
 #include "hypervisor/cluster/stale_claims.h"
 #include "hypervisor/cluster/vm_survey.h"
 #include "hypervisor/host/local_vms.h"
@@ -43,12 +44,14 @@ static struct json_object *ask(const char *host, struct json_object *request, bo
     return result;
 }
 
-struct json_object *host_request_report(const char *host, uint64_t measure_ms, struct text *why)
+struct json_object *host_request_report(const char *host, uint64_t measure_ms,
+                                        const char *directory, struct text *why)
 {
     struct json_object *request = json_object_new_object();
     bool is_reached;
     cli_json_add_text(request, "what", "report");
     cli_json_add_number(request, "measure_ms", measure_ms);
+    cli_json_add_text(request, "directory", directory);
     struct json_object *report = ask(host, request, &is_reached, why);
     return report == NULL && is_reached ? json_object_new_object() : report;
 }
@@ -80,6 +83,22 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
         command_event_note_host(host);
     json_object_put(result);
     return has_started;
+}
+
+bool host_request_step(const char *host, const char *step, const char *argument, struct text *why)
+{
+    struct json_object *request = json_object_new_object(), *error = NULL;
+    bool is_reached;
+    cli_json_add_text(request, "what", step);
+    cli_json_add_text(request, "argument", argument);
+    struct json_object *result = ask(host, request, &is_reached, why);
+    if (json_object_object_get_ex(result, "error", &error))
+        text_add(why, "%s", json_object_get_string(error));
+    else if (result == NULL && is_reached)
+        text_add(why, "; its `lunvm listen` may be of an earlier release");
+    bool is_done = result != NULL && error == NULL;
+    json_object_put(result);
+    return is_done;
 }
 
 void host_request_release(const char *host, const char *directory)
@@ -119,19 +138,32 @@ static struct json_object *start(struct json_object *request, const char *subcom
     return result;
 }
 
+static struct json_object *take_step(struct json_object *request, const char *step)
+{
+    const char *argument = json_object_get_string(json_object_object_get(request, "argument"));
+    struct json_object *result = json_object_new_object();
+    TEXT(why, WHY_BYTES);
+    if (!host_step_run(step, argument != NULL ? argument : "", &why))
+        cli_json_add_text(result, "error", why.bytes);
+    return result;
+}
+
 static struct json_object *work(const void *text)
 {
     struct json_object *request = json_tokener_parse(text);
     const char *what = json_object_get_string(json_object_object_get(request, "what"));
     uint64_t measure_ms = json_object_get_uint64(json_object_object_get(request, "measure_ms"));
     if (what != NULL && strcmp(what, "report") == 0 && measure_ms <= HOST_MEASURE_MS_MAX)
-        return host_report_make(measure_ms);
+        return host_report_make(
+            measure_ms, json_object_get_string(json_object_object_get(request, "directory")));
     if (what != NULL && strcmp(what, "survey") == 0)
         return vm_survey_answer(json_object_get_string(json_object_object_get(request, "command")));
     if (what != NULL && strcmp(what, "release") == 0) {
         stale_claims_release(json_object_get_string(json_object_object_get(request, "directory")));
         return json_object_new_object();
     }
+    if (what != NULL && host_step_exists(what))
+        return take_step(request, what);
     bool starts = what != NULL && (strcmp(what, "start") == 0 || strcmp(what, "restore") == 0);
     return starts ? start(request, what) : NULL;
 }

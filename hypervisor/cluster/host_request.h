@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests to `lunvm listen` on another host, over the link of live migration:
 //
-//   "request"  {"what": "report", "measure_ms": N}             ─►
+//   "request"  {"what": "report", "measure_ms": N, "directory": D or null}  ─►
 //              {"what": "start", "directory": D, "force": B}
 //              {"what": "restore", "directory": D, "eager": B, "bandwidth": RATE or null}
 //              {"what": "release", "directory": D}
 //              {"what": "survey", "command": C}
+//              {"what": a step of host_steps.h, "argument": A}
 //                                                              ◄─  "working" ... every few seconds
 //                                                              ◄─  "result", or "error"
 #pragma once
@@ -21,7 +22,8 @@ enum { HOST_MEASURE_MS_MAX = 600000 };
 
 // host_report.h; the caller's. Empty from a listener that is too old to answer. NULL with a
 // sentence in `why` if there is none.
-struct json_object *host_request_report(const char *host, uint64_t measure_ms, struct text *why);
+struct json_object *host_request_report(const char *host, uint64_t measure_ms,
+                                        const char *directory, struct text *why);
 
 // vm_survey_answer of that host; the caller's. NULL if it does not answer.
 struct json_object *host_request_survey(const char *host, const char *command);
@@ -36,6 +38,8 @@ struct host_start {
 
 // Runs that command with --no-ha on the host. False with a sentence in `why`.
 bool host_request_start(const char *host, const struct host_start *wish, struct text *why);
+// host_step_run on that host. False with a sentence in `why`.
+bool host_request_step(const char *host, const char *step, const char *argument, struct text *why);
 // stale_claims_release on that host, if it can be reached.
 void host_request_release(const char *host, const char *directory);
 

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/cli/json.h"
+#include "base/host/node_name.h"
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/cluster/background.h"
@@ -93,7 +94,7 @@ struct json_object *vm_survey_answer(const char *command)
     if (is_for_usage)
         add_disks(answers);
     char host[HOST_NAME_MAX + 1] = "";
-    gethostname(host, sizeof(host) - 1);
+    node_name_own(host);
     json_object_object_add(part, host, answers);
     return part;
 }

@@ -41,6 +41,9 @@ bool cpu_features_cover(const struct cpu_features *offered, const struct cpu_fea
 
 // --- baselines -----------------------------------------------------------------------------------
 
+// cpu_leaves.c. Whether a host can boot a VM with that baseline. False with a sentence in `why`.
+bool cpu_features_meet(const struct cpu_features *offered, const struct cpu_features *baseline,
+                       struct text *why);
 // What a baseline can contain of the features that a host offers.
 struct cpu_features cpu_features_portable(const struct cpu_features *offered);
 // Whether the features reach an x86-64 level; true for the other baselines. As cpu_features_cover.

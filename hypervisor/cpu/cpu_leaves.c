@@ -53,8 +53,8 @@ static void confine_to(struct processor_model *model, const struct cpu_features 
     model->leaf_count = count;
 }
 
-static bool host_has(const struct cpu_features *offered, const struct cpu_features *baseline,
-                     struct text *why)
+bool cpu_features_meet(const struct cpu_features *offered, const struct cpu_features *baseline,
+                       struct text *why)
 {
     const char *name = cpu_baseline_names[baseline->baseline];
     TEXT(missing, PROCESSOR_NAMES_BYTES);
@@ -81,7 +81,7 @@ static bool find_baseline(const struct cpu_features *offered, const struct hardw
     TEXT(missing, PROCESSOR_NAMES_BYTES);
     *baseline = hardware->cpu_features;
     if (baseline->baseline > HARDWARE_CPU_HOST)
-        return host_has(offered, baseline, why);
+        return cpu_features_meet(offered, baseline, why);
     if (hardware->cpu <= HARDWARE_CPU_HOST)
         return true;
     if (hardware->cpu == HARDWARE_CPU_COMMON) {

@@ -10,18 +10,19 @@
 #include "hypervisor/cluster/members.h"
 #include "hypervisor/events/vm_event.h"
 #include "hypervisor/ha/agent_private.h"
+#include "hypervisor/ha/ha_plan.h"
+#include "hypervisor/ha/ha_update.h"
+#include "hypervisor/host/host_shutdown.h"
 #include "hypervisor/host/local_vms.h"
-#include "hypervisor/keeper/control_call.h"
 #include "hypervisor/metrics/host_counters.h"
 #include "hypervisor/moving/nodes.h"
-#include "hypervisor/vm/cpu_baseline.h"
 
 enum {
     RETRY_US = 200000,
     JOIN_MS = 10000,      // a rejoin after the death of the daemon's worker takes less
     TAKE_OVER_MS = 30000, // for the fence and the recovery of a host that has lost the LUN
+    REFUSED_MS = 5000,    // a migration may be refused while another one ends
     VOLUME_MS = 300000,
-    STOP_SPARE_MS = 15000, // of the action's time-out, for powering off
     LOOK_EVERY_MS = 1000,
     US_PER_MS = 1000,
     DECIMAL = 10,
@@ -38,18 +39,10 @@ int agent_fail(enum ocf_status status, const char *format, ...)
     return (int)status;
 }
 
-static const char *parameter(const char *name)
-{
-    TEXT(variable, NAME_MAX);
-    text_add(&variable, "OCF_RESKEY_%s", name);
-    const char *value = getenv(variable.bytes);
-    return value != NULL ? value : "";
-}
-
 // --- start ---------------------------------------------------------------------------------------
 
 // Fails at once where waiting would only delay the start on another host.
-static bool await_volume(const struct agent *agent, struct text *why)
+static bool await_volume(struct agent *agent, struct text *why)
 {
     struct mount_health health;
     struct members members = {.is_quorate = true};
@@ -93,6 +86,16 @@ static void record_boot(const struct agent *agent, const struct sighting *seen)
              record->end == RUN_OPEN ? "its host or its supervisor failed" : record->reason);
 }
 
+static bool is_healthy_elsewhere(struct agent *agent)
+{
+    struct mount_health health;
+    struct sighting seen;
+    agent_read_health(agent, &health);
+    agent_look(agent, AGENT_ANSWER_MS, &seen);
+    return health.is_fully_responsive && seen.is_running && !seen.is_here &&
+           agent_note_age_ms(agent, NOTE_TROUBLE) >= REFUSED_MS;
+}
+
 // A VM that still runs elsewhere is never stopped there. It comes by live migration, or not at all.
 static bool bring_here(struct agent *agent, struct text *why)
 {
@@ -118,6 +121,9 @@ static bool bring_here(struct agent *agent, struct text *why)
         if (!has_booted && nodes_read(&nodes, why) &&
             agent_migrate(agent, nodes.each[nodes.own].name, why))
             return true;
+        // That host is up and has refused. Pacemaker recovers nothing else meanwhile.
+        if (!has_booted && is_healthy_elsewhere(agent))
+            return false;
     }
 }
 
@@ -129,70 +135,75 @@ static void begin_run(struct agent *agent)
         agent_pass_policies(agent);
 }
 
+struct admission {
+    const struct agent *agent;
+    const char *host;
+    bool is_admitted, has_run;
+    struct text *why;
+};
+
+static void admit(struct cib *cib, void *context)
+{
+    struct admission *admission = context;
+    struct xml *resource = resources_find_vm(cib, admission->agent->directory);
+    if (resource == NULL || !resources_are_planned(cib))
+        return;
+    text_init(admission->why, admission->why->bytes, admission->why->capacity);
+    admission->has_run = resources_get_plan(cib, resource).home != NULL;
+    admission->is_admitted = ha_plan_admit(cib, resource, admission->host, admission->why);
+}
+
+// Pacemaker acts on the plan that it had when the host failed. That may be out of date, as when a
+// second host has failed with it. If the plan cannot be made, a start is better than none.
+static bool is_admitted(struct admission *admission)
+{
+    TEXT(ignored, 1);
+    admission->host = agent_parameter("CRM_meta_on_node");
+    admission->is_admitted = true;
+    if (*admission->host != '\0')
+        ha_update(admit, admission, &ignored);
+    return admission->is_admitted;
+}
+
+static int refuse_start(const struct agent *agent, const char *reason)
+{
+    struct sighting seen;
+    agent_look(agent, AGENT_ANSWER_MS, &seen);
+    if (seen.is_running)
+        agent_record_host(agent, &seen, false);
+    vm_event(agent->directory, EVENT_ERROR, "ha.failed", "cannot be %s this host by HA: %s",
+             seen.is_running ? "migrated to" : "started on", reason);
+    return agent_fail(OCF_ERROR, "%s", reason);
+}
+
+// It was stopped while Pacemaker did not watch it, or just before its host failed.
+static bool stays_off(const struct agent *agent)
+{
+    struct sighting seen;
+    agent_look(agent, VOLUME_MS, &seen);
+    return !seen.is_running && (seen.record.by == RUN_BY_GUEST || seen.record.by == RUN_BY_USER) &&
+           agent_leave_off(agent, run_actor_names[seen.record.by]);
+}
+
 static int start(struct agent *agent)
 {
     TEXT(why, AGENT_WHY_BYTES);
+    struct admission admission = {.agent = agent, .why = &why};
     bool was_here = agent_find_instance(agent);
-    if (!await_volume(agent, &why) || !bring_here(agent, &why)) {
-        vm_event(agent->directory, EVENT_ERROR, "ha.failed",
-                 "cannot be started on this host by HA: %s", why.bytes);
+    agent_drop_note(agent, NOTE_TROUBLE);
+    if (!was_here && host_shutdown_has_begun())
+        return agent_fail(OCF_ERROR, "this host is shutting down");
+    if (!await_volume(agent, &why))
+        return refuse_start(agent, why.bytes);
+    if (!is_admitted(&admission) && !was_here)
         return agent_fail(OCF_ERROR, "%s", why.bytes);
-    }
+    text_init(&why, why_bytes, sizeof(why_bytes));
+    bool is_off = admission.has_run && stays_off(agent);
+    if (!is_off && !bring_here(agent, &why))
+        return refuse_start(agent, why.bytes);
     begin_run(agent);
     if (!was_here && agent->folder[0] != '\0')
         local_vm_wait_gone(agent->folder, local_now_ms() + agent->policies[POLICY_READY_DELAY]);
-    return OCF_SUCCESS;
-}
-
-// --- stop ----------------------------------------------------------------------------------------
-
-static uint64_t shutdown_deadline_ms(const struct agent *agent)
-{
-    uint64_t limit_ms = agent->policies[POLICY_STOP_TIMEOUT];
-    uint64_t action_ms = strtoull(parameter("CRM_meta_timeout"), NULL, DECIMAL);
-    if (action_ms != 0 && action_ms < limit_ms + STOP_SPARE_MS)
-        limit_ms = action_ms > STOP_SPARE_MS ? action_ms - STOP_SPARE_MS : 0;
-    return local_now_ms() + limit_ms;
-}
-
-// False if the guest cannot shut down, because it lacks its disks or has not arrived.
-static bool press_button(const struct agent *agent)
-{
-    struct mount_health health;
-    uint64_t deadline_ms = local_now_ms() + AGENT_ANSWER_MS;
-    TEXT(status, NAME_MAX);
-    TEXT(ignored, 1);
-    agent_read_health(agent, &health);
-    if (health.state != MOUNT_RUNNING && health.state != MOUNT_WAITING)
-        return false;
-    local_vm_call(agent->folder, "migrate_cancel", NULL, deadline_ms, &ignored);
-    local_vm_find_status(agent->folder, deadline_ms, &status);
-    if (strcmp(status.bytes, "paused") == 0)
-        local_vm_call(agent->folder, "cont", NULL, deadline_ms, &ignored);
-    else if (strcmp(status.bytes, "running") != 0)
-        return false;
-    local_vm_call(agent->folder, "system_powerdown", NULL, deadline_ms, &ignored);
-    return true;
-}
-
-// It never fails, because Pacemaker would fence the host for that.
-static int stop(struct agent *agent)
-{
-    TEXT(ignored, 1);
-    agent_note_age_ms(agent, NOTE_ENDED);
-    if (!agent_find_instance(agent))
-        return OCF_SUCCESS;
-    vm_event(agent->directory, EVENT_INFO, "ha.stop", "is being stopped on this host by HA");
-    uint64_t deadline_ms = shutdown_deadline_ms(agent);
-    bool can_shut_down = true;
-    while (local_now_ms() < deadline_ms && (can_shut_down = press_button(agent))) {
-        uint64_t again_ms = local_now_ms() + CONTROL_PRESS_AGAIN_MS;
-        if (local_vm_wait_gone(agent->folder, again_ms < deadline_ms ? again_ms : deadline_ms))
-            return OCF_SUCCESS;
-    }
-    if (can_shut_down ? !local_vm_power_off(agent->folder, &ignored)
-                      : !local_vm_wait_gone(agent->folder, local_now_ms() + LOOK_EVERY_MS))
-        agent_kill(agent);
     return OCF_SUCCESS;
 }
 
@@ -200,14 +211,16 @@ static int stop(struct agent *agent)
 
 static bool is_on(const struct sighting *seen, const char *host)
 {
-    size_t length = strcspn(host, ".");
-    return strcspn(seen->node, ".") == length && strncmp(seen->node, host, length) == 0;
+    static struct nodes nodes;
+    TEXT(ignored, 1);
+    unsigned node = nodes_read(&nodes, &ignored) ? nodes_find_host(&nodes, seen->node) : NODES_MAX;
+    return node != NODES_MAX && node == nodes_find_host(&nodes, host);
 }
 
 // A command may have migrated it already, or may be doing so.
 static int migrate_to(struct agent *agent)
 {
-    const char *target = parameter("CRM_meta_migrate_target");
+    const char *target = agent_parameter("CRM_meta_migrate_target");
     struct sighting seen;
     if (*target == '\0')
         return agent_fail(OCF_NOT_CONFIGURED, "the destination of the migration is missing");
@@ -234,7 +247,7 @@ static int migrate_from(struct agent *agent)
 
 static int monitor(struct agent *agent)
 {
-    bool is_probe = strtoull(parameter("CRM_meta_interval"), NULL, DECIMAL) == 0;
+    bool is_probe = strtoull(agent_parameter("CRM_meta_interval"), NULL, DECIMAL) == 0;
     return is_probe ? agent_probe(agent) : agent_monitor(agent);
 }
 
@@ -251,7 +264,7 @@ static const struct {
     bool is_strict; // the others use the default for an invalid policy, and leave the VM alone
 } actions[] = {
     {"start", start, true},
-    {"stop", stop, false},
+    {"stop", agent_stop, false},
     {"monitor", monitor, false},
     {"migrate_to", migrate_to, false},
     {"migrate_from", migrate_from, false},
@@ -263,16 +276,16 @@ static bool read_parameters(struct agent *agent, char directory[PATH_MAX], struc
 {
     const char *id = getenv("OCF_RESOURCE_INSTANCE");
     bool is_valid = true;
-    text_copy(directory, PATH_MAX, parameter("directory"));
+    text_copy(directory, PATH_MAX, agent_parameter("directory"));
     for (size_t end = strlen(directory); end > 1 && directory[end - 1] == '/'; end--)
         directory[end - 1] = '\0';
     agent->id = id != NULL ? id : "vm";
     agent->directory = directory;
-    cpu_volume_of(directory, agent->volume);
     for (int name = 0; name < POLICIES; name++) {
         TEXT(meta, NAME_MAX);
         text_add(&meta, "CRM_meta_%s", policy_parameter(name));
-        const char *value = parameter(*parameter(meta.bytes) ? meta.bytes : policy_parameter(name));
+        const char *value =
+            agent_parameter(*agent_parameter(meta.bytes) ? meta.bytes : policy_parameter(name));
         if (policy_parse(name, value, &agent->policies[name], why))
             continue;
         policy_parse(name, NULL, &agent->policies[name], why);
@@ -291,7 +304,7 @@ int agent_run(const char *action)
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
         if (strcmp(actions[i].name, action) != 0)
             continue;
-        if (directory[0] != '/' && actions[i].run != stop)
+        if (directory[0] != '/' && actions[i].run != agent_stop)
             return agent_fail(OCF_NOT_CONFIGURED, "invalid directory '%s': give an absolute path",
                               directory);
         if (!is_valid && actions[i].is_strict)

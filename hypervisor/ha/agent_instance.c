@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <json-c/json.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -11,18 +12,31 @@
 #include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/host/local_socket.h"
+#include "base/host/mount_type.h"
+#include "base/host/node_name.h"
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/ha/agent_private.h"
+#include "hypervisor/ha/ha_update.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/keeper/control_call.h"
+#include "hypervisor/moving/nodes.h"
+#include "hypervisor/vm/cpu_baseline.h"
 #include "hypervisor/vm/vm_access.h"
 
 #define NOTES_FOLDER VM_RUN "/.notes"
 
-enum { GONE_MS = 3000, NUMBER_BYTES = 24, DECIMAL = 10 };
+enum { GONE_MS = 3000, NUMBER_BYTES = 24, DECIMAL = 10, STATUS_BYTES = 32 };
+
+const char *agent_parameter(const char *name)
+{
+    TEXT(variable, NAME_MAX);
+    text_add(&variable, "OCF_RESKEY_%s", name);
+    const char *value = getenv(variable.bytes);
+    return value != NULL ? value : "";
+}
 
 // --- the instance --------------------------------------------------------------------------------
 
@@ -87,6 +101,13 @@ void agent_kill(struct agent *agent)
     agent->folder[0] = '\0';
 }
 
+bool agent_has_status(const struct agent *agent, const char *wanted)
+{
+    TEXT(status, STATUS_BYTES);
+    local_vm_find_status(agent->folder, local_now_ms() + AGENT_ANSWER_MS, &status);
+    return strcmp(status.bytes, wanted) == 0;
+}
+
 void agent_pass_policies(const struct agent *agent)
 {
     struct json_object *actions = json_object_new_object();
@@ -122,11 +143,30 @@ bool agent_waits_for_space(const struct agent *agent)
 
 // --- the volume ----------------------------------------------------------------------------------
 
-void agent_read_health(const struct agent *agent, struct mount_health *health)
+static bool uses_volume(const struct agent *agent, const char *volume)
 {
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(ignored, 1);
+    return cib_read(&cib, &ignored) &&
+           resources_uses_volume(&cib, resources_find_vm(&cib, agent->directory), volume);
+}
+
+void agent_read_health(struct agent *agent, struct mount_health *health)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
     *health = (struct mount_health){.state = MOUNT_ABSENT};
-    if (agent->volume[0] != '\0')
+    if (cpu_volume_of(agent->directory, agent->volume))
         mount_health_read(agent->volume, health);
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count && health->state == MOUNT_RUNNING; i++) {
+        struct mount_health other = *health;
+        if (strcmp(volumes.each[i], agent->volume) != 0)
+            mount_health_read(volumes.each[i], &other);
+        if (other.state != MOUNT_RUNNING && uses_volume(agent, volumes.each[i])) {
+            *health = other;
+            text_copy(agent->volume, sizeof(agent->volume), volumes.each[i]);
+        }
+    }
 }
 
 static struct json_object *look(const void *directory)
@@ -146,6 +186,7 @@ static struct json_object *look(const void *directory)
     cli_json_add_flag(seen, "saved", vm_is_saved(&vm));
     // The supervisor of an earlier release records nothing, so its end may have been a crash.
     cli_json_add_number(seen, "end", record.since_s != 0 ? record.end : RUN_OPEN);
+    cli_json_add_number(seen, "by", record.by);
     cli_json_add_flag(seen, "unrecorded", record.since_s == 0);
     cli_json_add_text(seen, "reason", record.reason);
     return seen;
@@ -153,22 +194,32 @@ static struct json_object *look(const void *directory)
 
 void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *sighting)
 {
-    char host[HOST_NAME_MAX + 1] = "";
     struct json_object *seen = background_run(look, agent->directory, limit_ms);
     *sighting = (struct sighting){.is_known = seen != NULL};
     if (seen == NULL)
         return;
-    gethostname(host, sizeof(host) - 1);
     text_copy(sighting->node, sizeof(sighting->node),
               json_object_get_string(json_object_object_get(seen, "node")));
     text_copy(sighting->record.reason, sizeof(sighting->record.reason),
               json_object_get_string(json_object_object_get(seen, "reason")));
     sighting->is_running = sighting->node[0] != '\0';
-    sighting->is_here = strcmp(sighting->node, host) == 0;
+    sighting->is_here = sighting->is_running && node_name_is_own(sighting->node);
     sighting->is_unrecorded = json_object_get_boolean(json_object_object_get(seen, "unrecorded"));
     sighting->is_saved = json_object_get_boolean(json_object_object_get(seen, "saved"));
     sighting->record.end = (enum run_end)json_object_get_int(json_object_object_get(seen, "end"));
+    sighting->record.by = (enum run_actor)json_object_get_int(json_object_object_get(seen, "by"));
     json_object_put(seen);
+}
+
+bool agent_record_host(const struct agent *agent, const struct sighting *seen, bool revives)
+{
+    static struct nodes nodes;
+    TEXT(ignored, 1);
+    if (!nodes_read(&nodes, &ignored))
+        return false;
+    unsigned node = seen->is_here ? nodes.own : nodes_find_host(&nodes, seen->node);
+    return node != NODES_MAX && (revives ? ha_update_running : ha_update_home)(
+                                    agent->directory, nodes.each[node].name, &ignored);
 }
 
 bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why)
@@ -178,7 +229,7 @@ bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why
                        NULL, NULL, why);
 }
 
-// Pacemaker restarts a VM whose migration fails, which is worse than a long pause.
+// The host may be about to shut down, which is worse than a long pause.
 bool agent_migrate(const struct agent *agent, const char *host, struct text *why)
 {
     return command_run((const char *[]){COMMAND_SELF, "migrate", "--no-ha", "--if-busy=force", "--",

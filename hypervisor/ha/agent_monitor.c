@@ -13,7 +13,7 @@
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/moving/nodes.h"
 
-enum { FOLLOW_MS = 25000, MS_PER_S = 1000, STATUS_BYTES = 32 };
+enum { FOLLOW_MS = 25000, MS_PER_S = 1000 };
 
 // A NULL host is this one.
 static bool set_mark(const struct agent *agent, const char *host, const char *score)
@@ -24,26 +24,19 @@ static bool set_mark(const struct agent *agent, const char *host, const char *sc
     return cib_set_transient(host, name.bytes, score, &ignored);
 }
 
-static bool leave_off(const struct agent *agent)
-{
-    TEXT(ignored, 1);
-    return command_run((const char *[]){"crm_resource", "--resource", agent->id, "--meta",
-                                        "--set-parameter=target-role", "--parameter-value=Stopped",
-                                        NULL},
-                       NULL, NULL, &ignored);
-}
-
 // --- the VM is not on this host ------------------------------------------------------------------
 
 // If Pacemaker does not follow the mark, its recovery takes the VM back by live migration.
-static int follow(const struct agent *agent, const char *node)
+static int follow(const struct agent *agent, const struct sighting *seen)
 {
+    const char *node = seen->node;
     static struct nodes nodes;
     TEXT(ignored, 1);
     unsigned index = nodes_read(&nodes, &ignored) ? nodes_find_host(&nodes, node) : NODES_MAX;
     if (index == NODES_MAX)
         return agent_fail(OCF_NOT_RUNNING, "the VM runs on %s, which is no node", node);
     bool is_early = agent_note_age_ms(agent, NOTE_MOVED) < FOLLOW_MS;
+    agent_record_host(agent, seen, false);
     if (set_mark(agent, nodes.each[index].name, is_early ? RESOURCE_AT_SCORE : NULL) && is_early)
         return OCF_SUCCESS;
     return agent_fail(OCF_NOT_RUNNING, "the VM was migrated to %s, where it may not run", node);
@@ -73,7 +66,8 @@ static int handle_crash(const struct agent *agent, const struct run_record *reco
         counted != NULL ? json_object_get_uint64(json_object_array_get_idx(counted, 0)) : 0;
     json_object_put(counted);
     agent_note_age_ms(agent, NOTE_ENDED);
-    if ((!stops && crashes <= agent->policies[POLICY_MAX_RESTARTS]) || !leave_off(agent))
+    if ((!stops && crashes <= agent->policies[POLICY_MAX_RESTARTS]) ||
+        !agent_leave_off(agent, "crash"))
         return agent_fail(OCF_NOT_RUNNING, "%s", reason);
     const char *verdict =
         stops ? "by its policy it stays off" : "it has used up its restarts and stays off";
@@ -91,11 +85,15 @@ static int monitor_absent(const struct agent *agent)
     if (!seen.is_known)
         return agent_fail(OCF_NOT_RUNNING, "the VM has ended, and its directory cannot be read");
     if (seen.is_running)
-        return seen.is_here ? OCF_SUCCESS : follow(agent, seen.node);
+        return seen.is_here ? OCF_SUCCESS : follow(agent, &seen);
     if (seen.record.end != RUN_STOPPED && !seen.is_saved)
         return handle_crash(agent, &seen.record);
+    if (seen.record.by == RUN_BY_HA || seen.record.by == RUN_BY_HOST)
+        return agent_fail(OCF_NOT_RUNNING, "it was stopped: %s", seen.record.reason);
     // Stopped on purpose. Pacemaker now runs a stop, and records no failure.
-    return leave_off(agent) ? OCF_SUCCESS : OCF_NOT_RUNNING;
+    return agent_leave_off(agent, seen.record.by == RUN_BY_GUEST ? "guest" : "user")
+               ? OCF_SUCCESS
+               : OCF_NOT_RUNNING;
 }
 
 // --- the VM is on this host ----------------------------------------------------------------------
@@ -127,6 +125,7 @@ static int monitor_isolated(struct agent *agent, const struct mount_health *heal
         return end_instance(agent, OCF_NOT_RUNNING, "the host is isolated");
     if (policy == POLICY_ISOLATION_SHUTDOWN) {
         agent_note_age_ms(agent, NOTE_ENDED);
+        local_vm_announce_stop(agent->folder, RUN_BY_HA, "its host was isolated");
         local_vm_call(agent->folder, "system_powerdown", NULL, local_now_ms() + AGENT_ANSWER_MS,
                       &ignored);
     }
@@ -179,13 +178,6 @@ static bool runs_elsewhere(const struct agent *agent)
     return seen.is_running && !seen.is_here;
 }
 
-static bool has_status(const struct agent *agent, const char *wanted)
-{
-    TEXT(status, STATUS_BYTES);
-    local_vm_find_status(agent->folder, local_now_ms() + AGENT_ANSWER_MS, &status);
-    return strcmp(status.bytes, wanted) == 0;
-}
-
 // A supervisor that does not answer is no failure: it may wait for the volume while its guest runs.
 int agent_monitor(struct agent *agent)
 {
@@ -202,7 +194,7 @@ int agent_monitor(struct agent *agent)
     if (health.state != MOUNT_RUNNING && health.state != MOUNT_WAITING)
         return monitor_without_disks(agent, &health);
     // A full volume is full on the other hosts too.
-    if (has_status(agent, "io-error") && !agent_waits_for_space(agent))
+    if (agent_has_status(agent, "io-error") && !agent_waits_for_space(agent))
         return runs_elsewhere(agent)
                    ? end_instance(agent, OCF_NOT_RUNNING, "the VM has been started on another host")
                    : monitor_without_disks(agent, &health);
@@ -218,15 +210,19 @@ int agent_monitor(struct agent *agent)
 // fence. Only the latter has lost its disks.
 int agent_probe(struct agent *agent)
 {
+    struct sighting seen;
     if (!agent_find_instance(agent))
         return OCF_NOT_RUNNING;
     agent_drop_note(agent, NOTE_SETTLED);
     agent_drop_note(agent, NOTE_ENDED);
-    if (!runs_elsewhere(agent))
+    agent_look(agent, AGENT_ANSWER_MS, &seen);
+    if (seen.is_here) // or the plan may ban it from this host
+        agent_record_host(agent, &seen, false);
+    if (!seen.is_running || seen.is_here)
         return OCF_SUCCESS;
-    if (has_status(agent, "io-error"))
+    if (agent_has_status(agent, "io-error"))
         agent_kill(agent);
-    return agent->folder[0] != '\0' && has_status(agent, "running") && !runs_elsewhere(agent)
+    return agent->folder[0] != '\0' && agent_has_status(agent, "running") && !runs_elsewhere(agent)
                ? OCF_SUCCESS
                : OCF_NOT_RUNNING;
 }

@@ -21,7 +21,7 @@ enum { AGENT_WHY_BYTES = 2 * PATH_MAX, AGENT_ANSWER_MS = 10000 };
 struct agent {
     const char *id, *directory;
     uint64_t policies[POLICIES];
-    char volume[PATH_MAX]; // that has the directory; empty: none is mounted
+    char volume[PATH_MAX]; // that has the directory, or see agent_read_health; empty: none
     char folder[PATH_MAX]; // of the instance on this host (local_vms.h); empty: there is none
 };
 
@@ -38,15 +38,27 @@ struct sighting {
 int agent_fail(enum ocf_status status, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+// agent_stop.c
+int agent_stop(struct agent *agent);
+// Records that the VM has ended and is to stay off, unless it has been started meanwhile.
+bool agent_leave_off(const struct agent *agent, const char *cause);
+
 // agent_monitor.c
 int agent_monitor(struct agent *agent);
 int agent_probe(struct agent *agent);
 
 // agent_instance.c
+// A parameter that Pacemaker has passed, or "".
+const char *agent_parameter(const char *name);
+// Tells Pacemaker that the VM runs on the host that the volume names. `revives`: also if
+// it has been told to stop.
+bool agent_record_host(const struct agent *agent, const struct sighting *seen, bool revives);
 // Sets `folder`, and returns whether there is one.
 bool agent_find_instance(struct agent *agent);
 void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *sighting);
-void agent_read_health(const struct agent *agent, struct mount_health *health);
+// Of the directory's volume. If only another volume of the VM is in trouble, `volume` becomes that.
+void agent_read_health(struct agent *agent, struct mount_health *health);
+bool agent_has_status(const struct agent *agent, const char *wanted);
 // Gives the supervisor the policies for the watchdog and for a panic.
 void agent_pass_policies(const struct agent *agent);
 // Whether a disk of the instance waits because its volume or its quota is full.

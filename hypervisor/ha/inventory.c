@@ -25,7 +25,6 @@ _Static_assert((int)NODES_MAX <= (int)MODEL_HOSTS_MAX, "a bit for each node");
 enum {
     REPORT_MS = 30000,
     MILLI = 1000,
-    DECIMAL = 10,
     DISK_BYTES_PER_S = 1 << 30,
     SETTLING_S = 600, // the load of a VM that came so recently says little
 };
@@ -80,8 +79,10 @@ static void read_vm(struct inventory *inventory, size_t index, bool is_eager)
     vm_find_runner(&vm, &runner);
     unsigned node = runner.is_running ? nodes_find_host(&inventory->nodes, runner.node) : NODES_MAX;
     entry->host = node != NODES_MAX ? (int)node : MODEL_NOWHERE;
+    if (runner.is_running && node == NODES_MAX)
+        paths_add(&inventory->astray, directory);
     entry->reserved_bytes = vm_reserved_bytes(&vm);
-    entry->demand_bytes = entry->reserved_bytes != 0 ? entry->reserved_bytes : vm_limit_bytes(&vm);
+    entry->demand_bytes = vm_demand_bytes(&vm);
     entry->load[MODEL_MEMORY] = entry->demand_bytes;
     if (runner.is_running && !is_eager) {
         run_record_read(&vm, &record);
@@ -94,7 +95,7 @@ static void read_vm(struct inventory *inventory, size_t index, bool is_eager)
 
 struct question {
     const char *host; // NULL: this one
-    uint64_t measure_ms;
+    const struct inventory_wish *wish;
 };
 
 static struct json_object *ask_host(const void *context)
@@ -102,8 +103,9 @@ static struct json_object *ask_host(const void *context)
     const struct question *question = context;
     TEXT(ignored, 1);
     return question->host != NULL
-               ? host_request_report(question->host, question->measure_ms, &ignored)
-               : host_report_make(question->measure_ms);
+               ? host_request_report(question->host, question->wish->measure_ms,
+                                     question->wish->directory, &ignored)
+               : host_report_make(question->wish->measure_ms, question->wish->directory);
 }
 
 static uint64_t number_of(struct json_object *object, const char *name)
@@ -139,10 +141,24 @@ static void take_running(struct inventory *inventory, int host, struct json_obje
         json_object_is_type(running, json_type_array) ? json_object_array_length(running) : 0;
     for (size_t i = 0; i < count; i++) {
         const char *directory = json_object_get_string(json_object_array_get_idx(running, i));
-        if (directory != NULL &&
-            inventory_find_vm(inventory, directory) == inventory->directories.count)
+        size_t vm = directory != NULL ? inventory_find_vm(inventory, directory) : 0;
+        if (directory != NULL && vm == inventory->directories.count)
             paths_add(&inventory->unlisted[host], directory);
+        // An earlier release has recorded a host name that is not the node's.
+        else if (directory != NULL && paths_have(&inventory->astray, directory))
+            inventory->model.vms[vm].host = host;
     }
+}
+
+static void take_objection(struct inventory *inventory, int host, struct json_object *report,
+                           const char *directory)
+{
+    const char *objection = json_object_get_string(json_object_object_get(report, "objection"));
+    if (objection == NULL || directory == NULL)
+        return;
+    paths_add(&inventory->objections, objection);
+    *model_objection_slot(&inventory->model, inventory_find_vm(inventory, directory), host) =
+        inventory->objections.each[inventory->objections.count - 1];
 }
 
 static void take_report(struct inventory *inventory, int index, struct json_object *report)
@@ -157,8 +173,10 @@ static void take_report(struct inventory *inventory, int index, struct json_obje
         host->capacity[MODEL_CPU] = number_of(report, "cpus") * MILLI;
         inventory->reported |= model_host_bit(index);
     }
-    take_load(inventory, index, report);
+    if (json_object_get_boolean(json_object_object_get(report, "plans")))
+        inventory->planning |= model_host_bit(index);
     take_running(inventory, index, report);
+    take_load(inventory, index, report);
 }
 
 // A host that does not tell its size is taken to be as Pacemaker knows it, or as this one.
@@ -169,9 +187,8 @@ static void read_hosts(struct inventory *inventory, const struct cib *cib,
     struct members members;
     const struct nodes *nodes = &inventory->nodes;
     members_read(&members);
-    inventory->model.host_count = (int)nodes->count;
     for (unsigned i = 0; i < nodes->count; i++) {
-        struct question question = {i != nodes->own ? nodes->each[i].name : NULL, wish->measure_ms};
+        struct question question = {i != nodes->own ? nodes->each[i].name : NULL, wish};
         if ((members.online & model_host_bit((int)i)) != 0)
             background_begin(&jobs[i], ask_host, &question);
     }
@@ -180,12 +197,14 @@ static void read_hosts(struct inventory *inventory, const struct cib *cib,
         struct model_host *host = &inventory->model.hosts[i];
         bool is_online = (members.online & model_host_bit(i)) != 0;
         struct json_object *report = is_online ? background_end(&jobs[i], deadline_ms) : NULL;
-        uint64_t known_bytes = resources_get_memory(cib_find_node(cib, nodes->each[i].name));
+        uint64_t known_bytes =
+            resources_get_number(cib_find_node(cib, nodes->each[i].name), RESOURCE_POOL);
         host->name = nodes->each[i].name;
         host->capacity[MODEL_MEMORY] = known_bytes != 0 ? known_bytes : memory_pool_bytes();
         host->capacity[MODEL_DISK] =
             wish->disk_bytes_per_s != 0 ? wish->disk_bytes_per_s : DISK_BYTES_PER_S;
         take_report(inventory, i, report);
+        take_objection(inventory, i, report, wish->directory);
         json_object_put(report);
         if (maintenance_is_set(host->name))
             host->unusable = is_online ? "is in maintenance mode" : "is down, in maintenance mode";
@@ -219,80 +238,48 @@ int inventory_find_host(const struct inventory *inventory, const char *name, str
 
 // --- Pacemaker -----------------------------------------------------------------------------------
 
-struct known_id {
-    const char *id;
-    size_t vm;
-};
-
-static const struct known_id *find_id(const struct known_id *ids, size_t count, const char *id)
-{
-    return bsearch((const void *)&id, ids, count, sizeof(*ids), by_name);
-}
-
-static void read_constraints(struct model *model, const struct cib *cib, const struct known_id *ids,
-                             size_t count)
-{
-    for (const struct xml *constraint = cib->constraints->first; constraint != NULL;
-         constraint = constraint->next) {
-        enum model_rule_kind kind;
-        const char *one_id, *other_id;
-        bool is_rule = resources_read_rule(constraint, &kind, &one_id, &other_id);
-        const struct known_id *one = find_id(ids, count, one_id);
-        const struct known_id *other = find_id(ids, count, other_id);
-        if (one != NULL && xml_is(constraint, "rsc_location"))
-            resources_read_location(constraint, model, &model->vms[one->vm]);
-        if (!is_rule || one == NULL || other == NULL)
-            continue;
-        model->rules = memory_resize(model->rules, model->rule_count + 1, sizeof(*model->rules));
-        model->rules[model->rule_count++] = (struct model_rule){kind, one->vm, other->vm};
-    }
-}
-
 void inventory_follow(struct inventory *inventory, const struct cib *cib)
 {
     struct model *model = &inventory->model;
-    struct known_id *ids = memory_new((model->vm_count + 1) * sizeof(*ids));
-    size_t count = 0;
-    model->rule_count = 0;
-    for (size_t i = 0; i < model->vm_count; i++) {
+    for (size_t i = 0; i < model->vm_count; i++)
         inventory->resources[i] = NULL;
-        model->vms[i].is_protected = false;
-        model->vms[i].banned_hosts = 0;
-    }
     for (struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;) {
         size_t index = inventory_find_vm(inventory, cib_get(vm, CIB_PARAMETERS, "directory"));
-        const char *priority = cib_get(vm, CIB_META, "priority");
-        if (index == model->vm_count || inventory->resources[index] != NULL)
-            continue;
-        inventory->resources[index] = vm;
-        model->vms[index].is_protected = true;
-        model->vms[index].priority = priority != NULL ? (int)strtol(priority, NULL, DECIMAL) : 0;
-        ids[count++] = (struct known_id){xml_get(vm, "id"), index};
+        if (index < model->vm_count && inventory->resources[index] == NULL)
+            inventory->resources[index] = vm;
     }
-    qsort(ids, count, sizeof(*ids), by_name);
-    if (cib->root != NULL)
-        read_constraints(model, cib, ids, count);
-    free(ids);
+    resources_read_model(cib, inventory->resources, model);
 }
 
-// Pacemaker would stop VMs of a host whose capacity fell below their demands, so it never does.
 void inventory_publish(const struct inventory *inventory, struct cib *cib)
 {
     const struct model *model = &inventory->model;
-    uint64_t used[MODEL_HOSTS_MAX] = {0};
+    uint64_t others[MODEL_HOSTS_MAX] = {0};
     for (size_t i = 0; i < model->vm_count; i++) {
         const struct model_vm *vm = &model->vms[i];
         if (inventory->resources[i] != NULL && vm->demand_bytes != 0)
-            resources_set_memory(cib, inventory->resources[i], vm->demand_bytes);
-        if (inventory->resources[i] != NULL && vm->host != MODEL_NOWHERE)
-            used[vm->host] += vm->demand_bytes;
+            resources_set_number(cib, inventory->resources[i], RESOURCE_DEMAND, vm->demand_bytes);
+        if (inventory->resources[i] == NULL && vm->host != MODEL_NOWHERE)
+            others[vm->host] += vm->demand_bytes;
     }
     for (int i = 0; i < model->host_count; i++) {
         struct xml *node = cib_find_node(cib, model->hosts[i].name);
-        uint64_t pool = model->hosts[i].capacity[MODEL_MEMORY];
-        if (node != NULL)
-            resources_set_memory(cib, node, pool > used[i] ? pool : used[i]);
+        if (node == NULL || (inventory->planning & model_host_bit(i)) == 0)
+            continue;
+        resources_set_number(cib, node, RESOURCE_POOL, model->hosts[i].capacity[MODEL_MEMORY]);
+        resources_set_number(cib, node, RESOURCE_OTHERS, others[i]);
     }
+}
+
+const char *inventory_find_astray(const struct inventory *inventory)
+{
+    for (size_t i = 0; i < inventory->astray.count; i++) {
+        const struct model_vm *vm =
+            &inventory->model.vms[inventory_find_vm(inventory, inventory->astray.each[i])];
+        if (vm->host == MODEL_NOWHERE)
+            return vm->name;
+    }
+    return NULL;
 }
 
 // --- all of it -----------------------------------------------------------------------------------
@@ -307,6 +294,9 @@ struct inventory *inventory_read(const struct cib *cib, const struct inventory_w
         return NULL;
     }
     model->vm_count = inventory->directories.count;
+    model->host_count = (int)inventory->nodes.count;
+    model->objections =
+        (const char **)memory_new((model->vm_count * inventory->nodes.count + 1) * sizeof(char *));
     model->vms = memory_new((model->vm_count + 1) * sizeof(*model->vms));
     inventory->resources = (struct xml **)memory_new((model->vm_count + 1) * sizeof(void *));
     inventory->has_moved = memory_new((model->vm_count + 1) * sizeof(bool));
@@ -326,6 +316,9 @@ void inventory_free(struct inventory *inventory)
         paths_deinit(&inventory->unlisted[i]);
     free(inventory->model.vms);
     free(inventory->model.rules);
+    free((void *)inventory->model.objections);
+    paths_deinit(&inventory->objections);
+    paths_deinit(&inventory->astray);
     free((void *)inventory->resources);
     free(inventory->has_moved);
     free(inventory);

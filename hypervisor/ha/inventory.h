@@ -11,7 +11,7 @@
 struct vm;
 
 struct inventory_wish {
-    const char *directory;     // of a VM that must be in it, or NULL
+    const char *directory;     // of a VM that must be in it, and that hosts are asked about
     uint64_t measure_ms;       // 0: load is estimated from the VMs' sizes
     uint64_t disk_bytes_per_s; // that a host can transfer; 0: the default
     bool is_eager;             // a VM that has just started or moved is not fixed
@@ -25,6 +25,9 @@ struct inventory {
     bool *has_moved;          // the same; by this command, and Pacemaker does not know yet
     uint64_t reported;        // hosts whose listener has told its capacity
     uint64_t measured;        // ... and its load
+    uint64_t planning;        // ... and follows the restart plan
+    struct paths objections;  // that the model points to
+    struct paths astray;      // VMs whose lock names a host that is no node
     // By host: VMs that it runs and that no volume lists, such as one that was moved while it ran.
     struct paths unlisted[NODES_MAX];
 };
@@ -38,9 +41,11 @@ void inventory_cleanup(struct inventory **inventory);
 
 // Reads again what comes from `cib`, which has been changed.
 void inventory_follow(struct inventory *inventory, const struct cib *cib);
-// Gives Pacemaker the hosts' capacities and the VMs' demands.
+// Records the hosts' memory and the VMs' demands for the plan.
 void inventory_publish(const struct inventory *inventory, struct cib *cib);
 
+// The name of a VM that runs, but no host is known to have it; or NULL.
+const char *inventory_find_astray(const struct inventory *inventory);
 // The index, or model.vm_count.
 size_t inventory_find_vm(const struct inventory *inventory, const char *directory);
 // Ignores letter case and a domain if that leaves one host. MODEL_NOWHERE with a sentence in `why`.

@@ -6,18 +6,43 @@
 
 #include "base/text.h"
 #include "hypervisor/cluster/command.h"
+#include "hypervisor/ha/ha_update.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/status/run_record.h"
 #include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/vm/vm_uuid.h"
 
 enum { CATCH_UP_MS = 60000, LOOK_EVERY_US = 100000, WHY_BYTES = 400, NAME_BYTES = 256 };
+
+static bool has_uuid(const struct xml *resource, const char *uuid)
+{
+    const char *recorded = cib_get(resource, CIB_META, RESOURCE_UUID);
+    return recorded != NULL && strcmp(recorded, uuid) == 0;
+}
+
+// The mark stays with the VM's directory when that is moved, and a copy does not get it. Without
+// the mark, the UUID tells a VM that was restored from a backup from a new one.
+static struct xml *find_own(const struct cib *cib, const struct vm *vm)
+{
+    struct xml *named = resources_find_vm(cib, vm->directory);
+    TEXT(uuid, NAME_BYTES);
+    vm_uuid_format(&vm->machine.hardware, &uuid);
+    if (has_uuid(named, uuid.bytes))
+        return named;
+    if (!run_record_is_protected(vm))
+        return cib_get(named, CIB_META, RESOURCE_UUID) == NULL ? named : NULL;
+    struct xml *moved = resources_next_vm(cib, NULL);
+    while (moved != NULL && !has_uuid(moved, uuid.bytes))
+        moved = resources_next_vm(cib, moved);
+    return moved != NULL ? moved : named;
+}
 
 bool protection_open(struct protection *protection, const struct vm *vm, struct text *why)
 {
     TEXT(problem, WHY_BYTES);
     *protection = (struct protection){.resource = NULL};
     if (cib_read(&protection->cib, &problem)) {
-        protection->resource = resources_find_vm(&protection->cib, vm->directory);
+        protection->resource = find_own(&protection->cib, vm);
         run_record_set_protected(vm, protection->resource != NULL);
         return true;
     }
@@ -37,6 +62,47 @@ void protection_close(struct protection *protection)
 
 // --- adding and removing -------------------------------------------------------------------------
 
+void protection_name_exclusion(const struct vm *vm, struct text *record)
+{
+    vm_uuid_format(&vm->machine.hardware, record);
+    if (record->length == 0)
+        text_add(record, "true");
+}
+
+static void claim_exclusion(struct cib *cib, const struct vm *vm, bool is_protected)
+{
+    const char *record = resources_get_exclusion(cib, vm->directory);
+    TEXT(own, NAME_BYTES);
+    protection_name_exclusion(vm, &own);
+    if (record != NULL && strcmp(record, "true") == 0)
+        return;
+    bool is_excluded = !is_protected && strcmp(own.bytes, "true") != 0 &&
+                       xml_find(cib->options, "nvpair", "value", own.bytes) != NULL;
+    resources_set_exclusion(cib, vm->directory, is_excluded ? own.bytes : NULL);
+}
+
+bool protection_claim(struct protection *protection, const struct vm *vm, struct text *why)
+{
+    struct cib *cib = &protection->cib;
+    struct xml *own = protection->resource, *named = resources_find_vm(cib, vm->directory);
+    struct vm_runner runner;
+    if (!resources_are_enabled(cib) || !xml_can_hold(vm->directory))
+        return true;
+    vm_find_runner(vm, &runner);
+    if (own != NULL && own != named && runner.is_running) {
+        text_add(why, "%s was moved while it ran; move it back to %s, or stop it", vm->name,
+                 cib_get(own, CIB_PARAMETERS, "directory"));
+        return false;
+    }
+    protection->resource = named != own ? named : NULL;
+    claim_exclusion(cib, vm, own != NULL);
+    if (own != NULL)
+        cib_set(cib, own, CIB_PARAMETERS, "directory", vm->directory);
+    bool is_done = protection_remove(protection, why);
+    protection->resource = own;
+    return is_done;
+}
+
 static bool add_volume_of(const struct cib *cib, const char *path, struct paths *volumes,
                           struct text *why)
 {
@@ -54,28 +120,45 @@ static bool add_volume_of(const struct cib *cib, const char *path, struct paths 
     return true;
 }
 
+bool protection_list_volumes(const struct cib *cib, const struct vm *vm, struct paths *volumes,
+                             struct text *why)
+{
+    bool is_safe = add_volume_of(cib, vm->directory, volumes, why);
+    for (unsigned i = 0; is_safe && i < vm->disk_count; i++)
+        is_safe = add_volume_of(cib, vm->disks[i], volumes, why);
+    return is_safe;
+}
+
 bool protection_add(struct protection *protection, const struct vm *vm, struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     struct cib *cib = &protection->cib;
+    static struct nodes nodes;
     struct vm_runner runner;
+    TEXT(uuid, NAME_BYTES);
+    TEXT(ignored, 1);
     if (!xml_can_hold(vm->directory)) {
         text_add(why, "its path has control characters or is not UTF-8; rename the VM");
         return false;
     }
-    bool is_safe = add_volume_of(cib, vm->directory, &volumes, why);
-    for (unsigned i = 0; is_safe && i < vm->disk_count; i++)
-        is_safe = add_volume_of(cib, vm->disks[i], &volumes, why);
-    if (!is_safe)
+    if (!protection_list_volumes(cib, vm, &volumes, why))
         return false;
-    if (protection->resource != NULL) {
-        resources_attach_vm(cib, protection->resource, &volumes);
-        return true;
-    }
     vm_find_runner(vm, &runner);
-    protection->resource = resources_add_vm(cib, vm->directory, &volumes);
-    resources_set_excluded(cib, vm->directory, false);
-    resources_set_started(cib, protection->resource, runner.is_running);
+    if (protection->resource == NULL) {
+        protection->resource = resources_add_vm(cib, vm->directory, &volumes);
+        resources_set_exclusion(cib, vm->directory, NULL);
+        unsigned node = runner.is_running && nodes_read(&nodes, &ignored)
+                            ? nodes_find_host(&nodes, runner.node)
+                            : NODES_MAX;
+        if (node != NODES_MAX)
+            resources_set_running(cib, protection->resource, nodes.each[node].name);
+    }
+    vm_uuid_format(&vm->machine.hardware, &uuid);
+    cib_set(cib, protection->resource, CIB_META, RESOURCE_UUID,
+            uuid.length > 0 ? uuid.bytes : NULL);
+    resources_set_number(cib, protection->resource, RESOURCE_DEMAND, vm_demand_bytes(vm));
+    resources_attach_vm(cib, protection->resource, &volumes);
+    resources_detach_vm(cib, protection->resource, &volumes);
     return true;
 }
 
@@ -168,20 +251,21 @@ bool protection_tell_running(struct cib *cib, struct xml *resource, const char *
     if (!xml_has(earlier, "node", host))
         cib_remove(cib, earlier);
     resources_attach_vm(cib, resource, &no_volumes);
-    resources_set_started(cib, resource, true);
+    resources_set_running(cib, resource, host);
+    // Again afterwards: the agent may have changed what this copy has right.
     return (is_known || mark_host(id, host, RESOURCE_AT_SCORE, why)) &&
-           (ticket == NULL || protection_grant_ticket(ticket, why)) && cib_commit(cib, why);
+           (ticket == NULL || protection_grant_ticket(ticket, why)) && cib_commit(cib, why) &&
+           ha_update_running(cib_get(resource, CIB_PARAMETERS, "directory"), host, why);
+}
+
+bool protection_commit(struct cib *cib, struct text *why)
+{
+    return cib_commit(cib, why) && (!resources_are_planned(cib) || ha_update(NULL, NULL, why));
 }
 
 bool protection_is_outdated(const struct cib *cib, const struct xml *resource)
 {
     return resources_is_managed(cib, resource) && !resources_wants_running(cib, resource);
-}
-
-bool protection_tell_stopped(struct cib *cib, struct xml *resource, struct text *why)
-{
-    resources_set_started(cib, resource, false);
-    return cib_commit(cib, why);
 }
 
 static bool has_caught_up(const struct xml *monitor, const char *id, const char *host)
@@ -211,4 +295,17 @@ bool protection_await(const struct xml *resource, const char *host, struct text 
     }
     text_add(why, "Pacemaker has not caught up within a minute; see `lunvm ha status`");
     return false;
+}
+
+bool protection_may_migrate(const struct vm *vm, const char *node)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    TEXT(ignored, 1);
+    if (!protection_open(&protection, vm, &ignored))
+        return false;
+    if (protection.resource == NULL || !resources_are_planned(&protection.cib) ||
+        !resources_wants_running(&protection.cib, protection.resource))
+        return true;
+    const char *next = resources_get_plan(&protection.cib, protection.resource).next;
+    return next != NULL && strcmp(next, node) == 0;
 }

@@ -58,9 +58,10 @@ const char *vm_status_find(struct vm_status_source *source, const struct vm *vm,
         return "unknown";
     }
     run_record_read(vm, &record);
-    if (record.end == RUN_STOPPED && !awaits_host(source, vm))
+    bool is_asked = record.by == RUN_BY_GUEST || record.by == RUN_BY_USER;
+    if (record.end == RUN_STOPPED && (is_asked || !awaits_host(source, vm)))
         return "stopped";
-    if (record.end == RUN_STOPPED)
+    if (record.end == RUN_STOPPED && record.by == RUN_BY_UNKNOWN)
         text_add(reason, "Pacemaker has stopped it until a host can run it");
     else if (record.end == RUN_OPEN)
         text_add(reason, "its host %s failed, or it was killed there", record.node);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/node_name.h"
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
@@ -38,12 +39,18 @@ struct leaver {
     const char *name;   // for the log
     unsigned index;     // among the host's VMs
     uint64_t begun_ms, limit_ms;
+    host_shutdown_filter *may_migrate;
     struct vm vm;
 };
 
 static uint64_t deadline_of(const struct leaver *leaver, unsigned percent)
 {
     return leaver->begun_ms + leaver->limit_ms * percent / ALL_PERCENT;
+}
+
+static void announce(const char *folder)
+{
+    local_vm_announce_stop(folder, RUN_BY_HOST, "its host was shutting down");
 }
 
 static bool is_gone(const struct leaver *leaver)
@@ -89,6 +96,8 @@ static bool depart(const struct leaver *leaver, const char *node, uint64_t deadl
     struct json_object *arguments = json_object_new_object();
     json_object_object_add(arguments, "name", json_object_new_string(node != NULL ? node : ""));
     json_object_object_add(arguments, "if_busy", json_object_new_string("force"));
+    if (node == NULL)
+        announce(leaver->folder);
     bool is_done = local_vm_call(leaver->folder, node != NULL ? "migrate" : "save", arguments,
                                  deadline_ms, &why);
     json_object_put(arguments);
@@ -116,7 +125,7 @@ static bool migrate(const struct leaver *leaver)
          i++) {
         unsigned distance = 1 + (leaver->index + i) % (nodes.count - 1);
         const char *node = nodes.each[(nodes.own + distance) % nodes.count].name;
-        if (depart(leaver, node, deadline_ms)) {
+        if (leaver->may_migrate(&leaver->vm, node) && depart(leaver, node, deadline_ms)) {
             vm_log("%s: migrated to %s", leaver->name, node);
             return true;
         }
@@ -143,6 +152,7 @@ static bool press_button(const struct leaver *leaver, uint64_t deadline_ms)
     local_vm_find_status(leaver->folder, deadline_ms, &status);
     if (strcmp(status.bytes, "paused") == 0)
         local_vm_call(leaver->folder, "cont", NULL, deadline_ms, &ignored);
+    announce(leaver->folder);
     local_vm_call(leaver->folder, "system_powerdown", NULL, deadline_ms, &ignored);
     return strcmp(status.bytes, "io-error") != 0;
 }
@@ -170,6 +180,7 @@ static bool shut_down(const struct leaver *leaver)
 static bool power_off(const char *folder, const char *name)
 {
     TEXT(why, WHY_BYTES);
+    announce(folder);
     bool is_off = local_vm_power_off(folder, &why);
     vm_log("%s: %s%s", name, is_off ? "powered off" : "cannot power off: ", why.bytes);
     return is_off;
@@ -183,11 +194,9 @@ static bool runs_elsewhere(const struct vm *vm)
 {
     static struct nodes nodes;
     struct vm_runner runner;
-    char host[HOST_NAME_MAX + 1] = "";
     TEXT(ignored, 1);
-    gethostname(host, sizeof(host) - 1);
     vm_find_runner(vm, &runner);
-    if (!runner.is_running || strcmp(runner.node, host) == 0 || !nodes_read(&nodes, &ignored))
+    if (!runner.is_running || node_name_is_own(runner.node) || !nodes_read(&nodes, &ignored))
         return false;
     unsigned node = nodes_find_host(&nodes, runner.node);
     return node != NODES_MAX && node != nodes.own;
@@ -231,7 +240,7 @@ static bool leave(struct leaver *leaver)
 
 // --- all of them ---------------------------------------------------------------------------------
 
-static bool begin(void)
+bool host_shutdown_begin(void)
 {
     mkdir(VM_RUN, S_IRWXU);
     CLEANUP_CLOSE int marker = open(MARKER, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
@@ -240,12 +249,14 @@ static bool begin(void)
     return marker >= 0;
 }
 
-static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms)
+static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms,
+                              host_shutdown_filter *may_migrate)
 {
     static struct leaver leaver;
     bool is_done = true;
     leaver.begun_ms = local_now_ms();
     leaver.limit_ms = limit_ms;
+    leaver.may_migrate = may_migrate;
     for (; leaver.index < folders->count; leaver.index++) {
         leaver.folder = folders->each[leaver.index];
         leaver.name = basename(leaver.folder);
@@ -262,13 +273,13 @@ static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms)
     return is_done;
 }
 
-bool host_shutdown_run(uint64_t limit_ms)
+bool host_shutdown_run(uint64_t limit_ms, host_shutdown_filter *may_migrate)
 {
     CLEANUP_PATHS struct paths folders = {.count = 0};
-    if (!begin())
+    if (!host_shutdown_begin())
         return false;
     local_vms_list(&folders);
-    bool is_done = leave_in_parallel(&folders, limit_ms);
+    bool is_done = leave_in_parallel(&folders, limit_ms, may_migrate);
     for (size_t i = 0; i < folders.count; i++) {
         if (!local_vm_wait_gone(folders.each[i], 0)) {
             power_off(folders.each[i], basename(folders.each[i]));

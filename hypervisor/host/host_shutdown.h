@@ -8,10 +8,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-// Logs what happens to each VM. False if one lost power against its policy, or still runs.
-bool host_shutdown_run(uint64_t limit_ms);
+struct vm;
 
-// From host_shutdown_run until host_shutdown_forget or the next boot. The host must not accept VMs
-// then, or hosts that shut down together would hand them to each other.
+// Whether the VM's rules let it go to that node.
+typedef bool host_shutdown_filter(const struct vm *vm, const char *node);
+
+// Only closes the host, as host_shutdown_run does first. Logs a failure.
+bool host_shutdown_begin(void);
+// Logs what happens to each VM. False if one lost power against its policy, or still runs.
+bool host_shutdown_run(uint64_t limit_ms, host_shutdown_filter *may_migrate);
+
+// From host_shutdown_begin until host_shutdown_forget or the next boot. The host must not accept
+// VMs then, or hosts that shut down together would hand them to each other.
 bool host_shutdown_has_begun(void);
 void host_shutdown_forget(void);

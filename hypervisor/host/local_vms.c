@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/json.h"
 #include "base/host/local_socket.h"
 #include "base/host/paths.h"
 #include "base/text.h"
@@ -17,7 +18,7 @@
 #include "hypervisor/machine/host_clock.h"
 #include "hypervisor/vm/vm.h"
 
-enum { NS_PER_MS = 1000000, LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000 };
+enum { NS_PER_MS = 1000000, LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000, ANNOUNCE_MS = 2000 };
 
 uint64_t local_now_ms(void)
 {
@@ -161,6 +162,16 @@ void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text 
     if (json_object_object_get_ex(answer, "status", &name))
         text_add(status, "%s", json_object_get_string(name));
     json_object_put(answer);
+}
+
+void local_vm_announce_stop(const char *folder, enum run_actor by, const char *reason)
+{
+    struct json_object *arguments = json_object_new_object();
+    TEXT(ignored, 1);
+    cli_json_add_text(arguments, "by", run_actor_names[by]);
+    cli_json_add_text(arguments, "reason", reason);
+    local_vm_call(folder, "set-stop-cause", arguments, local_now_ms() + ANNOUNCE_MS, &ignored);
+    json_object_put(arguments);
 }
 
 bool local_vm_power_off(const char *folder, struct text *why)

@@ -7,10 +7,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "hypervisor/status/run_record.h"
+
 struct json_object;
 struct paths;
 struct text;
-struct vm;
 
 // Deadlines are times of this clock.
 uint64_t local_now_ms(void);
@@ -35,5 +36,7 @@ bool local_vm_call(const char *folder, const char *command, struct json_object *
 struct json_object *local_vm_ask(const char *folder, const char *command, uint64_t deadline_ms);
 // Appends the status that query-status gives, or nothing if there is no answer by the deadline.
 void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status);
+// Before each command that stops or saves it and is not a user's: has the run record say so.
+void local_vm_announce_stop(const char *folder, enum run_actor by, const char *reason);
 // Returns when the VM is gone, or false after a few seconds.
 bool local_vm_power_off(const char *folder, struct text *why);

@@ -133,9 +133,11 @@ static int press_button(struct keeper *keeper, struct json_object **result, cons
         return -EBUSY;
     }
     int error = give(keeper, ORDER_BUTTON, why);
-    if (error == 0)
-        control_socket_announce(keeper->control, "POWERDOWN", NULL);
-    return error;
+    if (error != 0)
+        return error;
+    keeper_outcome_request_stop(keeper);
+    control_socket_announce(keeper->control, "POWERDOWN", NULL);
+    return 0;
 }
 
 // --- memory --------------------------------------------------------------------------------------
@@ -250,6 +252,7 @@ static int quit(struct keeper *keeper, struct json_object **result, const char *
 {
     (void)result;
     (void)why;
+    keeper_outcome_request_stop(keeper);
     keeper->begins = false;
     keeper_cut(keeper);
     return 0;
@@ -274,6 +277,7 @@ static const struct {
     {"set-host-shutdown", NULL, set_host_shutdown},
     {"set-disk-shares", NULL, keeper_shares_set},
     {"set-action", NULL, keeper_set_action},
+    {"set-stop-cause", NULL, keeper_set_stop_cause},
     {"query-vnc", keeper_screen_query, NULL},
     {"send-key", NULL, keeper_screen_send_key},
     {"query-balloon", query_balloon, NULL},
@@ -314,7 +318,8 @@ static bool must_wait(const struct keeper *keeper, const char *command)
 {
     return keeper_move_is_under_way(&keeper->move) &&
            strncmp(command, "query-", strlen("query-")) != 0 &&
-           strcmp(command, "migrate_cancel") != 0 && strcmp(command, "quit") != 0;
+           strcmp(command, "migrate_cancel") != 0 && strcmp(command, "quit") != 0 &&
+           strcmp(command, "set-stop-cause") != 0;
 }
 
 int keeper_command(void *context, const struct qmp_request *request, struct json_object **result,

@@ -389,6 +389,7 @@ int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const c
 int keeper_save(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     const struct departure_wish wish = wish_of(DEPARTURE_SAVES, arguments);
+    keeper_outcome_request_stop(keeper);
     return depart(keeper, &wish, why);
 }
 

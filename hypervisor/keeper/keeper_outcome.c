@@ -5,8 +5,45 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "hypervisor/events/vm_event.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/machine/host_clock.h"
+
+#define NS_PER_S        UINT64_C(1000000000)
+// A guest that has ignored the power button for so long shuts down of its own accord.
+#define REQUEST_NS      (600 * NS_PER_S)
+#define ANNOUNCEMENT_NS (30 * NS_PER_S)
+
+static bool is_recent(const struct keeper_stop *stop, uint64_t limit_ns)
+{
+    return stop->by != RUN_BY_UNKNOWN && host_clock_ns(CLOCK_MONOTONIC) - stop->at_ns < limit_ns;
+}
+
+int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct keeper_stop *stop = &keeper->outcome.announced;
+    const char *reason = json_object_get_string(json_object_object_get(arguments, "reason"));
+    enum run_actor by =
+        run_actor_parse(json_object_get_string(json_object_object_get(arguments, "by")));
+    *why = "expected the arguments by (ha or host) and reason";
+    if ((by != RUN_BY_HA && by != RUN_BY_HOST) || reason == NULL)
+        return -EINVAL;
+    *stop = (struct keeper_stop){.by = by, .at_ns = host_clock_ns(CLOCK_MONOTONIC)};
+    text_copy(stop->reason, sizeof(stop->reason), reason);
+    return 0;
+}
+
+void keeper_outcome_request_stop(struct keeper *keeper)
+{
+    struct keeper_outcome *outcome = &keeper->outcome;
+    outcome->requested =
+        (struct keeper_stop){.by = RUN_BY_USER, .reason = "a command asked for it"};
+    if (is_recent(&outcome->announced, ANNOUNCEMENT_NS))
+        outcome->requested = outcome->announced;
+    outcome->requested.at_ns = host_clock_ns(CLOCK_MONOTONIC);
+    outcome->announced.by = RUN_BY_UNKNOWN;
+}
 
 void keeper_outcome_begin(struct keeper *keeper)
 {
@@ -44,12 +81,17 @@ void keeper_outcome_end(struct keeper *keeper)
     const struct keeper_outcome *outcome = &keeper->outcome;
     if (!outcome->is_recorded || (keeper->move.has_left && !vm_is_saved(keeper->vm)))
         return;
+    const struct vm_runner *runner = &keeper->runner;
+    const struct keeper_stop *stop = &outcome->requested;
+    bool is_by_guest = !keeper->is_cut && !keeper->move.has_left;
     if (outcome->reason != NULL)
-        run_record_end(keeper->vm, &keeper->runner, outcome->end, outcome->reason);
-    else if (keeper->is_cut || keeper->move.has_left || keeper->status == 0)
-        run_record_end(keeper->vm, &keeper->runner, RUN_STOPPED, "");
+        run_record_end(keeper->vm, runner, outcome->end, RUN_BY_UNKNOWN, outcome->reason);
+    else if (is_by_guest && keeper->status != 0)
+        run_record_end(keeper->vm, runner, RUN_CRASHED, RUN_BY_UNKNOWN, "the VM process died");
+    else if (is_by_guest && !is_recent(stop, REQUEST_NS))
+        run_record_end(keeper->vm, runner, RUN_STOPPED, RUN_BY_GUEST, "its guest shut down");
     else
-        run_record_end(keeper->vm, &keeper->runner, RUN_CRASHED, "the VM process died");
+        run_record_end(keeper->vm, runner, RUN_STOPPED, stop->by, stop->reason);
 }
 
 // Counts the argument in `known` if it is valid.

@@ -8,11 +8,19 @@
 struct json_object;
 struct keeper;
 
+// Zeroed: none.
+struct keeper_stop {
+    enum run_actor by;
+    uint64_t at_ns;
+    char reason[RUN_REASON_BYTES];
+};
+
 struct keeper_outcome {
     bool watchdog_ends, panic_ends; // else the guest is reset, or left alone
     bool is_recorded;               // that this supervisor runs the VM
     enum run_end end;               // of a run that the supervisor has cut short, with `reason`
     const char *reason;             // NULL: it has not
+    struct keeper_stop announced, requested;
 };
 
 // The guest runs under this supervisor, which holds the lock.
@@ -26,3 +34,8 @@ void keeper_outcome_post(const struct keeper *keeper);
 void keeper_outcome_end(struct keeper *keeper);
 // QMP: {"watchdog": "reset" or "poweroff", "panic": "none" or "shutdown"}; each is optional.
 int keeper_set_action(struct keeper *keeper, struct json_object *arguments, const char **why);
+// QMP: {"by": "ha" or "host", "reason": a phrase}. Says who sends the next command that stops or
+// saves the VM. Otherwise that is a user's.
+int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, const char **why);
+// Such a command has come.
+void keeper_outcome_request_stop(struct keeper *keeper);

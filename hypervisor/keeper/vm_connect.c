@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/host/local_socket.h"
+#include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/keeper/far_line.h"
@@ -12,7 +13,7 @@
 int vm_connect(const struct vm *vm, const char *name, struct text *why)
 {
     struct vm_runner runner;
-    char path[VM_RUN_PATH_BYTES], host[HOST_NAME_MAX + 1] = "";
+    char path[VM_RUN_PATH_BYTES];
     vm_find_runner(vm, &runner);
     vm_run_path(vm, name, path);
     if (runner.error != 0) {
@@ -25,8 +26,7 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
         return -1;
     }
     // Not with a keeper of this node that waits for the machine, or has seen it off.
-    gethostname(host, sizeof(host) - 1);
-    int socket = strcmp(host, runner.node) == 0 ? local_socket_connect(path) : -1;
+    int socket = node_name_is_own(runner.node) ? local_socket_connect(path) : -1;
     if (socket < 0)
         socket = far_line_open(runner.group, name);
     if (socket == -EHOSTUNREACH && access(path, F_OK) == 0) // a host alone, with a new name

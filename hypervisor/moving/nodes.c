@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/host/corosync_map.h"
+#include "base/host/node_name.h"
 #include "base/text.h"
 
 #define NOT_RUNNING "cannot read the node list: corosync is not running on this host"
@@ -61,13 +62,16 @@ bool nodes_read(struct nodes *nodes, struct text *why)
 
 unsigned nodes_find_host(const struct nodes *nodes, const char *host)
 {
-    size_t length = strcspn(host, ".");
+    unsigned similar = NODES_MAX, similar_count = 0;
     for (unsigned i = 0; i < nodes->count; i++) {
-        if (strcspn(nodes->each[i].name, ".") == length &&
-            strncmp(nodes->each[i].name, host, length) == 0)
+        if (strcmp(nodes->each[i].name, host) == 0)
             return i;
+        if (node_name_is_similar(host, nodes->each[i].name)) {
+            similar = i;
+            similar_count++;
+        }
     }
-    return NODES_MAX;
+    return similar_count == 1 ? similar : NODES_MAX;
 }
 
 const struct node *nodes_find(const struct nodes *nodes, const char *name, struct text *why)

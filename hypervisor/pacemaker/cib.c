@@ -12,7 +12,7 @@
 
 #define OPTION_SET "cluster_property_set"
 
-enum { UNCHANGED, CHANGED, DEPTH_MAX = 16, WHY_BYTES = 400 };
+enum { UNCHANGED, CHANGED, ADDED, DEPTH_MAX = 16, WHY_BYTES = 400 };
 
 static struct xml *read_output(const char *const *arguments, struct text *why)
 {
@@ -32,7 +32,18 @@ static struct xml *read_output(const char *const *arguments, struct text *why)
 
 bool cib_read(struct cib *cib, struct text *why)
 {
-    *cib = (struct cib){.root = read_output((const char *[]){"cibadmin", "--query", NULL}, why)};
+    return cib_adopt(cib, read_output((const char *[]){"cibadmin", "--query", NULL}, why), why);
+}
+
+struct xml *cib_read_version(void)
+{
+    TEXT(ignored, 1);
+    return read_output((const char *[]){"cibadmin", "--query", "--no-children", NULL}, &ignored);
+}
+
+bool cib_adopt(struct cib *cib, struct xml *root, struct text *why)
+{
+    *cib = (struct cib){.root = root};
     const struct xml *configuration = xml_child(cib->root, "configuration");
     cib->options = xml_child(configuration, "crm_config");
     cib->nodes = xml_child(configuration, "nodes");
@@ -89,20 +100,27 @@ static struct xml *add_change(struct cib *cib, const char *operation, const stru
 }
 
 // Pacemaker does all deletions of a patch first, and ignores one that finds nothing.
-static void print_patch(struct cib *cib, FILE *out)
+// It takes the parts of the version that the patch lacks as matching.
+static bool print_patch(struct cib *cib, bool is_exact, FILE *out)
 {
+    bool has_changes = cib->patch != NULL;
     (void)fputs("<diff format=\"2\">", out);
+    if (is_exact)
+        (void)fprintf(out, "<version><source epoch=\"%s\"/></version>",
+                      xml_get(cib->root, "epoch"));
     for (const struct xml *change = xml_child(cib->patch, "change"); change != NULL;
          change = change->next)
         xml_print(change, out);
     for (struct xml *element = cib->root; element != NULL;) {
-        if (element->mark != CHANGED) {
+        if (element->mark == UNCHANGED) {
             element = xml_walk(cib->root, element);
             continue;
         }
         TEXT(parent, PATH_MAX);
         add_path(element->parent, &parent);
-        xml_print(add_change(cib, "delete", element), out);
+        has_changes = true;
+        if (element->mark == CHANGED)
+            xml_print(add_change(cib, "delete", element), out);
         (void)fprintf(out, "<change operation=\"create\" path=\"%s\" position=\"%d\">",
                       parent.bytes, element->parent->first == element ? 0 : INT_MAX);
         xml_print(element, out);
@@ -110,37 +128,57 @@ static void print_patch(struct cib *cib, FILE *out)
         element = xml_skip(cib->root, element);
     }
     (void)fputs("</diff>", out);
+    return has_changes;
 }
 
-bool cib_commit(struct cib *cib, struct text *why)
+static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
 {
     CLEANUP_FREE char *patch = NULL;
     size_t length = 0;
     TEXT(problem, WHY_BYTES);
     FILE *out = open_memstream(&patch, &length);
     CHECK(out != NULL);
-    print_patch(cib, out);
+    bool has_changes = print_patch(cib, is_exact, out);
     CHECK(fclose(out) == 0);
-    bool is_done = cib->patch == NULL ||
-                   command_run((const char *[]){"cibadmin", "--patch", "--xml-pipe", NULL}, patch,
-                               NULL, &problem);
+    bool is_done =
+        !has_changes || command_run((const char *[]){"cibadmin", "--patch", "--xml-pipe", NULL},
+                                    patch, NULL, &problem);
+    bool is_outdated = strstr(problem.bytes, "update diff failed") != NULL ||
+                       strstr(problem.bytes, "older than existing") != NULL;
     if (!is_done)
         text_add(why, "Pacemaker has refused the change: %s",
-                 strstr(problem.bytes, "update diff failed") != NULL
+                 is_outdated
                      ? "another command has changed the same part of its configuration; try again"
                      : problem.bytes);
     xml_free(cib->patch);
     cib->patch = NULL;
     for (struct xml *element = cib->root; element != NULL; element = xml_walk(cib->root, element))
         element->mark = UNCHANGED;
-    return is_done;
+    return is_done ? CIB_DONE : is_outdated ? CIB_OUTDATED : CIB_REFUSED;
+}
+
+bool cib_commit(struct cib *cib, struct text *why)
+{
+    return commit(cib, false, why) == CIB_DONE;
+}
+
+enum cib_outcome cib_commit_exactly(struct cib *cib, struct text *why)
+{
+    return commit(cib, true, why);
 }
 
 struct xml *cib_add(struct xml *parent, const char *name, const char *const *attributes)
 {
     struct xml *element = xml_add(parent, name, attributes);
-    element->mark = CHANGED;
+    // Of two commands that add resources with one id, the second must fail and not replace.
+    element->mark = xml_is(element, "primitive") ? ADDED : CHANGED;
     return element;
+}
+
+void cib_set_attribute(struct xml *element, const char *name, const char *value)
+{
+    xml_set(element, name, value);
+    element->mark = CHANGED;
 }
 
 void cib_remove(struct cib *cib, struct xml *element)
@@ -197,8 +235,7 @@ void cib_set(struct cib *cib, struct xml *owner, const char *kind, const char *n
         text_add(&id, "%s-%s", xml_get(set, "id"), name);
         cib_add(set, "nvpair", XML_ATTRIBUTES("id", id.bytes, "name", name, "value", value));
     } else if (!xml_has(pair, "value", value)) {
-        xml_set(pair, "value", value);
-        pair->mark = CHANGED;
+        cib_set_attribute(pair, "value", value);
     }
 }
 
@@ -236,7 +273,7 @@ struct xml *cib_find_node(const struct cib *cib, const char *host)
     return xml_find(cib->nodes, "node", "uname", host);
 }
 
-static const struct xml *find_state(const struct cib *cib, const char *host)
+const struct xml *cib_find_state(const struct cib *cib, const char *host)
 {
     const struct xml *state = xml_child(cib->status, "node_state");
     while (state != NULL && !xml_has(state, "uname", host))
@@ -244,17 +281,23 @@ static const struct xml *find_state(const struct cib *cib, const char *host)
     return state;
 }
 
-// Since Pacemaker 2.1.7, crmd holds the time of the join, or 0.
+// Since Pacemaker 2.1.7, in_ccm and crmd hold the time of the join, or 0.
+bool cib_node_is_up(const struct cib *cib, const char *host)
+{
+    const struct xml *state = cib_find_state(cib, host);
+    return state != NULL && !cib_is_false(xml_get(state, "in_ccm")) &&
+           !is_one_of(xml_get(state, "crmd"), (const char *[]){"", "offline", "0", NULL});
+}
+
 bool cib_node_is_online(const struct cib *cib, const char *host)
 {
-    const struct xml *state = find_state(cib, host);
-    return xml_has(state, "join", "member") && !xml_has(state, "crmd", "offline") &&
-           !xml_has(state, "crmd", "0");
+    return cib_node_is_up(cib, host) && xml_has(cib_find_state(cib, host), "join", "member");
 }
 
 const char *cib_get_transient(const struct cib *cib, const char *host, const char *name)
 {
-    return cib_get(xml_child(find_state(cib, host), "transient_attributes"), CIB_PARAMETERS, name);
+    return cib_get(xml_child(cib_find_state(cib, host), "transient_attributes"), CIB_PARAMETERS,
+                   name);
 }
 
 bool cib_node_is_standby(const struct cib *cib, const char *host)

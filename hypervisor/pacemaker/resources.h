@@ -10,9 +10,21 @@
 
 struct paths;
 
-#define RESOURCE_MEMORY   "lunvm-memory"   // utilization, in MiB
-#define RESOURCE_TOLERATE "lunvm-tolerate" // cluster property: host failures to admit for
-#define RESOURCE_AT       "lunvm-at-"      // + id: a node attribute; the VM has been put there
+// Cluster properties: the host failures to admit for; lunvm and not Pacemaker places the VMs.
+#define RESOURCE_TOLERATE "lunvm-tolerate"
+#define RESOURCE_PLANNER  "lunvm-planner"
+// Attributes of a host: its pool, and the demand of its other VMs, in bytes; + id: what it lacks
+// for that VM; until it reboots: why it takes no VM, as in struct model_host.
+#define RESOURCE_POOL     "lunvm-pool"
+#define RESOURCE_OTHERS   "lunvm-unprotected"
+#define RESOURCE_LACKS    "lunvm-lacks-"
+#define RESOURCE_CLOSED   "lunvm-closed"
+// Meta attributes of a VM: its demand in bytes; its UUID; see resources_set_off.
+#define RESOURCE_DEMAND   "lunvm-demand"
+#define RESOURCE_UUID     "lunvm-uuid"
+#define RESOURCE_OFF      "lunvm-off"
+
+#define RESOURCE_AT       "lunvm-at-" // + id: a node attribute; the VM has been put there
 #define RESOURCE_AT_SCORE "200000"
 
 enum { RESOURCE_ID_BYTES = 128 };
@@ -20,7 +32,10 @@ enum { RESOURCE_ID_BYTES = 128 };
 // --- the cluster: resources_cluster.c ------------------------------------------------------------
 
 bool resources_are_enabled(const struct cib *cib);
-// Sets the cluster's properties, the fence device and a clone for each volume. Can be repeated.
+// False for the configuration of release 8e960478, in which Pacemaker places the VMs.
+bool resources_are_planned(const struct cib *cib);
+// Sets the cluster's properties, the fence device and a clone for each volume, and converts that
+// earlier configuration. Can be repeated.
 void resources_enable(struct cib *cib, const struct paths *volumes);
 // Removes them and all VMs, and adds the ids of what it has removed.
 void resources_disable(struct cib *cib, struct paths *removed);
@@ -28,8 +43,13 @@ void resources_disable(struct cib *cib, struct paths *removed);
 void resources_volume_id(const char *mount, char id[RESOURCE_ID_BYTES]);
 // The clone of that volume, or NULL.
 struct xml *resources_find_volume(const struct cib *cib, const char *mount);
-void resources_set_memory(struct cib *cib, struct xml *node_or_vm, uint64_t bytes);
-uint64_t resources_get_memory(const struct xml *node_or_vm);
+// The mount points of all volumes.
+void resources_list_volumes(const struct cib *cib, struct paths *mounts);
+void resources_remove_volume(struct cib *cib, const char *mount);
+// A number in an attribute of a host, or a meta attribute of a VM; 0 if there is none.
+void resources_set_number(struct cib *cib, struct xml *node_or_vm, const char *name,
+                          uint64_t number);
+uint64_t resources_get_number(const struct xml *node_or_vm, const char *name);
 int resources_get_tolerance(const struct cib *cib);
 // `prefix` and the name as an XML id. With `unique`, or if the name had to change, a checksum of
 // `path` follows.
@@ -45,12 +65,17 @@ struct xml *resources_find_vm(const struct cib *cib, const char *directory);
 struct xml *resources_add_vm(struct cib *cib, const char *directory, const struct paths *volumes);
 // Makes it depend on these volumes and follow RESOURCE_AT, if it does not yet.
 void resources_attach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes);
+// Makes it depend on no other volume.
+void resources_detach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes);
+bool resources_uses_volume(const struct cib *cib, const struct xml *vm, const char *mount);
 // With all constraints that name it.
 void resources_remove(struct cib *cib, struct xml *resource);
 
-// Whether the administrator has excluded the VM.
+// Whether the administrator has excluded the VM. The record has its UUID, or "true".
 bool resources_is_excluded(const struct cib *cib, const char *directory);
-void resources_set_excluded(struct cib *cib, const char *directory, bool is_excluded);
+const char *resources_get_exclusion(const struct cib *cib, const char *directory);
+// NULL removes it.
+void resources_set_exclusion(struct cib *cib, const char *directory, const char *record);
 
 // A parameter of the agent for one action. Pacemaker may restart a VM when a parameter of the
 // resource changes, so these belong to the operation; the resource's value is the fallback. NULL if
@@ -59,7 +84,13 @@ const char *resources_get_policy(const struct xml *vm, const char *action, const
 bool resources_set_policy(struct cib *cib, struct xml *vm, const char *action, const char *name,
                           const char *value);
 
-void resources_set_started(struct cib *cib, struct xml *vm, bool is_started);
+// The VM runs on that host, and is to keep running.
+void resources_set_running(struct cib *cib, struct xml *vm, const char *host);
+// The VM has ended and is to stay off, by the wish of "user" or "guest", or after a "crash". Since
+// it had ended, an instance that Pacemaker's stop finds has been started later.
+void resources_set_off(struct cib *cib, struct xml *vm, const char *cause);
+// Whether it, its group or all resources have been told to stop.
+bool resources_is_stopped(const struct cib *cib, const struct xml *vm);
 // Whether Pacemaker would start it now.
 bool resources_wants_running(const struct cib *cib, const struct xml *vm);
 // False if an administrator has told Pacemaker to leave the VM alone.
@@ -82,6 +113,23 @@ void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_k
                         const struct xml *other);
 // An empty list allows all hosts.
 void resources_set_hosts(struct cib *cib, const struct xml *vm, const struct paths *hosts);
-// Applies a location constraint to the VM of the model. One that it cannot interpret fixes the VM.
-void resources_read_location(const struct xml *constraint, const struct model *model,
-                             struct model_vm *vm);
+// Gives the model's VMs their priorities, banned hosts and objections, and the model its rules.
+// `resources` has one for each VM, or NULL. The objections point into `cib`.
+void resources_read_model(const struct cib *cib, struct xml *const *resources, struct model *model);
+// Makes Pacemaker ignore the rules between VMs that an earlier release has made.
+void resources_convert_rules(struct cib *cib);
+
+// --- the plan: resources_plan.c ------------------------------------------------------------------
+
+// Pacemaker may run the VM on these two hosts only. Each may be NULL. See struct restart.
+struct resource_plan {
+    const char *home, *next;
+    bool is_leaving;
+    bool is_binding; // otherwise they are only preferred
+};
+
+// The names point into `cib`.
+struct resource_plan resources_get_plan(const struct cib *cib, const struct xml *vm);
+// Changes only what differs. The names must not point into the VM's plan.
+void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_plan plan);
+bool resources_is_of_plan(const struct xml *constraint);

@@ -12,7 +12,7 @@
 
 #define FENCE_ID "lunfs-fence"
 
-enum { NAME_BYTES_MAX = 40, MIB_SHIFT = 20, DECIMAL = 10, NUMBER_BYTES = 24 };
+enum { NAME_BYTES_MAX = 40, DECIMAL = 10, NUMBER_BYTES = 24 };
 
 struct pair {
     const char *name, *value;
@@ -23,7 +23,6 @@ static const struct pair required_options[] = {
     {"stonith-enabled", "true"},
     {"no-quorum-policy", "freeze"},     // a network outage stops no VM
     {"stop-orphan-resources", "false"}, // removing a resource stops no VM
-    {"placement-strategy", "balanced"},
 };
 
 // An administrator's values of these are kept.
@@ -76,17 +75,32 @@ struct xml *resources_find_volume(const struct cib *cib, const char *mount)
     return NULL;
 }
 
-void resources_set_memory(struct cib *cib, struct xml *node_or_vm, uint64_t bytes)
+void resources_list_volumes(const struct cib *cib, struct paths *mounts)
 {
-    TEXT(mib, NUMBER_BYTES);
-    text_add(&mib, "%" PRIu64, bytes >> MIB_SHIFT);
-    cib_set(cib, node_or_vm, CIB_UTILIZATION, RESOURCE_MEMORY, mib.bytes);
+    for (const struct xml *clone = cib->resources->first; clone != NULL; clone = clone->next) {
+        const char *mount = cib_get(xml_child(clone, "primitive"), CIB_PARAMETERS, "directory");
+        if (mount != NULL && resources_find_volume(cib, mount) == clone)
+            paths_add(mounts, mount);
+    }
 }
 
-uint64_t resources_get_memory(const struct xml *node_or_vm)
+static const char *kind_for(const struct xml *node_or_vm)
 {
-    const char *mib = cib_get(node_or_vm, CIB_UTILIZATION, RESOURCE_MEMORY);
-    return mib != NULL ? strtoull(mib, NULL, DECIMAL) << MIB_SHIFT : 0;
+    return xml_is(node_or_vm, "node") ? CIB_PARAMETERS : CIB_META;
+}
+
+void resources_set_number(struct cib *cib, struct xml *node_or_vm, const char *name,
+                          uint64_t number)
+{
+    TEXT(value, NUMBER_BYTES);
+    text_add(&value, "%" PRIu64, number);
+    cib_set(cib, node_or_vm, kind_for(node_or_vm), name, value.bytes);
+}
+
+uint64_t resources_get_number(const struct xml *node_or_vm, const char *name)
+{
+    const char *value = cib_get(node_or_vm, kind_for(node_or_vm), name);
+    return value != NULL ? strtoull(value, NULL, DECIMAL) : 0;
 }
 
 int resources_get_tolerance(const struct cib *cib)
@@ -99,6 +113,11 @@ int resources_get_tolerance(const struct cib *cib)
 bool resources_are_enabled(const struct cib *cib)
 {
     return cib_get_option(cib, RESOURCE_TOLERATE) != NULL;
+}
+
+bool resources_are_planned(const struct cib *cib)
+{
+    return cib_get_option(cib, RESOURCE_PLANNER) != NULL;
 }
 
 // --- enabling ------------------------------------------------------------------------------------
@@ -132,16 +151,18 @@ static void add_volume(struct cib *cib, const char *mount)
     }
 }
 
-static void set_fence(struct cib *cib, const struct paths *volumes)
+static void set_fence(struct cib *cib)
 {
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
     struct xml *fence = xml_find(cib->resources, "primitive", "type", "fence_lunfs");
     TEXT(list, PATH_MAX);
     if (fence == NULL)
         fence = cib_add(cib->resources, "primitive",
                         XML_ATTRIBUTES("id", FENCE_ID, "class", "stonith", "type", "fence_lunfs"));
     cib_set(cib, fence, CIB_META, "resource-stickiness", "1");
-    for (size_t i = 0; i < volumes->count; i++)
-        text_add(&list, "%s%s", i > 0 ? "," : "", volumes->each[i]);
+    resources_list_volumes(cib, &volumes);
+    for (size_t i = 0; i < volumes.count; i++)
+        text_add(&list, "%s%s", i > 0 ? "," : "", volumes.each[i]);
     cib_set(cib, fence, CIB_PARAMETERS, "volumes", list.bytes);
     for (size_t i = 0; i < COUNT(fence_parameters); i++) {
         if (cib_get(fence, CIB_PARAMETERS, fence_parameters[i].name) == NULL)
@@ -150,31 +171,28 @@ static void set_fence(struct cib *cib, const struct paths *volumes)
     }
 }
 
-static void declare_capacity(struct cib *cib, const char *name)
+// Release 8e960478 gave Pacemaker the memory of hosts and VMs, set a placement strategy, and for
+// that gave the hosts unlimited capacities. The strategy stays if the administrator has others.
+static void convert(struct cib *cib)
 {
-    static const char unlimited[] = "1000000000";
-    for (const struct xml *node = cib->nodes->first; node != NULL; node = node->next) {
-        const char *value = cib_get(node, CIB_UTILIZATION, name);
-        if (value != NULL && strcmp(value, unlimited) != 0)
-            return; // the administrator manages it
+    static const char memory[] = "lunvm-memory";
+    bool has_capacities = false;
+    for (struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;) {
+        cib_set(cib, vm, CIB_UTILIZATION, memory, NULL);
+        if (resources_is_stopped(cib, vm))
+            cib_set(cib, vm, CIB_META, RESOURCE_OFF, "user");
     }
-    for (struct xml *node = cib->nodes->first; node != NULL; node = node->next)
-        cib_set(cib, node, CIB_UTILIZATION, name, unlimited);
-}
-
-// With a placement strategy, Pacemaker stops a resource that needs a capacity which no host
-// declares. The stock agent for libvirt adds three such needs whenever it has started a guest.
-static void declare_foreign_capacities(struct cib *cib)
-{
-    static const char *const of_libvirt[] = {"cpu", "host_memory", "hv_memory"};
-    for (size_t i = 0; i < COUNT(of_libvirt); i++)
-        declare_capacity(cib, of_libvirt[i]);
-    for (const struct xml *need = cib->resources; need != NULL;
-         need = xml_walk(cib->resources, need)) {
-        if (xml_is(need, "nvpair") && xml_is(need->parent, CIB_UTILIZATION) &&
-            !xml_has(need, "name", RESOURCE_MEMORY))
-            declare_capacity(cib, xml_get(need, "name"));
+    for (struct xml *node = cib->nodes->first; node != NULL; node = node->next) {
+        cib_set(cib, node, CIB_UTILIZATION, memory, NULL);
+        for (const struct xml *pair = xml_child(xml_child(node, CIB_UTILIZATION), "nvpair");
+             pair != NULL; pair = pair->next)
+            has_capacities = has_capacities || !xml_has(pair, "value", "1000000000");
     }
+    for (struct xml *node = cib->nodes->first; node != NULL && !has_capacities; node = node->next)
+        cib_remove(cib, xml_child(node, CIB_UTILIZATION));
+    if (!has_capacities)
+        cib_set_option(cib, "placement-strategy", NULL);
+    resources_convert_rules(cib);
 }
 
 void resources_enable(struct cib *cib, const struct paths *volumes)
@@ -187,12 +205,20 @@ void resources_enable(struct cib *cib, const struct paths *volumes)
     }
     if (!resources_are_enabled(cib))
         cib_set_option(cib, RESOURCE_TOLERATE, "0");
-    declare_foreign_capacities(cib);
-    set_fence(cib, volumes);
+    else if (!resources_are_planned(cib))
+        convert(cib);
+    cib_set_option(cib, RESOURCE_PLANNER, "1");
     for (size_t i = 0; i < volumes->count; i++) {
         if (resources_find_volume(cib, volumes->each[i]) == NULL)
             add_volume(cib, volumes->each[i]);
     }
+    set_fence(cib);
+}
+
+void resources_remove_volume(struct cib *cib, const char *mount)
+{
+    resources_remove(cib, resources_find_volume(cib, mount));
+    set_fence(cib);
 }
 
 void resources_disable(struct cib *cib, struct paths *removed)
@@ -202,6 +228,7 @@ void resources_disable(struct cib *cib, struct paths *removed)
         cib_remove(cib, level);
     cib_set_option(cib, "stop-orphan-resources", "false");
     cib_set_option(cib, RESOURCE_TOLERATE, NULL);
+    cib_set_option(cib, RESOURCE_PLANNER, NULL);
     while ((resource = resources_next_vm(cib, NULL)) != NULL ||
            (resource = resources_find_volume(cib, NULL)) != NULL ||
            (resource = xml_find(cib->resources, "primitive", "id", FENCE_ID)) != NULL) {

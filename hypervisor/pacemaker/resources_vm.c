@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The scores, from the weakest: a host without the LUN -500; stickiness 1000; VMs that belong
-// together 100000; a command's choice of the host 200000. Only "apart" and "hosts" are absolute.
+// The scores, from the weakest: a host without the LUN -500; the plan up to 300;
+// stickiness 1000; a command's choice of the host 200000. Only "hosts" and the plan's ban are
+// absolute.
 // An id that is derived from a VM's contains a dot, which no VM's id does.
 #include <limits.h>
 #include <string.h>
@@ -10,12 +11,13 @@
 #include "base/text.h"
 #include "hypervisor/pacemaker/resources.h"
 
-enum { ID_BYTES = 3 * RESOURCE_ID_BYTES + 32 };
+enum { ID_BYTES = 3 * RESOURCE_ID_BYTES + 32, ATTEMPTS_WITH_NAME = 100 };
 
 static const struct {
     const char *name, *value;
 } meta[] = {
     {"target-role", "Stopped"},
+    {RESOURCE_OFF, "user"},
     {"allow-migrate", "true"},
     {"resource-stickiness", "1000"},
     {"multiple-active", "stop_unexpected"}, // the instance that a fenced host has left behind
@@ -114,22 +116,61 @@ void resources_attach_vm(struct cib *cib, const struct xml *vm, const struct pat
         depend_on_volume(cib, vm, volumes->each[i]);
 }
 
+bool resources_uses_volume(const struct cib *cib, const struct xml *vm, const char *mount)
+{
+    const char *clone = xml_get(resources_find_volume(cib, mount), "id"), *id = xml_get(vm, "id");
+    const struct xml *constraint = cib->constraints->first;
+    while (constraint != NULL &&
+           !(xml_has(constraint, "rsc", id) && xml_has(constraint, "with-rsc", clone)))
+        constraint = constraint->next;
+    return *clone != '\0' && constraint != NULL;
+}
+
+void resources_detach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes)
+{
+    static const char *const parts[][2] = {
+        {"rsc_order", "after"}, {"rsc_colocation", "with"}, {"rsc_location", "reaches"}};
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    resources_list_volumes(cib, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        char volume[RESOURCE_ID_BYTES];
+        if (paths_have(volumes, all.each[i]) || !resources_uses_volume(cib, vm, all.each[i]))
+            continue;
+        resources_volume_id(all.each[i], volume);
+        for (size_t j = 0; j < sizeof(parts) / sizeof(parts[0]); j++) {
+            TEXT(id, ID_BYTES);
+            text_add(&id, "%s.%s.%s", xml_get(vm, "id"), parts[j][1], volume);
+            cib_remove(cib, xml_find(cib->constraints, parts[j][0], "id", id.bytes));
+        }
+    }
+}
+
+// Ids are unique in the whole configuration. Those of a resource's parts begin with its own.
 static bool is_taken(const struct cib *cib, const char *id)
 {
     const struct xml *element = cib->resources;
     while (element != NULL && !xml_has(element, "id", id))
         element = xml_walk(cib->resources, element);
-    return element != NULL;
+    return element != NULL || strstr(id, "_attributes") != NULL ||
+           strstr(id, "-utilization") != NULL;
+}
+
+// The id is only a label: a VM that is renamed keeps it, so another may have had this name.
+static void choose_id(const struct cib *cib, const char *directory, char id[RESOURCE_ID_BYTES])
+{
+    const char *name = strrchr(directory, '/') + 1;
+    resources_make_id("vm-", name, directory, false, id);
+    for (unsigned attempt = 0; is_taken(cib, id); attempt++) {
+        TEXT(seed, PATH_MAX + RESOURCE_ID_BYTES);
+        text_add(&seed, "%s%.0u", directory, attempt);
+        resources_make_id("vm-", attempt < ATTEMPTS_WITH_NAME ? name : "", seed.bytes, true, id);
+    }
 }
 
 struct xml *resources_add_vm(struct cib *cib, const char *directory, const struct paths *volumes)
 {
     char id[RESOURCE_ID_BYTES];
-    const char *name = strrchr(directory, '/') + 1;
-    resources_make_id("vm-", name, directory, false, id);
-    if (is_taken(cib, id) || strstr(id, "_attributes") != NULL ||
-        strstr(id, "-utilization") != NULL)
-        resources_make_id("vm-", name, directory, true, id);
+    choose_id(cib, directory, id);
     struct xml *vm =
         cib_add(cib->resources, "primitive",
                 XML_ATTRIBUTES("id", id, "class", "ocf", "provider", "lunfs", "type", "vm"));
@@ -158,6 +199,10 @@ void resources_remove(struct cib *cib, struct xml *resource)
             xml_has(constraint, "first", id) || xml_has(constraint, "then", id))
             cib_remove(cib, constraint);
     }
+    TEXT(objection, ID_BYTES);
+    text_add(&objection, RESOURCE_LACKS "%s", id);
+    for (struct xml *node = cib->nodes->first; node != NULL; node = node->next)
+        cib_set(cib, node, CIB_PARAMETERS, objection.bytes, NULL);
     cib_remove(cib, resource);
 }
 
@@ -191,23 +236,47 @@ static void name_exclusion(const char *directory, char name[RESOURCE_ID_BYTES])
     resources_make_id("lunvm-never-", strrchr(directory, '/') + 1, directory, true, name);
 }
 
+const char *resources_get_exclusion(const struct cib *cib, const char *directory)
+{
+    char name[RESOURCE_ID_BYTES];
+    name_exclusion(directory, name);
+    return cib_get_option(cib, name);
+}
+
 bool resources_is_excluded(const struct cib *cib, const char *directory)
 {
-    char name[RESOURCE_ID_BYTES];
-    name_exclusion(directory, name);
-    return cib_get_option(cib, name) != NULL;
+    return resources_get_exclusion(cib, directory) != NULL;
 }
 
-void resources_set_excluded(struct cib *cib, const char *directory, bool is_excluded)
+void resources_set_exclusion(struct cib *cib, const char *directory, const char *record)
 {
     char name[RESOURCE_ID_BYTES];
     name_exclusion(directory, name);
-    cib_set_option(cib, name, is_excluded ? "true" : NULL);
+    cib_set_option(cib, name, record);
 }
 
-void resources_set_started(struct cib *cib, struct xml *vm, bool is_started)
+void resources_set_running(struct cib *cib, struct xml *vm, const char *host)
 {
-    cib_set(cib, vm, CIB_META, "target-role", is_started ? "Started" : "Stopped");
+    const char *home = resources_get_plan(cib, vm).home;
+    cib_set(cib, vm, CIB_META, "target-role", "Started");
+    cib_set(cib, vm, CIB_META, RESOURCE_OFF, NULL);
+    if (resources_are_planned(cib) && (home == NULL || strcmp(home, host) != 0))
+        resources_set_plan(cib, vm, (struct resource_plan){.home = host});
+}
+
+void resources_set_off(struct cib *cib, struct xml *vm, const char *cause)
+{
+    cib_set(cib, vm, CIB_META, "target-role", "Stopped");
+    cib_set(cib, vm, CIB_META, RESOURCE_OFF, cause);
+}
+
+bool resources_is_stopped(const struct cib *cib, const struct xml *vm)
+{
+    const char *role = cib_get(vm, CIB_META, "target-role");
+    const char *of_group = cib_get(vm->parent, CIB_META, "target-role");
+    return (role != NULL && strcasecmp(role, "Stopped") == 0) ||
+           (of_group != NULL && strcasecmp(of_group, "Stopped") == 0) ||
+           cib_is_true(cib_get_option(cib, "stop-all-resources"));
 }
 
 const char *resources_get_ticket(const struct cib *cib, const struct xml *vm)
@@ -232,13 +301,12 @@ void resources_set_ticket(struct cib *cib, const struct xml *vm, bool needs_tick
 
 bool resources_wants_running(const struct cib *cib, const struct xml *vm)
 {
-    const char *role = cib_get(vm, CIB_META, "target-role");
     const char *ticket = resources_get_ticket(cib, vm);
     const struct xml *tickets = xml_child(cib->status, "tickets");
     if (ticket != NULL &&
         !cib_is_true(xml_get(xml_find(tickets, "ticket_state", "id", ticket), "granted")))
         return false;
-    return (role == NULL || strcasecmp(role, "Stopped") != 0) && resources_is_managed(cib, vm);
+    return !resources_is_stopped(cib, vm) && resources_is_managed(cib, vm);
 }
 
 bool resources_is_managed(const struct cib *cib, const struct xml *vm)

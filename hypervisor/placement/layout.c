@@ -58,8 +58,10 @@ void layout_init(struct layout *layout, const struct model *model)
                               .group_of = array_new(count, sizeof(size_t)),
                               .apart_start = array_new(count, sizeof(size_t)),
                               .apart = array_new(2 * model->rule_count, sizeof(size_t))};
-    for (int host = 0; host < model->host_count; host++)
+    for (int host = 0; host < model->host_count; host++) {
         layout->hosts[host].load[MODEL_CPU] = model->hosts[host].other_cpu;
+        layout->hosts[host].demand_bytes = model->hosts[host].other_bytes;
+    }
     for (size_t vm = 0; vm < count; vm++) {
         layout->host_of[vm] = MODEL_NOWHERE;
         layout->next_with[vm] = layout->group_of[vm] = vm;
@@ -127,13 +129,16 @@ static bool object(const struct model_host *host, const char *phrase, const char
     return false;
 }
 
-static bool keeps_rules(const struct layout *layout, size_t index, int host, struct text *why)
+bool layout_keeps_rules(const struct layout *layout, size_t index, int host, struct text *why)
 {
     const struct model *model = layout->model;
     const struct model_vm *vm = &model->vms[index];
     const struct model_host *target = &model->hosts[host];
     if (vm->is_protected && target->lacks_pacemaker)
         return object(target, "does not run Pacemaker", "", why);
+    if ((vm->banned_hosts & model_host_bit(host)) != 0 &&
+        model_objection(model, index, host) != NULL)
+        return object(target, "cannot run it: ", model_objection(model, index, host), why);
     if ((vm->banned_hosts & model_host_bit(host)) != 0)
         return object(target, "is not among the hosts allowed for ", vm->name, why);
     for (size_t i = layout->apart_start[index]; i < layout->apart_start[index + 1]; i++) {
@@ -147,6 +152,35 @@ static bool keeps_rules(const struct layout *layout, size_t index, int host, str
     return true;
 }
 
+static bool object_for_memory(const struct model_host *host, uint64_t used, uint64_t more,
+                              struct text *why)
+{
+    uint64_t pool = host->capacity[MODEL_MEMORY];
+    if (why != NULL) {
+        text_add(why, "%s has ", host->name);
+        text_add_size(why, pool > used ? pool - used : 0);
+        text_add(why, " of memory left, and needs ");
+        text_add_size(why, more);
+    }
+    return false;
+}
+
+static bool is_equipped(const struct layout *layout, size_t vm, int host, struct text *why)
+{
+    const char *objection = model_objection(layout->model, vm, host);
+    return objection == NULL ||
+           object(&layout->model->hosts[host], "cannot run it: ", objection, why);
+}
+
+bool layout_can_restart(const struct layout *layout, size_t vm, int host, struct text *why)
+{
+    const struct model_host *target = &layout->model->hosts[host];
+    uint64_t used = layout->hosts[host].demand_bytes, more = layout->model->vms[vm].demand_bytes;
+    return layout_keeps_rules(layout, vm, host, why) && is_equipped(layout, vm, host, why) &&
+           (used + more <= target->capacity[MODEL_MEMORY] ||
+            object_for_memory(target, used, more, why));
+}
+
 bool layout_admits(const struct layout *layout, size_t vm, int host, struct text *why)
 {
     const struct model_host *target = &layout->model->hosts[host];
@@ -157,21 +191,23 @@ bool layout_admits(const struct layout *layout, size_t vm, int host, struct text
         return object(target, target->unusable, "", why);
     do {
         bool moves = member == vm || layout->host_of[member] != MODEL_NOWHERE;
-        if (moves && !keeps_rules(layout, member, host, why))
+        if (moves && !layout_keeps_rules(layout, member, host, why))
             return false;
         if (moves && layout->host_of[member] != host)
             more += committed_bytes(&layout->model->vms[member]);
         member = layout->next_with[member];
     } while (member != vm);
-    if (more == 0 || used + more <= pool)
-        return true;
-    if (why != NULL) {
-        text_add(why, "%s has ", target->name);
-        text_add_size(why, pool > used ? pool - used : 0);
-        text_add(why, " of memory left, and needs ");
-        text_add_size(why, more);
+    return more == 0 || used + more <= pool || object_for_memory(target, used, more, why);
+}
+
+bool layout_suits(const struct layout *layout, size_t vm, int host, struct text *why)
+{
+    for (size_t member = layout->next_with[vm]; member != vm; member = layout->next_with[member]) {
+        if (layout->host_of[member] != MODEL_NOWHERE && layout->host_of[member] != host &&
+            !is_equipped(layout, member, host, why))
+            return false;
     }
-    return false;
+    return layout_admits(layout, vm, host, why) && is_equipped(layout, vm, host, why);
 }
 
 static double share(uint64_t part, uint64_t whole)
@@ -205,7 +241,7 @@ int layout_choose_host(const struct layout *layout, size_t vm, uint64_t excluded
 {
     int best = MODEL_NOWHERE, count = layout->model->host_count;
     for (int host = 0; host < count; host++) {
-        if ((excluded & model_host_bit(host)) == 0 && layout_admits(layout, vm, host, NULL) &&
+        if ((excluded & model_host_bit(host)) == 0 && layout_suits(layout, vm, host, NULL) &&
             (best == MODEL_NOWHERE || cost_of(layout, vm, host) < cost_of(layout, vm, best)))
             best = host;
     }
@@ -214,7 +250,7 @@ int layout_choose_host(const struct layout *layout, size_t vm, uint64_t excluded
         if ((excluded & model_host_bit(host)) != 0)
             continue;
         text_add(why, "%s", separator);
-        layout_admits(layout, vm, host, why);
+        layout_suits(layout, vm, host, why);
         separator = "; ";
     }
     if (best == MODEL_NOWHERE && *separator == '\0')

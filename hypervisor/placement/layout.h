@@ -10,7 +10,7 @@ struct text;
 struct layout_host {
     uint64_t load[MODEL_RESOURCES];
     uint64_t demand_bytes;
-    uint64_t committed_bytes; // what Pacemaker or lunvm would refuse to exceed
+    uint64_t committed_bytes; // what a command refuses to exceed
 };
 
 struct layout {
@@ -32,6 +32,13 @@ void layout_move_group(struct layout *layout, size_t vm, int host);
 // Whether layout_move_group to that host keeps all rules and fits. If not and `why` is not NULL,
 // it gets a phrase that begins with the host's name.
 bool layout_admits(const struct layout *layout, size_t vm, int host, struct text *why);
+// The same, and the host has no objection. For hosts that lunvm chooses: one that a user names is
+// tried, since an objection may be out of date.
+bool layout_suits(const struct layout *layout, size_t vm, int host, struct text *why);
+// For one VM without its group, and whether or not the host is usable: the rules allow it there;
+// and also the host has no objection, and the VM's demand fits beside that of all others.
+bool layout_keeps_rules(const struct layout *layout, size_t vm, int host, struct text *why);
+bool layout_can_restart(const struct layout *layout, size_t vm, int host, struct text *why);
 // The share of a host's capacity that is used; 1 is all of it.
 double layout_usage(const struct layout *layout, int host, enum model_resource resource);
 // The best host for the VM's group that is not among `excluded`: where the others of the group

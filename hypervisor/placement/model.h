@@ -22,6 +22,7 @@ struct model_host {
     bool lacks_pacemaker; // so it takes no protected VM
     uint64_t capacity[MODEL_RESOURCES]; // of memory: its pool for VMs
     uint64_t other_cpu;                 // what is not a VM of the model
+    uint64_t other_bytes;               // ... and the demand of VMs that are not
 };
 
 struct model_vm {
@@ -51,9 +52,21 @@ struct model {
     size_t vm_count;
     struct model_rule *rules;
     size_t rule_count;
+    const char **objections; // NULL, or for each VM one for each host: see model_objection
 };
 
 static inline uint64_t model_host_bit(int host)
 {
     return UINT64_C(1) << host;
+}
+
+static inline const char **model_objection_slot(const struct model *model, size_t vm, int host)
+{
+    return &model->objections[vm * (size_t)model->host_count + (size_t)host];
+}
+
+// What the host lacks to start the VM, such as its bridge; NULL: nothing that is known.
+static inline const char *model_objection(const struct model *model, size_t vm, int host)
+{
+    return model->objections != NULL ? *model_objection_slot(model, vm, host) : NULL;
 }

@@ -25,6 +25,17 @@ static const char *const end_names[] = {[RUN_STOPPED] = "stopped",
                                         [RUN_PANICKED] = "panicked",
                                         [RUN_WATCHDOG] = "watchdog"};
 
+const char *const run_actor_names[RUN_ACTORS] = {"", "guest", "user", "ha", "host"};
+
+enum run_actor run_actor_parse(const char *name)
+{
+    for (enum run_actor actor = 0; name != NULL && actor < RUN_ACTORS; actor++) {
+        if (strcmp(name, run_actor_names[actor]) == 0)
+            return actor;
+    }
+    return RUN_BY_UNKNOWN;
+}
+
 // `value` is zeroed.
 static bool read_value(const struct vm *vm, const char *name, char value[VALUE_BYTES])
 {
@@ -82,6 +93,7 @@ void run_record_read(const struct vm *vm, struct run_record *record)
         if (strcmp(text_of(object, "end"), end_names[i]) == 0)
             record->end = (enum run_end)i;
     }
+    record->by = run_actor_parse(text_of(object, "by"));
     record->since_s = json_object_get_int64(json_object_object_get(object, "since"));
     text_copy(record->node, sizeof(record->node), text_of(object, "node"));
     text_copy(record->group, sizeof(record->group), text_of(object, "group"));
@@ -90,10 +102,11 @@ void run_record_read(const struct vm *vm, struct run_record *record)
 }
 
 static void write_run(const struct vm *vm, const struct vm_runner *runner, enum run_end end,
-                      const char *reason)
+                      enum run_actor by, const char *reason)
 {
     struct json_object *object = json_object_new_object();
     cli_json_add_text(object, "end", end_names[end]);
+    cli_json_add_text(object, "by", run_actor_names[by]);
     cli_json_add_number(object, "since", (uint64_t)time(NULL));
     cli_json_add_text(object, "node", runner->node);
     cli_json_add_text(object, "group", runner->group);
@@ -103,16 +116,16 @@ static void write_run(const struct vm *vm, const struct vm_runner *runner, enum 
 
 void run_record_begin(const struct vm *vm, const struct vm_runner *runner)
 {
-    write_run(vm, runner, RUN_OPEN, "");
+    write_run(vm, runner, RUN_OPEN, RUN_BY_UNKNOWN, "");
 }
 
 void run_record_end(const struct vm *vm, const struct vm_runner *runner, enum run_end end,
-                    const char *reason)
+                    enum run_actor by, const char *reason)
 {
     struct run_record record;
     run_record_read(vm, &record);
     if (strcmp(record.group, runner->group) == 0)
-        write_run(vm, runner, end, reason);
+        write_run(vm, runner, end, by, reason);
 }
 
 void run_record_acknowledge(const struct vm *vm)

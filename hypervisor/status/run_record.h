@@ -20,10 +20,24 @@ enum run_end {
     RUN_WATCHDOG,
 };
 
+// Who has asked for the end of a run that was stopped or saved.
+enum run_actor {
+    RUN_BY_UNKNOWN, // a supervisor of release 8e960478 has not recorded it
+    RUN_BY_GUEST,
+    RUN_BY_USER,
+    RUN_BY_HA,
+    RUN_BY_HOST, // its shutdown
+    RUN_ACTORS
+};
+// "" for the first.
+extern const char *const run_actor_names[RUN_ACTORS];
+enum run_actor run_actor_parse(const char *name);
+
 enum { RUN_REASON_BYTES = 160, RUN_CRASHES_MAX = 32 };
 
 struct run_record {
     enum run_end end;
+    enum run_actor by;
     int64_t since_s; // Unix time at which it came to that host, or ended; 0: unknown
     char node[HOST_NAME_MAX + 1];
     char group[VM_GROUP_BYTES];
@@ -35,7 +49,7 @@ void run_record_read(const struct vm *vm, struct run_record *record);
 void run_record_begin(const struct vm *vm, const struct vm_runner *runner);
 // Does nothing if another run has begun meanwhile, as after a fence.
 void run_record_end(const struct vm *vm, const struct vm_runner *runner, enum run_end end,
-                    const char *reason);
+                    enum run_actor by, const char *reason);
 // For a VM that does not run: its crash has been dealt with.
 void run_record_acknowledge(const struct vm *vm);
 

@@ -59,6 +59,8 @@ static const struct cli_command *const subcommands[] = {
     &tool_ha_command,
     &tool_maintenance_command,
     &tool_rebalance_command,
+    &tool_volume_command,
+    &tool_host_remove_command,
 
     CLI_HEADING("Snapshots and backups"),
     &tool_snapshot_command,

@@ -110,7 +110,8 @@ int tool_import_hand_over(const struct cli_call *call);
 // hypervisor/tool/inventory
 extern const struct cli_command tool_hosts_command, tool_notes_command, tool_users_command;
 // hypervisor/tool/ha
-extern const struct cli_command tool_ha_command, tool_maintenance_command, tool_rebalance_command;
+extern const struct cli_command tool_ha_command, tool_host_remove_command, tool_maintenance_command,
+    tool_rebalance_command, tool_volume_command;
 extern const struct cli_command tool_addresses_command, tool_attach_command, tool_backup_command,
     tool_balance_command, tool_cancel_command, tool_clone_command, tool_console_command,
     tool_create_command, tool_define_command, tool_delete_command, tool_detach_command,

@@ -7,7 +7,9 @@
 #include "base/cli/value.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "hypervisor/cluster/host_steps.h"
 #include "hypervisor/devices/vm_log.h"
+#include "hypervisor/ha/protection.h"
 #include "hypervisor/host/host_shutdown.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/host/resume_list.h"
@@ -31,6 +33,21 @@ static int parse(const struct cli_call *call, struct tool_options *options, uint
     return tool_parse(call, options);
 }
 
+// Each step ends on all hosts before the next begins, so no VM goes to a host that is about to
+// close.
+static int run_everywhere(const char *const *steps, uint64_t timeout_ms, const char *outcome)
+{
+    TEXT(timeout, NAME_MAX);
+    TEXT(why, 2 * PATH_MAX);
+    text_add(&timeout, "%llums", (unsigned long long)timeout_ms);
+    for (const char *const *step = steps; *step != NULL; step++) {
+        if (!host_step_run_everywhere(*step, timeout.bytes, &why))
+            return tool_fail("%s%s", why.bytes, step == steps ? "; nothing was changed" : "");
+    }
+    tool_say("%s", outcome);
+    return TOOL_EXIT_OK;
+}
+
 static int run_host_shutdown(const struct cli_call *call)
 {
     struct tool_options options;
@@ -38,8 +55,11 @@ static int run_host_shutdown(const struct cli_call *call)
     int status = parse(call, &options, &timeout_ms);
     if (status != CLI_CONTINUE)
         return status;
+    if (cli_has(call, "all"))
+        return run_everywhere((const char *[]){"ready", "close", "shutdown", NULL}, timeout_ms,
+                              "No VM runs. Power the hosts off, in any order.");
     vm_log_begin();
-    return host_shutdown_run(timeout_ms) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    return host_shutdown_run(timeout_ms, protection_may_migrate) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
 // In a child, so that the supervisor inherits nothing of the VMs before it.
@@ -54,7 +74,30 @@ static bool restore(struct tool_options *options, const char *directory)
     return is_restored;
 }
 
-// One pass over the list. Returns how many VMs still wait for their volume.
+// Pacemaker restores a protected VM, where there is a host for it. But one that it takes for
+// stopped, as after a supervisor of an earlier release has saved it, is restored here.
+static enum resume_state ask_ha(const char *directory)
+{
+    static struct vm vm;
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    struct run_record record;
+    TEXT(ignored, 1);
+    if (!vm_load(&vm, directory, &ignored))
+        return RESUME_DUE;
+    bool is_known = protection_open(&protection, &vm, &ignored);
+    run_record_read(&vm, &record);
+    vm_unload(&vm);
+    if (!is_known)
+        return RESUME_WAITING;
+    if (protection.resource == NULL)
+        return RESUME_DUE;
+    bool is_acknowledged = record.since_s == 0;
+    return resources_is_stopped(&protection.cib, protection.resource) && !is_acknowledged
+               ? RESUME_DUE
+               : RESUME_OBSOLETE;
+}
+
+// One pass over the list. Returns how many VMs still wait for their volume or for Pacemaker.
 static unsigned restore_due(struct tool_options *options, bool is_last, struct paths *failed)
 {
     CLEANUP_PATHS struct paths entries = {.count = 0};
@@ -63,8 +106,12 @@ static unsigned restore_due(struct tool_options *options, bool is_last, struct p
     for (size_t i = 0; i < entries.count && !host_shutdown_has_begun(); i++) {
         char directory[PATH_MAX];
         enum resume_state state = resume_list_examine(entries.each[i], directory);
+        const char *obstacle =
+            state == RESUME_DUE ? "Pacemaker is not running" : "its volume is not mounted";
+        if (state == RESUME_DUE)
+            state = ask_ha(directory);
         if (state == RESUME_WAITING && is_last)
-            vm_log("%s: not restored: its volume is not mounted", directory);
+            vm_log("%s: not restored: %s", directory, obstacle);
         if (state == RESUME_DUE && !restore(options, directory))
             paths_add(failed, directory);
         if (state == RESUME_WAITING)
@@ -93,6 +140,9 @@ static int run_host_start(const struct cli_call *call)
     int status = parse(call, &options, &timeout_ms);
     if (status != CLI_CONTINUE)
         return status;
+    if (cli_has(call, "all"))
+        return run_everywhere((const char *[]){"ready", "resume", NULL}, timeout_ms,
+                              "All hosts take VMs again. HA restores the protected ones.");
     vm_log_begin();
     host_shutdown_forget();
     CLEANUP_PATHS struct paths failed = {.count = 0};
@@ -115,11 +165,14 @@ const struct cli_command tool_host_shutdown_command = {
     .notes = "Each VM follows its --on-host-shutdown. The node then refuses incoming migrations "
              "until 'lunvm host-start' or the next boot. lunvm-guests.service runs this when the "
              "host shuts down.",
-    .examples = "lunvm host-shutdown --timeout 5min\n",
-    .options = {CLI_OPTIONS({.name = "timeout",
-                             .value = "TIME",
-                             .help = "Power off the VMs that still run after this time (default: "
-                                     "10min)"})},
+    .examples = "lunvm host-shutdown --timeout 5min\n"
+                "lunvm host-shutdown --all\n",
+    .options = {CLI_OPTIONS(
+        {.name = "timeout",
+         .value = "TIME",
+         .help = "Power off the VMs that still run after this time (default: "
+                 "10min)"},
+        {.name = "all", .help = "On all hosts, before the whole cluster is powered off"})},
     .run = run_host_shutdown,
 };
 
@@ -128,9 +181,12 @@ const struct cli_command tool_host_start_command = {
     .summary = "Restore the VMs that host-shutdown saved on this node",
     .notes = "lunvm-guests.service runs this when the host boots.",
     .examples = "lunvm host-start\n",
-    .options = {CLI_OPTIONS({.name = "timeout",
-                             .value = "TIME",
-                             .help = "How long to wait for their volumes (default: 10min)"}),
+    .options = {CLI_OPTIONS(
+                    {.name = "timeout",
+                     .value = "TIME",
+                     .help =
+                         "How long to wait for their volumes and for Pacemaker (default: 10min)"},
+                    {.name = "all", .help = "On all hosts, to undo 'lunvm host-shutdown --all'"}),
                 tool_restore_options},
     .run = run_host_start,
 };

@@ -4,12 +4,14 @@
 #include <errno.h>
 #include <netdb.h>
 #include <signal.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "hypervisor/cluster/host_request.h"
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/devices/vm_log.h"
+#include "hypervisor/ha/watcher.h"
 #include "hypervisor/host/host_shutdown.h"
 #include "hypervisor/memory/pool.h"
 #include "hypervisor/moving/arrival.h"
@@ -94,6 +96,18 @@ static bool record_cpu(int listener)
     return child > 0;
 }
 
+// True: as above.
+static bool watch_ha(int listener)
+{
+    pid_t parent = getpid(), child = fork();
+    if (child != 0)
+        return child > 0;
+    close(listener);
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
+        _exit(TOOL_EXIT_FAILURE);
+    watcher_run();
+}
+
 static void on_child(int number)
 {
     (void)number; // interrupts accept
@@ -109,11 +123,11 @@ static int run_listen(const struct cli_call *call)
     int listener = link_listen(&why);
     if (listener < 0)
         return tool_fail("%s", why.bytes);
-    bool is_recording = record_cpu(listener);
+    unsigned helpers = (unsigned)record_cpu(listener) + watch_ha(listener);
     vm_log_begin();
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child}, NULL);
     vm_log("listening for incoming migrations on port " LINK_PORT);
-    for (unsigned count = is_recording;; count += accept_one(listener)) {
+    for (unsigned count = helpers;; count += accept_one(listener)) {
         while (count > 0 &&
                TEMP_FAILURE_RETRY(waitpid(-1, NULL, count < AT_ONCE_MAX ? WNOHANG : 0)) > 0)
             count--;
@@ -125,7 +139,8 @@ static int run_listen(const struct cli_call *call)
 const struct cli_command tool_listen_command = {
     .name = "listen",
     .summary = "Accept incoming live migrations",
-    .notes = "Also lets other nodes see this node's screens and load, and start VMs here. Runs "
+    .notes = "Also lets other nodes see this node's screens and load, and start VMs here, and "
+             "keeps the restart plan of high availability current. Runs "
              "until it is stopped. "
              "Migrated VMs keep running without it.",
     .examples = "systemctl enable --now lunvm-listen\n",

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/cluster/host_request.h"
 #include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/ha/ha_update.h"
 #include "hypervisor/placement/admission.h"
 #include "hypervisor/placement/layout.h"
 #include "hypervisor/status/run_record.h"
@@ -119,9 +120,14 @@ static void announce(struct start *start, const char *host)
 {
     struct protection *protection = &start->protection;
     TEXT(why, WHY_BYTES);
+    inventory_publish(start->inventory, &protection->cib);
+    if (protection->resource == NULL) {
+        if (!protection_commit(&protection->cib, &why))
+            warn(start->vm->name, &why);
+        return;
+    }
     run_record_set_protected(start->vm, true);
     run_record_forget_crashes(start->vm);
-    inventory_publish(start->inventory, &protection->cib);
     if (!protection_tell_running(&protection->cib, protection->resource, host, &why) ||
         !protection_await(protection->resource, host, &why))
         warn(start->vm->name, &why);
@@ -197,6 +203,10 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
         return tool_refuse("give either --any or --on, not both");
     if (!tool_is_given(options, "no-ha") && !protection_open(&start.protection, vm, &why))
         return tool_fail("%s", why.bytes);
+    if (!protection_claim(&start.protection, vm, &why)) {
+        protection_close(&start.protection);
+        return tool_fail("%s", why.bytes);
+    }
     if (!start.is_anywhere && start.host_name == NULL && start.protection.resource == NULL &&
         !resources_are_enabled(&start.protection.cib)) {
         protection_close(&start.protection);
@@ -214,7 +224,7 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
         start.inventory->model.vms[start.index].host = host;
         if (start.is_anywhere || host != (int)start.inventory->nodes.own)
             tool_say("%s started on %s", vm->name, name);
-        if (start.protection.resource != NULL)
+        if (start.protection.resource != NULL || resources_are_enabled(&start.protection.cib))
             announce(&start, name);
     }
     inventory_free(start.inventory);
@@ -234,13 +244,15 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
     if (protection.resource == NULL)
         return stop(vm, options);
     vm_find_runner(vm, &runner);
+    const char *off = cib_get(protection.resource, CIB_META, RESOURCE_OFF);
     bool cancels_restart = !runner.is_running && runner.error == 0 &&
                            strcmp(options->call->command->name, "stop") == 0 &&
-                           resources_wants_running(&protection.cib, protection.resource);
+                           (resources_wants_running(&protection.cib, protection.resource) ||
+                            (off != NULL && strcmp(off, "crash") == 0));
     int status = cancels_restart ? TOOL_EXIT_OK : stop(vm, options);
     if (status != TOOL_EXIT_OK)
         return status;
-    if (!protection_tell_stopped(&protection.cib, protection.resource, &why))
+    if (!ha_update_off(cib_get(protection.resource, CIB_PARAMETERS, "directory"), "user", &why))
         return tool_fail("%s may be restarted: %s", vm->name, why.bytes);
     if (!protection_await(protection.resource, NULL, &why))
         warn(vm->name, &why);
@@ -311,7 +323,7 @@ bool tool_announce_moves(struct inventory *inventory, struct cib *cib, struct te
         if (host != NULL && !protection_tell_running(cib, inventory->resources[i], host, why))
             return false;
     }
-    if (!cib_commit(cib, why))
+    if (!protection_commit(cib, why))
         return false;
     for (size_t i = 0; i < inventory->model.vm_count; i++) {
         TEXT(problem, WHY_BYTES);
@@ -356,8 +368,15 @@ int tool_protected_migrate(const struct vm *vm, const char *host,
     layout_init(&layout, &inventory->model);
     bool is_allowed = layout_admits(&layout, index, target, &why);
     layout_deinit(&layout);
-    return is_allowed ? tool_migrate_group(inventory, &protection.cib, index, target, options, stop)
-                      : tool_fail("cannot migrate %s: %s", vm->name, why.bytes);
+    if (!is_allowed)
+        return tool_fail("cannot migrate %s: %s", vm->name, why.bytes);
+    int tolerance = resources_get_tolerance(&protection.cib);
+    bool has_tolerated = admission_check(&inventory->model, tolerance, &why);
+    int status = tool_migrate_group(inventory, &protection.cib, index, target, options, stop);
+    if (has_tolerated && !admission_check(&inventory->model, tolerance, &why))
+        tool_fail("warning: the cluster no longer tolerates %d failed host%s: %s", tolerance,
+                  plural_s((uint64_t)tolerance), why.bytes);
+    return status;
 }
 
 // --- rename and delete ---------------------------------------------------------------------------
@@ -370,8 +389,8 @@ void tool_protected_follow(struct protection *protection, const char *old, const
         return;
     bool is_kept = directory != NULL && xml_can_hold(directory);
     if (is_kept && resources_is_excluded(cib, old))
-        resources_set_excluded(cib, directory, true);
-    resources_set_excluded(cib, old, false);
+        resources_set_exclusion(cib, directory, resources_get_exclusion(cib, old));
+    resources_set_exclusion(cib, old, NULL);
     if (is_kept && protection->resource != NULL)
         cib_set(cib, protection->resource, CIB_PARAMETERS, "directory", directory);
     if (!(is_kept ? cib_commit(cib, &why) : protection_remove(protection, &why)))

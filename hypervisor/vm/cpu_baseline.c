@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/mount_type.h"
+#include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/memory.h"
@@ -118,7 +119,7 @@ bool cpu_volume_of(const char *path, char volume[PATH_MAX])
 bool cpu_volume_record(const char *volume, const struct cpu_features *host, struct text *why)
 {
     char node[HOST_NAME_MAX + 1] = "";
-    gethostname(node, sizeof(node) - 1);
+    node_name_own(node);
     return write_features((struct place){volume, NODES_FOLDER, node}, host, why);
 }
 

@@ -120,6 +120,11 @@ uint64_t vm_limit_bytes(const struct vm *vm)
     return said != 0 && said < all && vm->machine.pages != GUEST_PAGES_HUGETLB ? said : all;
 }
 
+uint64_t vm_demand_bytes(const struct vm *vm)
+{
+    return vm_reserved_bytes(vm) != 0 ? vm_reserved_bytes(vm) : vm_limit_bytes(vm);
+}
+
 uint64_t vm_reserved_bytes(const struct vm *vm)
 {
     uint64_t said = vm->memory.reserved_bytes, limit = vm_limit_bytes(vm);

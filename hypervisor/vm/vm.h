@@ -117,6 +117,8 @@ bool vm_save(const struct vm *vm, const char *directory, struct text *why);
 // reserved.
 uint64_t vm_limit_bytes(const struct vm *vm);
 uint64_t vm_reserved_bytes(const struct vm *vm);
+// What a restart needs: the reservation, or without one its limit.
+uint64_t vm_demand_bytes(const struct vm *vm);
 
 #define VM_RUN         "/run/lunvm"
 #define VM_RUN_LINK    "directory" // in the run folder of a running VM, to its directory

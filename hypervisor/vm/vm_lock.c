@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/machine/host_clock.h"
@@ -83,7 +84,7 @@ bool vm_choose_runner(struct vm_runner *runner)
 {
     uint64_t chosen = 0;
     *runner = (struct vm_runner){.is_running = true};
-    gethostname(runner->node, sizeof(runner->node) - 1);
+    node_name_own(runner->node);
     ssize_t count = getrandom(&chosen, sizeof(chosen), 0);
     snprintf(runner->group, sizeof(runner->group), "lunvm-%016" PRIx64, chosen);
     return count == sizeof(chosen);

@@ -4,6 +4,10 @@
 TEST_PROGRAMS += tests/ledger
 tests/ledger_SOURCES := tests/ha/ledger.c
 
+TEST_PROGRAMS += tests/scheduler_trial
+tests/scheduler_trial_SOURCES   := $(wildcard tests/ha/scheduler/*.c)
+tests/scheduler_trial_LIBRARIES := hypervisor fs/protocol vhd base
+
 UNIT_TESTS += tests/unit/test_placement
 tests/unit/test_placement_SOURCES   := tests/ha/test_placement.c
 tests/unit/test_placement_LIBRARIES := hypervisor/placement base

@@ -14,7 +14,7 @@ extern const int ha_priority_values[];
 
 // False with a sentence in `why` unless `lunvm ha enable` has been run.
 bool ha_check_enabled(const struct cib *cib, struct text *why);
-// False with a sentence in `why` if the protected VMs on that host demand more than its pool.
-bool ha_check_fit(const struct inventory *inventory, int host, struct text *why);
+// False with a sentence in `why` if a VM runs on a host that is not known.
+bool ha_check_located(const struct inventory *inventory, struct text *why);
 // Whether the volumes can fence a failed host without an administrator.
 bool ha_check_fencing(struct text *why);

@@ -25,22 +25,15 @@ bool ha_check_enabled(const struct cib *cib, struct text *why)
     return resources_are_enabled(cib);
 }
 
-bool ha_check_fit(const struct inventory *inventory, int host, struct text *why)
+bool ha_check_located(const struct inventory *inventory, struct text *why)
 {
-    const struct model *model = &inventory->model;
-    uint64_t demand = 0;
-    for (size_t i = 0; i < model->vm_count; i++) {
-        if (model->vms[i].host == host && model->vms[i].is_protected)
-            demand += model->vms[i].demand_bytes;
-    }
-    if (host == MODEL_NOWHERE || demand <= model->hosts[host].capacity[MODEL_MEMORY])
-        return true;
-    text_add(why, "the protected VMs on %s would need ", model->hosts[host].name);
-    text_add_size(why, demand);
-    text_add(why, " of memory, but its pool is ");
-    text_add_size(why, model->hosts[host].capacity[MODEL_MEMORY]);
-    text_add(why, "; migrate some, or give overcommitted VMs a smaller --reserve");
-    return false;
+    const char *name = inventory_find_astray(inventory);
+    if (name != NULL)
+        text_add(why,
+                 "%s runs on a host that is no node of corosync, or does not run `lunvm "
+                 "listen`; see `lunvm list`",
+                 name);
+    return name == NULL;
 }
 
 static bool check_volume(const char *volume, struct text *why)
@@ -108,24 +101,22 @@ static bool check_hosts(const struct inventory *inventory, const struct cib *cib
     for (int i = 0; i < inventory->model.host_count; i++) {
         const struct model_host *host = &inventory->model.hosts[i];
         bool is_down = host->unusable != NULL && strstr(host->unusable, "is down") != NULL;
-        if (is_down && resources_are_enabled(cib))
+        if (is_down && resources_are_planned(cib))
             continue;
         if (host->lacks_pacemaker)
             text_add(why,
                      "Pacemaker is not running on %s, or has not joined yet; run `systemctl "
                      "enable --now pacemaker` on all hosts",
                      host->name);
-        else if ((inventory->reported & model_host_bit(i)) == 0)
+        else if ((inventory->planning & model_host_bit(i)) == 0)
             text_add(why,
                      "`lunvm listen` is not running on %s, or is of an earlier release; run "
                      "`systemctl enable --now lunvm-listen` on all hosts",
                      host->name);
-        else if (!ha_check_fit(inventory, i, why))
-            return false;
         if (why->length > 0)
             return false;
     }
-    return true;
+    return ha_check_located(inventory, why);
 }
 
 // --- enable --------------------------------------------------------------------------------------
@@ -137,13 +128,17 @@ static void protect_all(struct protection *protection, struct inventory *invento
         const char *directory = inventory->directories.each[i];
         TEXT(why, HA_WHY_BYTES);
         // Templates and other VMs that are off get their resource when they first start.
-        if (inventory->resources[i] != NULL || inventory->model.vms[i].host == MODEL_NOWHERE ||
+        int host = inventory->model.vms[i].host;
+        if (inventory->resources[i] != NULL || host == MODEL_NOWHERE ||
             resources_is_excluded(&protection->cib, directory))
             continue;
         protection->resource = NULL;
         bool is_loaded = vm_load(&vm, directory, &why);
         if (!is_loaded || !protection_add(protection, &vm, &why))
             tool_fail("warning: %s is not protected: %s", inventory->model.vms[i].name, why.bytes);
+        if (protection->resource != NULL)
+            resources_set_running(&protection->cib, protection->resource,
+                                  inventory->model.hosts[host].name);
         if (is_loaded)
             vm_unload(&vm);
     }
@@ -230,13 +225,14 @@ static int run_enable(const struct cli_call *call)
     resources_enable(cib, &volumes);
     protect_all(&protection, inventory);
     inventory_publish(inventory, cib);
-    if (!check_hosts(inventory, cib, &why) ||
-        !set_tolerance(cli_value(call, "tolerate"), cib, &inventory->model, &why) ||
+    if (!set_tolerance(cli_value(call, "tolerate"), cib, &inventory->model, &why) ||
         !cib_commit(cib, &why))
         return tool_fail("%s; nothing was changed", why.bytes);
     size_t count = mark_all(&inventory->directories, inventory->resources);
     if (!await_running(inventory, cib))
         return TOOL_EXIT_FAILURE;
+    if (!protection_commit(cib, &why))
+        return tool_fail("%s", why.bytes);
     tool_say("High availability is enabled for %zu VM%s. Others are protected when they start.",
              count, plural_s(count));
     return TOOL_EXIT_OK;

@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/cluster/shared_files.h"
 #include "hypervisor/ha/policy.h"
+#include "hypervisor/placement/admission.h"
 #include "hypervisor/placement/layout.h"
 #include "hypervisor/placement/rules.h"
 #include "hypervisor/status/run_record.h"
@@ -200,8 +202,8 @@ static int find_home(const struct change *change, size_t vm, struct text *why)
     return host;
 }
 
-// Pacemaker would migrate too, but would restart a VM whose migration fails. So the migrations come
-// before the commit. After a failure, the agents report those that were made.
+// The migrations come before the commit, so that a rule that cannot be made true is not set. After
+// a failure, the agents report those that were made.
 static int obey_rules(struct change *change, size_t vm, const struct tool_options *options)
 {
     TEXT(why, HA_WHY_BYTES);
@@ -243,7 +245,9 @@ static int exclude(struct change *change)
     TEXT(why, HA_WHY_BYTES);
     if (change->call->given_count > 1 + cli_has(change->call, "json"))
         return tool_refuse("--never takes the VM out of Pacemaker, so it takes no other option");
-    resources_set_excluded(&change->protection.cib, change->vm->directory, true);
+    TEXT(record, NAME_MAX);
+    protection_name_exclusion(change->vm, &record);
+    resources_set_exclusion(&change->protection.cib, change->vm->directory, record.bytes);
     if (!protection_remove(&change->protection, &why))
         return tool_fail("%s", why.bytes);
     run_record_set_protected(change->vm, false);
@@ -269,10 +273,14 @@ static int apply(struct change *change, const struct tool_options *options)
     size_t vm = inventory_find_vm(change->inventory, change->vm->directory);
     if (!rules_check(model, vm, &why))
         return tool_fail("the rules contradict each other: %s; nothing was changed", why.bytes);
-    if (!ha_check_fit(change->inventory, model->vms[vm].host, &why))
-        return tool_fail("%s", why.bytes);
     int status = obey_rules(change, vm, options);
-    return status == TOOL_EXIT_OK ? commit(change, vm) : status;
+    if (status == TOOL_EXIT_OK)
+        status = commit(change, vm);
+    int tolerance = resources_get_tolerance(cib);
+    if (status == TOOL_EXIT_OK && !admission_check(model, tolerance, &why))
+        tool_fail("warning: the cluster does not tolerate %d failed host%s: %s", tolerance,
+                  plural_s((uint64_t)tolerance), why.bytes);
+    return status;
 }
 
 static int set(struct vm *vm, const struct tool_options *options)
@@ -284,8 +292,9 @@ static int set(struct vm *vm, const struct tool_options *options)
     CLEANUP_CLOSE int lock = shared_lock_placement(&ignored); // not on a full volume
     (void)lock;
     int status;
-    if (cib_read(cib, &why) && ha_check_enabled(cib, &why)) {
-        change.protection.resource = resources_find_vm(cib, vm->directory);
+    if (protection_open(&change.protection, vm, &why) &&
+        (cib->root != NULL || cib_read(cib, &why)) && ha_check_enabled(cib, &why) &&
+        protection_claim(&change.protection, vm, &why)) {
         status = cli_has(change.call, "never") ? exclude(&change) : apply(&change, options);
     } else {
         status = tool_fail("%s", why.bytes);
@@ -306,7 +315,8 @@ static const struct cli_option placement_options[] = {
     {.name = "never", .help = "Never restart the VM; deletes its rules and policies"},
     {.name = "priority",
      .value = "lowest|low|normal|high|highest",
-     .help = "Which VMs get a host first when memory is short (default: normal)"},
+     .help = "Which VMs restart first when memory is short; no VM is stopped for another (default: "
+             "normal)"},
     {.name = "after",
      .value = "VMS",
      .help = "Start it after these VMs when they start together",

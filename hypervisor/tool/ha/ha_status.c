@@ -6,15 +6,16 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/escape.h"
-#include "base/plural.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/cluster/background.h"
 #include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/ha/ha_warnings.h"
 #include "hypervisor/ha/policy.h"
 #include "hypervisor/ha/vm_status.h"
 #include "hypervisor/placement/admission.h"
 #include "hypervisor/placement/layout.h"
+#include "hypervisor/status/run_record.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 
 enum { STATE_BYTES = 32, TROUBLED_MS = 5000, PATIENT_MS = 120000 };
@@ -106,6 +107,7 @@ static void add_settings(struct report *report, struct json_object *row, size_t 
     cli_json_add_text(row, "priority",
                       ha_priority_names[index] != NULL ? ha_priority_names[index] : number.bytes);
     cli_json_add_flag(row, "at_boot", resources_get_ticket(&report->source.cib, resource) == NULL);
+    cli_json_add_text(row, "next_host", resources_get_plan(&report->source.cib, resource).next);
     add_rules(row, &report->inventory->model, vm);
     for (int name = 0; name < POLICIES; name++) {
         const char *value =
@@ -115,15 +117,11 @@ static void add_settings(struct report *report, struct json_object *row, size_t 
     }
 }
 
-static void add_obstacle(struct report *report, size_t vm)
+static bool is_watched(const struct report *report, const struct xml *resource)
 {
-    const struct model *model = &report->inventory->model;
-    struct layout layout;
-    TEXT(why, HA_WHY_BYTES);
-    layout_init(&layout, model);
-    if (layout_choose_host(&layout, vm, 0, &why) == MODEL_NOWHERE)
-        add_problem(report, "%s cannot restart: %s", model->vms[vm].name, why.bytes);
-    layout_deinit(&layout);
+    const struct xml *shown = xml_find(xml_child(report->source.monitor, "resources"), "resource",
+                                       "id", xml_get(resource, "id"));
+    return !xml_has(shown, "active", "false");
 }
 
 static void add_vm(struct report *report, size_t index)
@@ -135,12 +133,14 @@ static void add_vm(struct report *report, size_t index)
     const char *directory = report->inventory->directories.each[index], *status = "unknown";
     struct json_object *row = json_object_new_object();
     struct vm_runner runner = {.is_running = false};
+    struct run_record record = {.by = RUN_BY_UNKNOWN};
     bool is_excluded = resource == NULL && resources_is_excluded(cib, directory);
     TEXT(state, STATE_BYTES);
     TEXT(reason, HA_WHY_BYTES);
     if (vm_load(&vm, directory, &reason)) {
         tool_find_state(&vm, &runner, &state);
         status = vm_status_find(&report->source, &vm, state.bytes, &reason);
+        run_record_read(&vm, &record);
         vm_unload(&vm);
     }
     cli_json_add_text(row, "name", entry->name);
@@ -148,6 +148,8 @@ static void add_vm(struct report *report, size_t index)
     cli_json_add_text(row, "node", runner.is_running ? runner.node : NULL);
     cli_json_add_text(row, "status", status);
     cli_json_add_text(row, "reason", reason.length > 0 ? reason.bytes : NULL);
+    cli_json_add_text(row, "stopped_by",
+                      record.by != RUN_BY_UNKNOWN ? run_actor_names[record.by] : NULL);
     cli_json_add_flag(row, "protected", resource != NULL);
     cli_json_add_flag(row, "never", is_excluded);
     if (resource != NULL)
@@ -158,8 +160,9 @@ static void add_vm(struct report *report, size_t index)
                     resource == NULL || resources_is_managed(cib, resource)
                         ? "protect it with `lunvm ha set`"
                         : "it is unmanaged");
-    if (strcmp(status, "restarting") == 0)
-        add_obstacle(report, index);
+    else if (runner.is_running && resource != NULL && !is_watched(report, resource))
+        add_problem(report, "%s runs on %s, where Pacemaker does not watch it; migrate it",
+                    entry->name, runner.node);
     json_object_array_add(member(report->all, "vms"), row);
 }
 
@@ -174,9 +177,6 @@ static void add_tolerance(struct report *report)
         possible++;
     cli_json_add_number(report->all, "tolerate", (uint64_t)wanted);
     cli_json_add_number(report->all, "tolerates_now", (uint64_t)possible);
-    if (possible < wanted)
-        add_problem(report, "the cluster does not tolerate %d more failed host%s: %s", wanted,
-                    plural_s((uint64_t)wanted), why.length > 0 ? why.bytes : "too few are online");
 }
 
 // Pacemaker escapes an agent's reason twice.
@@ -227,6 +227,11 @@ static void add_pacemaker(struct report *report)
              xml_child(xml_child(report->source.monitor, "failures"), "failure");
          failure != NULL; failure = failure->next)
         add_failure(report, failure);
+    struct json_object *warnings = ha_warnings_find(cib);
+    for (size_t i = 0; i < json_object_array_length(warnings); i++)
+        add_problem(report, "%s",
+                    json_object_get_string(member(json_object_array_get_idx(warnings, i), "text")));
+    json_object_put(warnings);
 }
 
 static struct json_object *collect_from_volumes(const void *context)
@@ -304,7 +309,7 @@ static void describe_settings(struct json_object *row, struct text *text)
 static void print_vms(struct json_object *rows)
 {
     struct cli_table table;
-    cli_table_init(&table, "VM\tHOST\tSTATE\tPRIORITY\tSETTINGS");
+    cli_table_init(&table, "VM\tHOST\tNEXT\tSTATE\tPRIORITY\tSETTINGS");
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         TEXT(settings, HA_WHY_BYTES);
@@ -315,6 +320,7 @@ static void print_vms(struct json_object *rows)
                      json_object_get_boolean(member(row, "never")) ? " never" : " not protected");
         cli_table_add(&table, "%s", text_of(row, "name"));
         cli_table_add(&table, "%s", text_of(row, "node"));
+        cli_table_add(&table, "%s", text_of(row, "next_host"));
         cli_table_add(&table, "%s", text_of(row, "status"));
         cli_table_add(&table, "%s", text_of(row, "priority"));
         cli_table_add(&table, "%s", settings.length > 0 ? settings.bytes + 1 : "");

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm maintenance. The host gets Pacemaker's standby mode only when it is empty, because
-// Pacemaker would stop a VM that has no other host, and restart one whose migration fails.
+// Pacemaker recovers no failed host while it migrates, and no longer watches a VM that stays.
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -52,7 +52,7 @@ static bool set_standby(struct maintenance *work, bool is_on, struct text *why)
     if (node == NULL || (is_on && !resources_are_enabled(&work->cib)))
         return true;
     cib_set(&work->cib, node, CIB_PARAMETERS, "standby", is_on ? "on" : NULL);
-    return cib_commit(&work->cib, why);
+    return protection_commit(&work->cib, why);
 }
 
 // --- enter ---------------------------------------------------------------------------------------
@@ -112,6 +112,9 @@ static int enter(struct maintenance *work)
                          host_name(work), staying > 0 ? staying : found,
                          plural(staying, " is", "s are"), plural(staying, "it", "them"),
                          host_name(work));
+    if (!ha_check_located(work->inventory, &why))
+        return tool_fail("%s takes no new VMs, but may not be empty: %s", host_name(work),
+                         why.bytes);
     const struct paths *unlisted = &work->inventory->unlisted[work->host];
     if (unlisted->count > 0)
         return tool_fail("%s takes no new VMs, but still runs the VM that was started as %s, "

@@ -182,24 +182,54 @@ static void print_tables(const struct plan *plan, const struct layout *layout)
 
 // --- the subcommand ------------------------------------------------------------------------------
 
-// A move is checked against the rules as they are by then. Later moves rely on earlier ones, so the
-// first failure ends the plan.
-static int apply(const struct plan *plan, const struct tool_options *options)
+// Keeps the rest of the plan from choosing that move again.
+static void plan_without(struct plan *plan, struct rebalance_move failed, size_t attempts)
+{
+    plan->inventory->model.vms[failed.vm].banned_hosts |= model_host_bit(failed.to);
+    plan->moves_max -= attempts - 1;
+    make_plan(plan);
+}
+
+static void note_move(struct model *model, const struct rebalance_move *move)
+{
+    struct layout layout;
+    layout_init(&layout, model);
+    layout_move_group(&layout, move->vm, move->to);
+    for (size_t vm = 0; vm < model->vm_count; vm++) {
+        model->vms[vm].is_fixed =
+            model->vms[vm].is_fixed || model->vms[vm].host != layout.host_of[vm];
+        model->vms[vm].host = layout.host_of[vm];
+    }
+    layout_deinit(&layout);
+}
+
+// A move is checked against the rules as they are by then. Later moves rely on earlier ones, so
+// after a failure the rest is planned again.
+static int apply(struct plan *plan, const struct tool_options *options)
 {
     static struct vm vm;
     struct stop_request stop;
     int status = TOOL_EXIT_OK;
     stop_request_init(&stop);
-    for (size_t i = 0; i < plan->count && status == TOOL_EXIT_OK; i++) {
-        const struct rebalance_move *move = &plan->moves[i];
+    for (size_t i = 0; i < plan->count;) {
+        const struct rebalance_move *move = &plan->moves[i++];
         TEXT(why, HA_WHY_BYTES);
         if (stop_request_has_come(&stop))
             return tool_fail("interrupted; the remaining migrations were not made");
-        if (!vm_load(&vm, plan->inventory->directories.each[move->vm], &why))
-            return tool_fail("%s", why.bytes);
-        status = tool_protected_migrate(&vm, plan->inventory->model.hosts[move->to].name, options,
-                                        &stop);
-        vm_unload(&vm);
+        bool is_loaded = vm_load(&vm, plan->inventory->directories.each[move->vm], &why);
+        int outcome = is_loaded
+                          ? tool_protected_migrate(&vm, plan->inventory->model.hosts[move->to].name,
+                                                   options, &stop)
+                          : tool_fail("%s", why.bytes);
+        if (is_loaded)
+            vm_unload(&vm);
+        if (outcome == TOOL_EXIT_OK) {
+            note_move(&plan->inventory->model, move);
+            continue;
+        }
+        status = outcome;
+        plan_without(plan, *move, i);
+        i = 0;
     }
     return status;
 }

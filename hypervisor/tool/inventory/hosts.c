@@ -102,7 +102,7 @@ static struct json_object *read_volumes(const void *unused)
 static struct json_object *ask_listener(const void *host)
 {
     TEXT(ignored, 1);
-    return host_request_report(host, 0, &ignored);
+    return host_request_report(host, 0, NULL, &ignored);
 }
 
 static void copy_members(struct json_object *row, struct json_object *from,
@@ -117,7 +117,7 @@ static void add_report(struct json_object *row, struct json_object *report, bool
 {
     cli_json_add_flag(row, "listening", report != NULL);
     if (report == NULL && is_local)
-        report = host_report_make(0);
+        report = host_report_make(0, NULL);
     copy_members(row, report, (const char *const[]){"cpus", "memory_bytes", "shutting_down", NULL});
     json_object_put(report);
 }

@@ -11,6 +11,7 @@
 #include "base/host/cached_result.h"
 #include "base/text.h"
 #include "hypervisor/catalog/vm_names.h"
+#include "hypervisor/ha/ha_warnings.h"
 #include "hypervisor/ha/vm_status.h"
 #include "hypervisor/metrics/host_counters.h"
 #include "hypervisor/tool/metrics/local_usage.h"
@@ -37,6 +38,7 @@ enum vm_metric {
     MIGRATION_DURATION,
     MIGRATION_DOWNTIME,
     HA_RESTARTS,
+    HA_WARNING,
     VM_METRICS
 };
 
@@ -62,6 +64,9 @@ static const struct metric table[VM_METRICS] = {
     [HA_RESTARTS] =
         {"lunvm_ha_restarts_total", METRIC_COUNTER,
          "VMs that Pacemaker has started on this host after they or their host failed."},
+    [HA_WARNING] = {"lunvm_ha_warning", METRIC_GAUGE,
+                    "1 for each thing that keeps a protected VM from running, or from restarting "
+                    "after a failure."},
 };
 
 static uint64_t number_of(struct json_object *object, const char *name)
@@ -142,6 +147,33 @@ static void add_inventory(struct metrics *metrics)
     json_object_put(states);
 }
 
+static struct json_object *find_warnings(const void *unused)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(ignored, 1);
+    (void)unused;
+    cib_read(&cib, &ignored);
+    return ha_warnings_find(&cib);
+}
+
+static void add_warnings(struct metrics *metrics)
+{
+    static const struct cached_result cache = {VM_RUN "/.ha-warnings", 0600, INVENTORY_INTERVAL_S,
+                                               find_warnings, NULL};
+    uint64_t age_s;
+    cached_result_renew_if_due(&cache, INVENTORY_WAIT_MS);
+    struct json_object *warnings = cached_result_read(&cache, &age_s);
+    for (size_t i = 0; warnings != NULL && i < json_object_array_length(warnings); i++) {
+        struct json_object *warning = json_object_array_get_idx(warnings, i);
+        const char *directory = text_of(warning, "directory");
+        metrics_add(metrics, HA_WARNING,
+                    METRIC_LABELS("kind", text_of(warning, "kind"), "vm", basename(directory),
+                                  "directory", directory),
+                    1);
+    }
+    json_object_put(warnings);
+}
+
 // --- this host -----------------------------------------------------------------------------------
 
 static const char *state_label(const char *status)
@@ -205,6 +237,7 @@ static int run_metrics(const struct cli_call *call)
         return tool_fail("permission denied: run as root");
     struct metrics *metrics = metrics_new(table, VM_METRICS, cli_has(call, "json"));
     add_inventory(metrics);
+    add_warnings(metrics);
     struct json_object *rows = local_usage_collect(SUPERVISORS_MS);
     for (size_t i = 0; i < json_object_array_length(rows); i++)
         add_local_vm(metrics, json_object_array_get_idx(rows, i));

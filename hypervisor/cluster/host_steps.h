@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// One host's part in a procedure of the whole cluster.
+//
+//   ready      nothing: the host takes such steps
+//   close      it takes no more VMs               shutdown TIME   `lunvm host-shutdown`
+//   unmount V  if the volume V is mounted         resume TIME     `lunvm host-start`
+//   mount V    from /etc/fstab, unless it is
+#pragma once
+
+#include <stdbool.h>
+
+struct text;
+
+bool host_step_exists(const char *step);
+// False with a sentence in `why`.
+bool host_step_run(const char *step, const char *argument, struct text *why);
+// On all hosts that are up, at once. False with each failure in `why`.
+bool host_step_run_everywhere(const char *step, const char *argument, struct text *why);

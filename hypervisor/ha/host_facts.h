@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+// What only this host knows, recorded in Pacemaker's configuration for the plan (ha_plan.h): its
+// memory, the VMs that run here, and what it lacks for each protected VM.
+#pragma once
+
+struct json_object;
+
+// Reads the volumes, so it may hang. Protected VMs that run elsewhere and are members of `checked`,
+// which may be NULL, are not looked at again. Returns the new such object, or NULL after a failure.
+struct json_object *host_facts_record(struct json_object *checked);

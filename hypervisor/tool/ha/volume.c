@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunvm volume: takes a volume off all hosts, for fsck or for good, and brings it back.
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
+#include "hypervisor/cluster/host_steps.h"
+#include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/tool/ha/ha_commands.h"
+
+struct volume_work {
+    char mount[PATH_MAX];
+    struct cib cib; // unread if Pacemaker does not run here
+    bool is_mounted, is_removal;
+};
+
+static bool is_below(const char *path, const char *mount)
+{
+    return path != NULL && strncmp(path, mount, strlen(mount)) == 0 && path[strlen(mount)] == '/';
+}
+
+static bool has_file_on(const struct vm *vm, const char *mount)
+{
+    bool has_file = is_below(vm->directory, mount) || is_below(vm->machine.cdrom.file, mount);
+    for (unsigned i = 0; i < vm->disk_count; i++)
+        has_file = has_file || is_below(vm->disks[i], mount);
+    return has_file;
+}
+
+static bool check_vm(const struct volume_work *work, const char *directory, struct text *why)
+{
+    static struct vm vm;
+    const struct xml *resource = resources_find_vm(&work->cib, directory);
+    struct vm_runner runner;
+    TEXT(ignored, 1);
+    if (!vm_load(&vm, directory, &ignored))
+        return true;
+    vm_find_runner(&vm, &runner);
+    bool is_wanted = resource != NULL && resources_wants_running(&work->cib, resource);
+    if (has_file_on(&vm, work->mount) && (runner.is_running || is_wanted))
+        text_add(why, "%s uses %s; stop or save it, or move its storage", vm.name, work->mount);
+    else if (has_file_on(&vm, work->mount) && work->is_removal)
+        text_add(why, "%s has files on %s; move its storage, or delete it", vm.name, work->mount);
+    vm_unload(&vm);
+    return why->length == 0;
+}
+
+static bool check_unused(const struct volume_work *work, struct text *why)
+{
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    TEXT(ignored, 1);
+    vm_names_list(NULL, &directories, &ignored);
+    for (size_t i = 0; i < directories.count; i++) {
+        if (!check_vm(work, directories.each[i], why))
+            return false;
+    }
+    return true;
+}
+
+static int begin(const struct cli_call *call, struct volume_work *work)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    struct tool_options options;
+    TEXT(why, HA_WHY_BYTES);
+    TEXT(ignored, 1);
+    int status = tool_parse(call, &options);
+    if (status != CLI_CONTINUE)
+        return status;
+    text_copy(work->mount, sizeof(work->mount), call->operands[0]);
+    for (size_t end = strlen(work->mount); end > 1 && work->mount[end - 1] == '/'; end--)
+        work->mount[end - 1] = '\0';
+    if (work->mount[0] != '/')
+        return tool_refuse("invalid volume '%s': give the absolute path of its mount point",
+                           work->mount);
+    shared_volumes(&volumes);
+    work->is_mounted = paths_have(&volumes, work->mount);
+    cib_read(&work->cib, &ignored);
+    return host_step_run_everywhere("ready", "", &why)
+               ? CLI_CONTINUE
+               : tool_fail("%s; nothing was changed", why.bytes);
+}
+
+static bool is_in_pacemaker(const struct volume_work *work)
+{
+    return resources_find_volume(&work->cib, work->mount) != NULL;
+}
+
+static int take_offline(const struct volume_work *work)
+{
+    TEXT(why, HA_WHY_BYTES);
+    if (!work->is_mounted && !is_in_pacemaker(work))
+        return tool_fail("%s: no lunfs volume is mounted there on this host", work->mount);
+    if (!check_unused(work, &why))
+        return tool_fail("%s; nothing was changed", why.bytes);
+    if (!host_step_run_everywhere("unmount", work->mount, &why))
+        return tool_fail(
+            "%s. Remove the cause and repeat this command, or run `lunvm volume online %s`",
+            why.bytes, work->mount);
+    return TOOL_EXIT_OK;
+}
+
+// The VMs that are left were on the volume itself, or no longer have a disk there.
+static bool take_from_pacemaker(struct volume_work *work, struct text *why)
+{
+    CLEANUP_PATHS struct paths removed = {.count = 0};
+    char id[RESOURCE_ID_BYTES];
+    struct cib *cib = &work->cib;
+    for (struct xml *vm = resources_next_vm(cib, NULL), *next; vm != NULL; vm = next) {
+        next = resources_next_vm(cib, vm);
+        if (is_below(cib_get(vm, CIB_PARAMETERS, "directory"), work->mount)) {
+            paths_add(&removed, xml_get(vm, "id"));
+            resources_remove(cib, vm);
+        }
+    }
+    resources_remove_volume(cib, work->mount);
+    resources_volume_id(work->mount, id);
+    paths_add(&removed, id);
+    if (!protection_commit(cib, why))
+        return false;
+    for (size_t i = 0; i < removed.count; i++)
+        protection_forget(removed.each[i]);
+    return true;
+}
+
+static int offline(struct volume_work *work)
+{
+    int status = take_offline(work);
+    if (status == TOOL_EXIT_OK)
+        tool_say("%s is unmounted on all hosts that are up. A host that boots mounts it again.",
+                 work->mount);
+    return status;
+}
+
+static int online(struct volume_work *work)
+{
+    TEXT(why, HA_WHY_BYTES);
+    if (!host_step_run_everywhere("mount", work->mount, &why))
+        return tool_fail("%s", why.bytes);
+    tool_say("%s is mounted on all hosts that are up.", work->mount);
+    return TOOL_EXIT_OK;
+}
+
+static int remove_volume(struct volume_work *work)
+{
+    CLEANUP_PATHS struct paths known = {.count = 0};
+    TEXT(why, HA_WHY_BYTES);
+    work->is_removal = true;
+    if (is_in_pacemaker(work))
+        resources_list_volumes(&work->cib, &known);
+    if (known.count == 1)
+        return tool_fail(
+            "%s is the last volume, which fences the hosts; run `lunvm ha disable` first",
+            work->mount);
+    int status = take_offline(work);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    if (is_in_pacemaker(work) && !take_from_pacemaker(work, &why))
+        return tool_fail("%s", why.bytes);
+    tool_say(
+        "%s is unmounted and its data is unchanged. Delete its line in /etc/fstab on all hosts.",
+        work->mount);
+    return TOOL_EXIT_OK;
+}
+
+static int run(const struct cli_call *call, int (*act)(struct volume_work *work))
+{
+    static struct volume_work work;
+    int status = begin(call, &work);
+    if (status == CLI_CONTINUE)
+        status = act(&work);
+    cib_release(&work.cib);
+    return status;
+}
+
+static int run_offline(const struct cli_call *call)
+{
+    return run(call, offline);
+}
+
+static int run_online(const struct cli_call *call)
+{
+    return run(call, online);
+}
+
+static int run_remove(const struct cli_call *call)
+{
+    return run(call, remove_volume);
+}
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_command offline_command = {
+    .name = "offline",
+    .operands = "MOUNT",
+    .summary = "Unmount a volume on all hosts, as for fsck.lunfs",
+    .notes = "Refused while a VM that uses it is running. All hosts must run 'lunvm listen'.",
+    .examples = "lunvm volume offline /vm\n",
+    .options = {tool_outcome_options},
+    .run = run_offline,
+};
+
+static const struct cli_command online_command = {
+    .name = "online",
+    .operands = "MOUNT",
+    .summary = "Mount a volume on all hosts, from /etc/fstab",
+    .examples = "lunvm volume online /vm\n",
+    .options = {tool_outcome_options},
+    .run = run_online,
+};
+
+static const struct cli_command remove_command = {
+    .name = "remove",
+    .operands = "MOUNT",
+    .summary = "Unmount a volume on all hosts, and take it out of high availability",
+    .notes = "Refused while a VM has files on it. Its data is not changed.",
+    .examples = "lunvm volume remove /old\n",
+    .options = {tool_outcome_options},
+    .run = run_remove,
+};
+
+const struct cli_command tool_volume_command = {
+    .name = "volume",
+    .summary = "Take a volume off all hosts, or bring it back",
+    .subcommands = CLI_COMMANDS(&offline_command, &online_command, &remove_command),
+};

@@ -38,21 +38,11 @@ enum { BURST_MS_DEFAULT = 1000 };
 
 // --- from lanes and servers ----------------------------------------------------------------------
 
-static void on_shut_out(struct environment_post *post)
-{
-    struct exports *exports =
-        (struct exports *)((char *)post - offsetof(struct exports, shut_out_post));
-    volume_fail(exports->volume, -ERROR_SHUT_OUT,
-                "the LUN rejected the I/O of an exported disk with a reservation conflict");
-}
-
 static void lane_failed(void *context, int error)
 {
     struct exports *exports = context;
     log_error(exports->volume->log, 0, "%s: I/O error on an exported disk: %s",
               exports->volume->device->name, strerror(-error));
-    if (error == -EBADE && !atomic_exchange(&exports->is_shut_out, true))
-        environment_event_post(exports->volume->environment, &exports->shut_out_post);
 }
 
 static void guest_broke(struct export_disk *disk, const char *why)
@@ -892,7 +882,6 @@ struct exports *exports_new(const struct exports_config *config)
         .failed = lane_failed,
         .context = exports,
     };
-    exports->shut_out_post.function = on_shut_out;
     LIST_INIT(&exports->all);
     wait_queue_init(&exports->ended);
     export_retries_init(&exports->retries, exports, restore);
@@ -905,7 +894,6 @@ void exports_free(struct exports *exports)
     export_retries_deinit(&exports->retries);
     for (unsigned i = 0; i < exports->lane_count; i++)
         export_lane_free(exports->lanes[i]);
-    environment_event_post_cancel(exports->volume->environment, &exports->shut_out_post);
     io_buffers_free(exports->buffers);
     free(exports);
 }

@@ -61,9 +61,7 @@ struct exports {
     struct export_shares shares;
     struct wait_queue ended;
     struct export_retries retries;
-    unsigned job_count; // export_jobs.h
-    struct environment_post shut_out_post;
-    atomic_bool is_shut_out;
+    unsigned job_count;                  // export_jobs.h
     char why[512];                       // the last image was refused
     struct export_failure block_failure; // the last one, for a caller that repeats its request
 };

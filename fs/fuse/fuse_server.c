@@ -124,8 +124,6 @@ static void lane_failed(void *context, int error)
     struct fuse_server *server = context;
     log_error(server->volume->log, 0, "%s: a data transfer failed: %s",
               server->volume->device->name, strerror(-error));
-    if (error == -EBADE && !atomic_exchange(&server->is_shut_out, true))
-        environment_event_post(server->volume->environment, &server->shut_out_post);
 }
 
 // --- posted to the core ----------------------------------------------------------------------
@@ -145,13 +143,6 @@ static void on_live(struct environment_post *post)
     if (server->is_successor && !server->keeps_mount)
         fuse_server_drop_all(server);
     server->config.live(server->config.context);
-}
-
-static void on_shut_out(struct environment_post *post)
-{
-    struct fuse_server *server =
-        (struct fuse_server *)((char *)post - offsetof(struct fuse_server, shut_out_post));
-    volume_fail(server->volume, -ERROR_SHUT_OUT, "an I/O thread's request was refused");
 }
 
 static void wind_down(void *argument)
@@ -236,7 +227,6 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     server->drain_post.function = on_drain;
     server->live_post.function = on_live;
     server->ended_post.function = on_ended;
-    server->shut_out_post.function = on_shut_out;
     server->gate_timer.fire = fuse_request_gate_timer;
     server->patrol_timer.fire = fuse_request_patrol_timer;
     LIST_INIT(&server->alive);

@@ -69,7 +69,8 @@ bool lane_must_repeat(const struct lane_volume *volume, bool is_write, int error
 {
     if (error != 0)
         return volume->core_retries &&
-               io_error_is_transient(gate_filter_conflict(volume->gate, error));
+               (io_error_is_transient(gate_filter_conflict(volume->gate, error)) ||
+                error == -EBADE);
     return !is_write && !gate_has_lease(volume->gate, clock_ns(CLOCK_BOOTTIME));
 }
 

@@ -87,7 +87,9 @@ void lane_meter_transfer(struct lane *lane, int descriptor, bool is_write, size_
 // On true the caller is counted in the pass, until pass_leave, and the lease was good after that.
 bool lane_enter(const struct lane_volume *volume, struct pass *pass, unsigned kind);
 // Whether the core must repeat a transfer that has ended with `error` (0 or negative): it failed in
-// a way that may pass, or it is a read that ended without a lease (rule 47).
+// a way that may pass, or it is a read that ended without a lease (rule 47). So must one that the
+// LUN has refused for a fence: the core ends the mount first, and the caller gets no error (rule
+// 36).
 bool lane_must_repeat(const struct lane_volume *volume, bool is_write, int error);
 // The file was read or written just now. Before the pass is left: whoever drains it then finds the
 // time.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -63,7 +64,7 @@ bool ring3_lane_serves(struct ring3_life *life, struct open_file *open, bool is_
         is_served = transfer(life, open, is_write, offset, buffer, length, result);
     // lane_must_repeat, on the simulated clock
     if (is_served &&
-        (*result < 0 ? io_error_is_transient((int)*result)
+        (*result < 0 ? io_error_is_transient((int)*result) || *result == -EBADE
                      : !is_write && !gate_has_lease(&life->gate, environment_boot_ns(environment))))
         is_served = false;
     pass_leave(pass);

@@ -196,9 +196,21 @@ static void test_full_engine_refuses_and_reports_a_stall(void **state)
         run(all[i]);
 }
 
+// Otherwise the guest would see the error before the mount has ended (rule 36).
+static void test_conflict_is_left_to_the_core(void **state)
+{
+    struct gate gate;
+    (void)state;
+    gate_init(&gate);
+    const struct lane_volume volume = {.gate = &gate, .core_retries = true};
+    assert_true(lane_must_repeat(&volume, true, -EBADE));
+    assert_false(lane_must_repeat(&volume, true, -ENODATA));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_conflict_is_left_to_the_core),
         cmocka_unit_test_setup_teardown(test_transfer_is_counted_until_it_ends, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_simple_ranges_qualify, setup, teardown),
         cmocka_unit_test_setup_teardown(test_transfers_need_the_lease, setup, teardown),

@@ -51,7 +51,11 @@ static void add_contact(struct cluster *cluster, struct cluster_node_status *nod
     const struct cluster_peer *peer = cluster_peer_find(cluster, node->node_id, node->incarnation);
     if (node->is_self || peer == NULL)
         return;
-    node->is_absent = cluster->corosync != NULL && !corosync_sees(cluster->corosync, node->node_id);
+    // corosync sees a node again a moment before its grace period ends. In between it would look
+    // like one that has never left, and `lunfs fence --grace` would expel it.
+    node->is_absent =
+        (cluster->awaited_slots >> node->slot & 1) != 0 ||
+        (cluster->corosync != NULL && !corosync_sees(cluster->corosync, node->node_id));
     node->connected_ms =
         1 + (environment_boot_ns(cluster->config.environment) - peer->returned_ns) / 1000000;
 }

@@ -93,3 +93,23 @@ void mount_health_read(const char *directory, struct mount_health *health)
     if (health->state != MOUNT_JOINING && !is_in_mount_table(directory))
         *health = (struct mount_health){.state = MOUNT_JOINING};
 }
+
+bool mount_health_check_path(const char *path, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    struct mount_health health = {.state = MOUNT_RUNNING};
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        size_t length = strlen(volumes.each[i]);
+        if (strncmp(path, volumes.each[i], length) != 0 ||
+            (path[length] != '/' && path[length] != '\0'))
+            continue;
+        mount_health_read(volumes.each[i], &health);
+        if (health.state != MOUNT_RUNNING) {
+            text_add(why, "the volume %s is %s on this host; see `lunfs nodes`", volumes.each[i],
+                     mount_state_name(health.state));
+            return false;
+        }
+    }
+    return true;
+}

@@ -5,6 +5,8 @@
 
 #include <stdbool.h>
 
+struct text;
+
 enum mount_state {
     MOUNT_RUNNING,
     MOUNT_WAITING, // has the LUN, but waits for quorum or for another node
@@ -26,3 +28,5 @@ struct mount_health {
 // `directory` is a mount point as the kernel's table spells it. Needs root.
 void mount_health_read(const char *directory, struct mount_health *health);
 const char *mount_state_name(enum mount_state state);
+// False with a sentence in `why` if `path` is spelled as below a mount on which it would hang.
+bool mount_health_check_path(const char *path, struct text *why);

@@ -2,10 +2,12 @@
 #include "hypervisor/host/host_fitness.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <net/if.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "hypervisor/cpu/cpu_features.h"
 #include "hypervisor/cpu/cpu_host.h"
@@ -55,18 +57,30 @@ static bool has_files(const struct vm *vm, bool is_thorough, struct text *why)
 static bool has_cpu(const struct hardware *hardware, struct text *why)
 {
     struct cpu_features offered;
-    return cpu_host_features(&offered, why) &&
-           (hardware->cpu_features.baseline <= HARDWARE_CPU_HOST ||
+    return hardware->cpu_features.baseline <= HARDWARE_CPU_HOST ||
+           (cpu_host_features(&offered, why) &&
             cpu_features_meet(&offered, &hardware->cpu_features, why));
+}
+
+static bool has_kvm(struct text *why)
+{
+    CLEANUP_CLOSE int kvm = open("/dev/kvm", O_RDWR | O_CLOEXEC);
+    if (kvm < 0)
+        text_add(why, "/dev/kvm: %s", strerror(errno));
+    return kvm >= 0;
+}
+
+bool host_fitness_check_hardware(const struct vm *vm, struct text *why)
+{
+    const struct hardware *hardware = &vm->machine.hardware;
+    return (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(hardware, why);
 }
 
 bool host_fitness_check(const struct vm *vm, bool is_thorough, struct text *why)
 {
-    const struct hardware *hardware = &vm->machine.hardware;
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
         if (!has_network(&vm->machine.cards[i], why))
             return false;
     }
-    return has_files(vm, is_thorough, why) && (!hardware->has_tpm || swtpm_is_installed(why)) &&
-           has_cpu(hardware, why);
+    return has_files(vm, is_thorough, why) && has_kvm(why) && host_fitness_check_hardware(vm, why);
 }

@@ -7,6 +7,8 @@
 
 #include "base/text.h"
 #include "hypervisor/devices/net/bridge.h"
+#include "hypervisor/host/host_fitness.h"
+#include "hypervisor/plan/capacity.h"
 #include "hypervisor/plan/copies.h"
 #include "hypervisor/plan/divergence.h"
 #include "hypervisor/plan/networks.h"
@@ -148,7 +150,8 @@ static bool check_vm(const struct site *site, const struct vm *vm, struct text *
         return networks_check_mapped(site->plan, vm, "it", why) && check_bridges(site, vm, why) &&
                check_file(site, boot->kernel, why) && check_file(site, boot->initrd, why) &&
                check_file(site, boot->firmware, why) &&
-               check_file(site, vm->machine.cdrom.file, why);
+               check_file(site, vm->machine.cdrom.file, why) &&
+               host_fitness_check_hardware(vm, why);
     return false;
 }
 
@@ -169,16 +172,30 @@ static bool check_replica(const struct site *site, const struct plan_member *mem
     return is_fit;
 }
 
+static bool check_no_stray(const struct site *site, const struct plan_member *member,
+                           struct json_object *copy, struct text *why)
+{
+    char path[PATH_MAX];
+    const char *stray = site_json_text(copy, "stray");
+    site_path(site, member, path);
+    if (*stray != '\0')
+        text_add(why, "the replica of %s must have no files; move %s/%s away", member->name, path,
+                 stray);
+    return *stray == '\0';
+}
+
 bool failover_check_replicas(const struct site *site, struct text *why)
 {
     CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
     bool is_fit = report != NULL;
     for (size_t i = 0; is_fit && i < site->plan->member_count; i++) {
         struct json_object *copy = json_object_array_get_idx(report, i);
-        if (site->plan->members[i].is_vm && copy_has_role(copy, "replica"))
-            is_fit = check_replica(site, &site->plan->members[i], copy, why);
+        const struct plan_member *member = &site->plan->members[i];
+        is_fit = check_no_stray(site, member, copy, why) &&
+                 (!member->is_vm || !copy_has_role(copy, "replica") ||
+                  check_replica(site, member, copy, why));
     }
-    return is_fit;
+    return is_fit && capacity_check(site, report, why);
 }
 
 // --- when the members are here -------------------------------------------------------------------
@@ -225,7 +242,7 @@ static bool settle_and_start(const struct site *site, struct text *why)
 
 // --- the commands --------------------------------------------------------------------------------
 
-bool failover_planned(const struct site *site, struct text *why)
+bool failover_planned(const struct site *site, bool is_dry_run, struct text *why)
 {
     CLEANUP_JSON_OBJECT struct json_object *own = copies_report(site, why);
     CLEANUP_JSON_OBJECT struct json_object *other =
@@ -233,11 +250,13 @@ bool failover_planned(const struct site *site, struct text *why)
     if (own != NULL && other == NULL)
         text_add(why, ". If that site is lost, use --force");
     if (other == NULL || !check_undivided(site, own, other, why) ||
-        !check_roles(site, own, other, why) || !rehearsal_clean(site, why))
+        !check_roles(site, own, other, why) || (!is_dry_run && !rehearsal_clean(site, why)))
         return false;
     if (count_role(other, "primary") > 0 &&
         (!remote_call(site, REMOTE_SEND, why) || !failover_check_replicas(site, why)))
         return false;
+    if (is_dry_run)
+        return remote_call(site, REMOTE_CHECK, why);
     if (count_role(other, "primary") + count_role(other, "demoting") > 0 &&
         !remote_call(site, REMOTE_RELEASE, why)) {
         text_add(why, ". Nothing is lost, but VMs may be off: repeat the command");

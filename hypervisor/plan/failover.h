@@ -16,7 +16,8 @@
 
 // Whether the VMs of this site's replicas could run on this host, as a planned fail-over demands.
 bool failover_check_replicas(const struct site *site, struct text *why);
-bool failover_planned(const struct site *site, struct text *why);
+// A dry run ends before the VMs are shut down.
+bool failover_planned(const struct site *site, bool is_dry_run, struct text *why);
 // Promotes the newest whole states, and tries to power off the VMs at the other site.
 bool failover_forced(const struct site *site, struct text *why);
 // Starts the VMs if all members are primary here. Unless it `ignores_other_site`, it refuses if

@@ -2,29 +2,34 @@
 #include "hypervisor/plan/remote.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/text.h"
+#include "fs/protocol/mount_health.h"
 #include "hypervisor/plan/child.h"
 #include "hypervisor/plan/copies.h"
 #include "hypervisor/plan/divergence.h"
 #include "hypervisor/plan/power.h"
 #include "hypervisor/plan/rehearsal.h"
 
-enum { VERSION = 1, ARGUMENTS_MAX = 24 };
+enum { VERSION = 1, ARGUMENTS_MAX = 24, STALL_S = 120, LOOK_EVERY_S = 5 };
 
 static const struct step {
     const char *name;
-    const char *limit_s; // for timeout(1): a site whose volume hangs still answers ssh. 0: none
+    const char *limit_s; // for timeout(1): a site whose volume hangs still answers ssh.
+    // 0: the transfers and shutdowns have their own limits, and watch_volume covers the rest.
 } steps[REMOTE_STEPS] = {
-    [REMOTE_DEFINE] = {"define", "0"},   [REMOTE_DELETE] = {"delete", "0"},
+    [REMOTE_DEFINE] = {"define", "300"}, [REMOTE_DELETE] = {"delete", "300"},
     [REMOTE_REPORT] = {"report", "120"}, [REMOTE_SEND] = {"send", "0"},
     [REMOTE_RELEASE] = {"release", "0"}, [REMOTE_POWER_OFF] = {"power-off", "30"},
+    [REMOTE_CHECK] = {"check", "300"},
 };
 
 // --- the calling site ----------------------------------------------------------------------------
@@ -64,11 +69,11 @@ static struct json_object *read_answer(const struct site *site, const char *host
     CLEANUP_FREE char *line = NULL;
     size_t capacity = 0;
     struct json_object *answer = NULL;
-    while (getline(&line, &capacity, stream) > 0) {
+    while (answer == NULL && getline(&line, &capacity, stream) > 0) {
         CLEANUP_JSON_OBJECT struct json_object *message = json_tokener_parse(line);
         if (json_object_object_get(message, "note") != NULL)
             site_say(site, "[%s] %s", host, site_json_text(message, "note"));
-        else if (answer == NULL && json_object_is_type(message, json_type_object))
+        else if (json_object_is_type(message, json_type_object))
             answer = json_object_get(message);
     }
     return answer;
@@ -88,13 +93,17 @@ static struct json_object *ask_host(const struct site *site, const char *host,
     FILE *stream = fdopen(ends[0], "r");
     CHECK(stream != NULL);
     CLEANUP_JSON_OBJECT struct json_object *answer = read_answer(site, host, stream);
-    (void)fclose(stream);
+    // The process that hangs on the volume keeps the session open.
+    bool is_given_up = json_object_object_get(answer, "unavailable") != NULL && child.pid > 0;
+    if (is_given_up)
+        kill(child.pid, SIGTERM);
     child_end(&child, &problem);
+    (void)fclose(stream);
     if (json_object_object_get(answer, "result") != NULL ||
         json_object_object_get(answer, "error") != NULL)
         return json_object_get(answer);
     text_add(why, "%s%s: %s%s", why->length > 0 ? "; " : "", host,
-             site_json_text(answer, "unavailable"), problem.bytes);
+             site_json_text(answer, "unavailable"), is_given_up ? "" : problem.bytes);
     return NULL;
 }
 
@@ -239,11 +248,34 @@ static struct json_object *serve_step(struct json_object *request, enum remote_s
                   copies_check_users(&site, why) && power_stop_in_order(&site, false, why) &&
                   copies_hand_over(&site, why);
         break;
+    case REMOTE_CHECK:
+        is_done =
+            open_same_plan(&site, request, side, false, why) && copies_check_users(&site, why);
+        break;
     default: // It must work while a step hangs, and with a plan that was changed in the emergency.
         is_done = site_load(&site, why) && check_side(&site, side, why) &&
                   power_stop_in_order(&site, true, why);
     }
     return is_done ? json_object_new_boolean(true) : NULL;
+}
+
+// Gives the step up if the volume hangs meanwhile, so that the caller tries the next host.
+static void watch_volume(const char *volume)
+{
+    pid_t parent = getpid();
+    if (fork() != 0)
+        return;
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
+        _exit(EXIT_FAILURE);
+    for (unsigned stalled_s = 0;; sleep(LOOK_EVERY_S)) {
+        TEXT(why, PLAN_WHY_BYTES);
+        stalled_s = mount_health_check_path(volume, &why) ? 0 : stalled_s + LOOK_EVERY_S;
+        if (stalled_s <= STALL_S)
+            continue;
+        reply("unavailable", json_object_new_string(why.bytes));
+        kill(parent, SIGKILL);
+        _exit(EXIT_FAILURE);
+    }
 }
 
 void remote_serve(void)
@@ -261,11 +293,14 @@ void remote_serve(void)
         text_add(&why, "the request is not understood; install the same release at both sites");
     else
         plan = plan_parse(site_json_text(request, "plan"), &why);
-    if (plan == NULL || !site_check_volume(plan, side, &why)) {
+    if (plan == NULL || !mount_health_check_path(plan->sites[side].volume, &why) ||
+        !site_check_volume(plan, side, &why)) {
         plan_free(plan);
         reply("unavailable", json_object_new_string(why.bytes));
         return;
     }
+    if (step == REMOTE_SEND || step == REMOTE_RELEASE)
+        watch_volume(plan->sites[side].volume);
     struct json_object *result = serve_step(request, step, plan, side, &why);
     reply(result != NULL ? "result" : "error",
           result != NULL ? result : json_object_new_string(why.bytes));

@@ -3,8 +3,8 @@
 //
 //   standard input    {"version": 1, "name", "site", "step", "plan", "report"}
 //   standard output   a line {"note": SENTENCE} for each progress report, and then one of
-//                     {"result": VALUE}, {"error": SENTENCE} or, from a host without the volume,
-//                     {"unavailable": SENTENCE}
+//                     {"result": VALUE}, {"error": SENTENCE} or, from a host whose volume is
+//                     missing or stalled, {"unavailable": SENTENCE}
 //
 // The request has the whole plan, so that sites with different plans do nothing. If a host fails
 // during a step, the next host repeats it.
@@ -19,6 +19,7 @@ enum remote_step {
     REMOTE_SEND,      // transfers its primaries while the VMs run
     REMOTE_RELEASE,   // shuts the VMs down, and hands the members over
     REMOTE_POWER_OFF, // gives up after a short time
+    REMOTE_CHECK,     // only what REMOTE_RELEASE checks first
     REMOTE_STEPS,
 };
 

@@ -502,6 +502,47 @@ tests:
       - {eval_time: 19m, alertname: LunvmVmStuck, exp_alerts: []}
       - {eval_time: 20m, alertname: LunvmVmStuck, exp_alerts: []}
 
+  - name: LunvmHaWarning fires
+    interval: 1m
+    input_series:
+      - {series: 'lunvm_ha_warning{instance="h1",kind="no-host",vm="web",directory="/vm/vms/web"}', values: "1x60"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: LunvmHaWarning
+        exp_alerts:
+          - exp_labels: {kind: no-host, vm: web, directory: /vm/vms/web, severity: warning}
+            exp_annotations:
+              summary: "High availability warns of web: no-host"
+              description: "A protected VM is off, or would not restart after a failure. lunvm ha status gives the reason."
+  - name: LunvmHaWarning is quiet
+    interval: 1m
+    input_series:
+      - {series: 'lunvm_ha_warning{instance="h1",kind="off",vm="web",directory="/vm/vms/web"}', values: "_x18 1 1"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LunvmHaWarning, exp_alerts: []}
+
+  - name: LunfsScheduleLate fires
+    interval: 1m
+    input_series:
+      - {series: 'lunfs_schedule_age_seconds{instance="h1",directory="/vm/a",schedule="hourly"}', values: "7400+60x60"}
+      - {series: 'lunfs_schedule_interval_seconds{instance="h1",directory="/vm/a",schedule="hourly"}', values: "3600x60"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: LunfsScheduleLate
+        exp_alerts:
+          - exp_labels: {directory: /vm/a, schedule: hourly, severity: warning}
+            exp_annotations:
+              summary: "The schedule hourly of /vm/a takes no snapshots"
+              description: "lunfs schedule list shows the last error."
+  - name: LunfsScheduleLate is quiet
+    interval: 1m
+    input_series:
+      - {series: 'lunfs_schedule_age_seconds{instance="h1",directory="/vm/a",schedule="hourly"}', values: "2400+60x60"}
+      - {series: 'lunfs_schedule_interval_seconds{instance="h1",directory="/vm/a",schedule="hourly"}', values: "3600x60"}
+      - {series: 'lunfs_schedule_failed{instance="h1",directory="/vm/a",schedule="hourly"}', values: "0x60"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LunfsScheduleLate, exp_alerts: []}
+
   - name: LunvmVmRestarted fires
     interval: 1m
     input_series:

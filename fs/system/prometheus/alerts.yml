@@ -193,6 +193,17 @@ groups:
           summary: "The copy of {{ $labels.directory }} is older than two intervals"
           description: "lunfs replicate status at the source shows the last error."
 
+      - alert: LunfsScheduleLate
+        expr: >-
+          min by (job, directory, schedule) (lunfs_schedule_age_seconds)
+          > 2 * max by (job, directory, schedule) (lunfs_schedule_interval_seconds) + 120
+          or max by (job, directory, schedule) (lunfs_schedule_failed) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The schedule {{ $labels.schedule }} of {{ $labels.directory }} takes no snapshots"
+          description: "lunfs schedule list shows the last error."
+
   - name: lunvm
     rules:
       - alert: LunvmVmDown
@@ -210,6 +221,14 @@ groups:
         annotations:
           summary: "VM {{ $labels.vm }} is stuck on {{ $labels.instance }}"
           description: "A disk is unavailable or full, or its supervisor does not answer. Run lunvm show and lunfs doctor."
+
+      - alert: LunvmHaWarning
+        expr: max by (job, kind, vm, directory) (lunvm_ha_warning)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "High availability warns of {{ or $labels.vm \"the cluster\" }}: {{ $labels.kind }}"
+          description: "A protected VM is off, or would not restart after a failure. lunvm ha status gives the reason."
 
       - alert: LunvmVmRestarted
         expr: increase(lunvm_ha_restarts_total[15m]) > 0

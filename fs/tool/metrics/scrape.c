@@ -167,6 +167,7 @@ static bool add_volume(struct metrics *metrics, struct volume_facts *volume, boo
     volume_metrics_add(metrics, volume);
     path_metrics_add(metrics, volume);
     replication_metrics_add(metrics, volume);
+    schedule_metrics_add(metrics, volume);
     return true;
 }
 

@@ -20,5 +20,7 @@ extern const struct metric volume_metrics[VOLUME_METRIC_COUNT];
 void volume_metrics_add(struct metrics *metrics, const struct volume_facts *volume);
 // The paths of its LUNs, from sysfs. For root also from dm-multipath, by running dmsetup.
 void path_metrics_add(struct metrics *metrics, const struct volume_facts *volume);
+// The snapshot schedules, from the cache that `lunfs schedule run-due` keeps.
+void schedule_metrics_add(struct metrics *metrics, const struct volume_facts *volume);
 // The replicated directories, from the cache that `lunfs replicate run-due` keeps.
 void replication_metrics_add(struct metrics *metrics, const struct volume_facts *volume);

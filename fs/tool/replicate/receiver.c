@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/mount_health.h"
 #include "fs/protocol/status_json.h"
 #include "fs/tool/client/tool.h"
 #include "fs/tool/replicate/roles.h"
@@ -20,9 +21,11 @@
 #include "fs/tool/trees/tool_clone_tree.h"
 #include "fs/tool/trees/tool_path.h"
 
-#define TREE "tree"
+#define TREE REPLICATED_TREE
 
 enum { CHECKPOINT_US = 2000000, FAMILY_BYTES_MAX = 64 };
+// A promotion clones each entry, and the guest then writes.
+enum { RESERVE_BYTES = 4 << 20, RESERVE_BYTES_PER_ENTRY = 8 << 10 };
 
 struct receiver {
     struct replicated *target;
@@ -162,6 +165,8 @@ static bool answer(struct receiver *receiver)
     struct json_object *message = json_object_new_object();
     json_object_object_add(message, "states", states);
     status_add_text(message, "role", replicated_role(target));
+    status_add_flag(message, "takes_origins", true);
+    roles_add_stray(target, message);
     status_add_flag(message, "has_seed", faccessat(target->snapshots.fd, seed, F_OK, 0) == 0);
     if (faccessat(target->snapshots.fd, REPLICATED_INCOMING "/" TREE, F_OK, 0) == 0)
         json_object_object_add(message, "incoming",
@@ -241,8 +246,11 @@ static bool build(struct receiver *receiver, const struct tool_directory *stagin
     TEXT(ignored, 1);
     receiver->tree = &tree;
     receiver->checkpoint_us = wire_clock_us();
+    replicated_reserve(target, RESERVE_BYTES);
     bool is_whole = tree_receive(&tree, staging, TREE, base) &&
                     wire_expect(&receiver->wire, WIRE_COMMIT, &frame);
+    if (is_whole)
+        replicated_reserve(target, RESERVE_BYTES + tree.position.entry * RESERVE_BYTES_PER_ENTRY);
     target->why = is_whole ? why : &ignored;
     is_whole = checkpoint(receiver) && is_whole;
     target->why = why;
@@ -342,6 +350,8 @@ static bool converse(struct receiver *receiver)
     bool sends = strcmp(request, "send") == 0;
     if (tool_number(receiver->hello, "version") != WIRE_VERSION)
         return wire_refuse(&receiver->wire, "unknown protocol version; upgrade the target");
+    if (!mount_health_check_path(tool_text(receiver->hello, "directory"), receiver->wire.why))
+        return false;
     if (strcmp(request, "status") == 0)
         return open_target(receiver, false, true) && answer(receiver);
     if (!sends && strcmp(request, "promote") != 0)

@@ -16,7 +16,11 @@
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
-enum { EXIT_WAIT_MS = 2000 };
+enum {
+    EXIT_WAIT_MS = 2000,
+    GREETING_S = REPLICATED_LOCK_WAIT_S + 60,
+    SILENCE_S = 600, // for a change of role, or the commit of a state
+};
 
 // A name must not look like an option of ssh.
 static bool take_name(const char **text, const char *allowed, char name[REMOTE_NAME_BYTES])
@@ -124,6 +128,8 @@ bool remote_open(struct remote *remote, const struct replicated *source, const c
     CLEANUP_JSON struct json_object *greeting = hello;
     struct remote_address address;
     unsigned first = 0;
+    bool changes_role = strcmp(request, "promote") == 0 || tool_flag(hello, "overwrite") ||
+                        tool_flag(hello, "seed");
     TEXT(reasons, TOOL_TREE_WHY_BYTES);
     if (!remote_address_parse(tool_text(source->record, "target"), &address, source->why))
         return false;
@@ -141,9 +147,11 @@ bool remote_open(struct remote *remote, const struct replicated *source, const c
         text_copy(remote->host, sizeof(remote->host),
                   address.hosts[(first + i) % address.host_count]);
         if (start_ssh(remote, source, address.user, &why)) {
+            remote->wire.silence_s = changes_role ? SILENCE_S : GREETING_S;
             if (wire_send_json(&remote->wire, WIRE_HELLO, json_object_get(greeting)) &&
                 remote_read_answer(remote)) {
                 remote->wire.why = source->why;
+                remote->wire.silence_s = SILENCE_S;
                 return true;
             }
             remote_close(remote, true);

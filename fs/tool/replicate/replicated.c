@@ -22,6 +22,7 @@
 #define RECORD_NEW "record.new"
 #define LOCK       "lock"
 #define YIELD      "yield"
+#define RESERVE    "reserve"
 
 enum { RECORD_VERSION = 1 };
 
@@ -266,8 +267,18 @@ bool replicated_save(struct replicated *replicated)
     return tool_tree_sync(control, replicated->why);
 }
 
+void replicated_reserve(const struct replicated *replicated, uint64_t bytes)
+{
+    CLEANUP_CLOSE int file =
+        path_beneath_open(replicated->control.fd, RESERVE,
+                          bytes > 0 ? O_WRONLY | O_CREAT : O_WRONLY, bytes > 0 ? 0600 : 0);
+    if (file >= 0)
+        (void)!(bytes > 0 ? fallocate(file, 0, 0, (off_t)bytes) : ftruncate(file, 0));
+}
+
 bool replicated_forget(struct replicated *replicated)
 {
+    unlinkat(replicated->control.fd, RESERVE, 0);
     return (unlinkat(replicated->control.fd, RECORD, 0) == 0 ||
             tool_tree_fail(replicated->why, &replicated->control, RECORD, "cannot remove it")) &&
            tool_tree_sync(&replicated->control, replicated->why);

@@ -5,6 +5,7 @@
 //   DIRECTORY/.snapshots/.incoming/      a state that is being received
 //   MOUNT/.replication/HASH/record.json  role, job and status; replaced by rename
 //   MOUNT/.replication/HASH/lock         held for every transfer and every change of the record
+//   MOUNT/.replication/HASH/reserve      space that a promotion gets on a full volume
 //   MOUNT/.replication/HASH/yield        asks a receiver to give up that lock
 //
 // The record says where root sends data, so it is not in DIRECTORY, which a user may own.
@@ -21,6 +22,7 @@
 
 #define REPLICATED_RECORDS  ".replication"
 #define REPLICATED_INCOMING ".incoming"
+#define REPLICATED_TREE     "tree" // in it
 
 #define ROLE_NONE      "none"
 #define ROLE_PRIMARY   "primary"
@@ -72,6 +74,8 @@ bool replicated_holds_lock(const struct replicated *replicated);
 bool replicated_should_yield(const struct replicated *replicated);
 // Makes the record durable. Needs the lock.
 bool replicated_save(struct replicated *replicated);
+// Makes the reserve at least so large, as far as there is space; 0 frees it. Needs the lock.
+void replicated_reserve(const struct replicated *replicated, uint64_t bytes);
 // Removes the record. Needs the lock.
 bool replicated_forget(struct replicated *replicated);
 

@@ -237,6 +237,31 @@ static bool restore(struct replicated *replicated, const char *state)
     return states_run(replicated, "revert", state);
 }
 
+void roles_add_stray(const struct replicated *replicated, struct json_object *object)
+{
+    TEXT(ignored, 1);
+    if (!replicated_is(replicated, ROLE_REPLICA) || replicated->directory.fd < 0)
+        return;
+    CLEANUP_JSON struct json_object *files = names_of(&replicated->directory, &ignored);
+    if (files != NULL && json_object_array_length(files) > 0)
+        status_add_text(object, "stray", names_at(files, 0));
+}
+
+// The volume may be full. An unfinished state loses its name first, so that no transfer resumes in
+// the rest of it.
+static bool free_space(const struct replicated *replicated)
+{
+    int snapshots = replicated->snapshots.fd;
+    replicated_reserve(replicated, 0);
+    if (renameat(snapshots, REPLICATED_INCOMING "/" REPLICATED_TREE, snapshots,
+                 REPLICATED_INCOMING "/gone") != 0 &&
+        errno != ENOENT)
+        return true;
+    return tool_tree_sync(&replicated->snapshots, replicated->why) &&
+           tool_tree_remove(&replicated->snapshots, REPLICATED_INCOMING, true, replicated->why) &&
+           tool_tree_sync(&replicated->snapshots, replicated->why);
+}
+
 static bool begin_promotion(struct replicated *replicated, const char *state, bool is_forced)
 {
     CLEANUP_JSON struct json_object *states = states_list(replicated);
@@ -252,6 +277,8 @@ static bool begin_promotion(struct replicated *replicated, const char *state, bo
     if (json_object_array_length(files) > 0)
         return replicated_refuse(replicated, "a replica must have no files; move %s away",
                                  names_at(files, 0));
+    if (!free_space(replicated))
+        return false;
     replicated_set(replicated, "role", ROLE_PROMOTING);
     replicated_set(replicated, "state", state);
     replicated_set(replicated, "promoted", state);

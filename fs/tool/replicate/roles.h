@@ -18,3 +18,5 @@ bool roles_demote_unchanged(struct replicated *replicated, const char *state);
 bool roles_promote(struct replicated *replicated, const char *state, bool is_forced);
 // Before a demotion: no VM that stays at this site uses one of the directory's files (rule 75).
 bool roles_check_users(const struct replicated *replicated);
+// Adds the member "stray" if a replica has a file, which would prevent its promotion.
+void roles_add_stray(const struct replicated *replicated, struct json_object *object);

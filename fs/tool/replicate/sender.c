@@ -13,6 +13,7 @@
 #include "fs/tool/replicate/remote.h"
 #include "fs/tool/replicate/roles.h"
 #include "fs/tool/replicate/tree_stream.h"
+#include "fs/tool/trees/tool_emptied.h"
 
 static struct json_object *remote_states(const struct remote *remote)
 {
@@ -35,6 +36,7 @@ static bool send_state(struct replicated *source, struct remote *remote, struct 
         .replicated = source,
         .wire = &remote->wire,
         .compares = tool_flag(plan, "compares"),
+        .names_origins = tool_flag(remote->answer, "takes_origins"),
         .resume = {tool_number(plan, "entry"), tool_number(plan, "offset")},
     };
     TOOL_DIRECTORY(state);
@@ -106,6 +108,10 @@ static bool send_new(struct replicated *source, struct remote *remote, struct tr
     CLEANUP_JSON struct json_object *plan = json_object_new_object();
     if (states == NULL || !drop_unsent(source, remote, states))
         return false;
+    if (!transfer->allows_empty &&
+        tool_is_emptied(source->directory.fd, newest_common(states, remote_states(remote))))
+        return replicated_refuse(source, "the directory has become empty, so the target keeps its "
+                                         "states; `lunfs replicate run --allow-empty` sends it");
     struct state_name name = state_name_next(states, remote_states(remote));
     const char *base = newest_common(states, remote_states(remote));
     status_add_text(plan, "state", name.bytes);
@@ -133,7 +139,12 @@ static bool send_all(struct replicated *source, struct transfer *transfer)
     if (!remote_open(&remote, source, "send", hello))
         return false;
     replicated_set(source, "host", remote.host);
-    bool is_sent = resume(source, &remote, transfer) && send_new(source, &remote, transfer);
+    const char *stray = transfer->precedes_handover ? tool_text(remote.answer, "stray") : "";
+    bool is_sent =
+        (*stray == '\0' ||
+         replicated_refuse(source, "the replica must have no files; move %.255s away at the target",
+                           stray)) &&
+        resume(source, &remote, transfer) && send_new(source, &remote, transfer);
     transfer->sent_bytes = remote.wire.sent_bytes;
     if (is_sent) {
         TEXT(ignored, 1);
@@ -197,6 +208,7 @@ bool sender_run(struct replicated *source, struct transfer *transfer)
 bool sender_hand_over(struct replicated *source, struct transfer *transfer)
 {
     struct remote remote;
+    transfer->precedes_handover = true;
     if (tool_text(source->record, "handover")[0] == '\0' &&
         !(check_job(source) && contents_check_idle(source, &source->directory) &&
           (transfer->ignores_vms || roles_check_users(source)) && sender_run(source, transfer) &&

@@ -6,7 +6,8 @@
 #include "fs/tool/replicate/states.h"
 
 struct transfer {
-    bool seeds, overwrites, ignores_vms; // the administrator's word
+    bool seeds, overwrites, ignores_vms, allows_empty; // the administrator's word
+    bool precedes_handover;
     // Results.
     struct state_name state, base;
     uint64_t read_bytes, sent_bytes;

@@ -154,7 +154,8 @@ static int run_transfer(const struct cli_call *call)
 {
     struct transfer transfer = {.seeds = cli_has(call, "seed"),
                                 .overwrites = cli_has(call, "overwrite"),
-                                .ignores_vms = cli_has(call, "ignore-vms")};
+                                .ignores_vms = cli_has(call, "ignore-vms"),
+                                .allows_empty = cli_has(call, "allow-empty")};
     bool hands_over = call->command->id == HANDOVER;
     TEXT(why, TOOL_TREE_WHY_BYTES);
     TEXT(sent, 32);
@@ -304,11 +305,15 @@ static int run_status(const struct cli_call *call)
     struct json_object *status = describe(&replicated);
     json_object_array_add(list, status);
     json_object_object_add(status, "states", states);
+    roles_add_stray(&replicated, status);
     if (cli_has(call, "remote") && !add_remote(&replicated, status))
         return fail(&why);
     if (cli_has(call, "json"))
         return tool_print_json(json_object_get(status));
     print_table(list);
+    if (*tool_text(status, "stray") != '\0')
+        escape_printf("\nwarning: it cannot be promoted until %s is moved away\n",
+                      tool_text(status, "stray"));
     print_states("here", status);
     if (cli_has(call, "remote"))
         print_states("at the target", json_object_object_get(status, "remote"));
@@ -381,7 +386,9 @@ static const struct cli_command run_command = {
                     {.name = "seed", .help = "Start from the copy that is in the target directory"},
                     {.name = "overwrite",
                      .help = "Make the target a replica even if it is primary",
-                     .details = "Its files are kept there as a snapshot."}),
+                     .details = "Its files are kept there as a snapshot."},
+                    {.name = "allow-empty",
+                     .help = "Send the directory even if all its files have been deleted"}),
                 ignore_vms_options, wait_options, cli_json_options},
     .run = run_transfer,
     .id = RUN,

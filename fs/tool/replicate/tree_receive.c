@@ -42,6 +42,8 @@ static bool fail(const struct tree_receiver *receiver, const struct entry *entry
 static void advance(struct tree_receiver *receiver, uint64_t entry, uint64_t offset)
 {
     const struct tree_position *position = &receiver->position;
+    if (receiver->has_origin) // another sender may choose another origin, or none
+        return;
     if (entry > position->entry || (entry == position->entry && offset > position->offset))
         receiver->position = (struct tree_position){entry, offset};
 }
@@ -93,7 +95,9 @@ static bool clone_base(struct tree_receiver *receiver, const struct entry *entry
     if (from[0] == '\0')
         return true;
     errno = ENOENT;
-    CLEANUP_CLOSE int old = base >= 0 ? path_beneath_open(base, entry->name, O_RDONLY, 0) : -1;
+    int folder = receiver->has_origin ? receiver->base : base;
+    const char *path = receiver->has_origin ? tool_text(entry->fields, "origin") : entry->name;
+    CLEANUP_CLOSE int old = folder >= 0 ? path_beneath_open(folder, path, O_RDONLY, 0) : -1;
     if (old < 0)
         return strcmp(from, "seed") == 0 || fail(receiver, entry, "cannot open its previous state");
     return (ioctl(old, LUNFS_IOC_CLONE_SOURCE, &token) == 0 &&
@@ -167,6 +171,7 @@ static bool receive_file(struct tree_receiver *receiver, const struct entry *ent
 {
     struct wire_frame frame;
     bool is_written = false;
+    receiver->has_origin = strcmp(tool_text(entry->fields, "from"), "origin") == 0;
     if (!entry->is_done && !open_file(receiver, entry, base))
         return false;
     advance(receiver, entry->number, 0);
@@ -189,6 +194,7 @@ static bool receive_file(struct tree_receiver *receiver, const struct entry *ent
     if (!finish(receiver, entry, receiver->file, &frame))
         return false;
     tree_receiver_deinit(receiver);
+    receiver->has_origin = false;
     return true;
 }
 
@@ -287,6 +293,7 @@ bool tree_receive(struct tree_receiver *receiver, const struct tool_directory *p
 {
     receiver->entry = 0;
     receiver->file = -1;
+    receiver->base = base->fd;
     receiver->position = receiver->resume;
     CLEANUP_JSON struct json_object *fields = wire_expect_json(receiver->wire, WIRE_ENTRY);
     struct entry top = {.parent = parent, .name = name, .fields = fields};

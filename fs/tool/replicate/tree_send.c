@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "fs/protocol/status_json.h"
 #include "fs/tool/replicate/contents.h"
+#include "fs/tool/replicate/origins.h"
 #include "fs/tool/replicate/states.h"
 #include "fs/tool/replicate/tree_stream.h"
 
@@ -47,14 +48,13 @@ static bool send_data(struct tree_sender *sender, const struct source *source, u
                : wire_send(sender->wire, WIRE_DATA, offset, source->buffer, length);
 }
 
-static bool send_changes(struct tree_sender *sender, const struct source *source, int base,
-                         uint64_t offset)
+static bool send_changes(struct tree_sender *sender, const struct source *source,
+                         const struct changes *changes, uint64_t offset)
 {
-    __attribute__((cleanup(changes_deinit))) struct changes changes = {0};
-    bool is_good = contents_changes(sender->replicated, base, source->fd, &changes);
+    bool is_good = true;
     for (uint64_t length; is_good && offset < source->size; offset += length) {
         length = source->size - offset;
-        enum change change = changes_find(&changes, offset, &length);
+        enum change change = changes_find(changes, offset, &length);
         if (change == CHANGE_TO_ZEROES)
             is_good = send_zeroes(sender, offset, length);
         if (change == CHANGE_TO_DATA) {
@@ -133,6 +133,26 @@ static bool send_end(struct tree_sender *sender)
     return wire_send(sender->wire, WIRE_END, 0, NULL, 0);
 }
 
+// Finds what the receiver has to clone, and the changes from that. A file whose transfer is resumed
+// has no origin: the receiver records no position in one that has.
+static bool find_changes(struct tree_sender *sender, const struct source *source, int namesake,
+                         struct json_object *entry, struct changes *changes)
+{
+    if (!contents_changes(sender->replicated, namesake, source->fd, changes))
+        return false;
+    const char *origin = sender->names_origins && sender->entry > sender->resume.entry
+                             ? origins_find(sender->origins, changes)
+                             : NULL;
+    CLEANUP_CLOSE int old =
+        origin != NULL ? path_beneath_open(sender->origins->base->fd, origin, O_RDONLY, 0) : -1;
+    if (old < 0)
+        return true;
+    status_add_text(entry, "from", "origin");
+    status_add_text(entry, "origin", origin);
+    changes_deinit(changes);
+    return contents_changes(sender->replicated, old, source->fd, changes);
+}
+
 static bool send_file(struct tree_sender *sender, const struct tool_directory *parent,
                       const char *name, const struct stat *status, int base_directory)
 {
@@ -145,15 +165,18 @@ static bool send_file(struct tree_sender *sender, const struct tool_directory *p
     CLEANUP_CLOSE int base =
         base_directory >= 0 ? path_beneath_open(base_directory, name, O_RDONLY, 0) : -1;
     posix_fadvise(file, 0, 0, POSIX_FADV_RANDOM); // read-ahead would read what has not changed
-    struct json_object *entry = describe(sender, name, status);
+    __attribute__((cleanup(changes_deinit))) struct changes changes = {0};
+    CLEANUP_JSON struct json_object *entry = describe(sender, name, status);
     status_add_text(entry, "from", sender->compares ? "seed" : base >= 0 ? "base" : "");
     uint64_t offset = sender->entry < sender->resume.entry    ? source.size
                       : sender->entry == sender->resume.entry ? sender->resume.offset
                                                               : 0;
-    return wire_send_json(sender->wire, WIRE_ENTRY, entry) &&
+    return (offset >= source.size || sender->compares ||
+            find_changes(sender, &source, base, entry, &changes)) &&
+           wire_send_json(sender->wire, WIRE_ENTRY, json_object_get(entry)) &&
            (offset >= source.size ||
             (sender->compares ? send_differences(sender, &source, offset)
-                              : send_changes(sender, &source, base, offset))) &&
+                              : send_changes(sender, &source, &changes, offset))) &&
            send_attributes(sender, &source) && send_end(sender);
 }
 
@@ -212,6 +235,11 @@ static bool send_directory(struct tree_sender *sender, const struct tool_directo
 bool tree_send(struct tree_sender *sender, const struct tool_directory *state,
                const struct tool_directory *base)
 {
+    struct origins origins = {.replicated = sender->replicated, .base = base};
     sender->entry = 0;
-    return send_directory(sender, state, base->fd, 0);
+    sender->origins = &origins;
+    bool is_sent = send_directory(sender, state, base->fd, 0);
+    sender->origins = NULL;
+    origins_deinit(&origins);
+    return is_sent;
 }

@@ -16,10 +16,13 @@ struct tree_position {
 struct tree_sender {
     const struct replicated *replicated;
     struct wire *wire;
-    bool compares; // there is no base: files are compared with the receiver's seed by digests
+    bool compares;      // there is no base: files are compared with the receiver's seed by digests
+    bool names_origins; // the receiver can clone another file of the base than the namesake
     struct tree_position resume;
     uint64_t read_bytes;
-    uint64_t entry; // private
+    // Private.
+    uint64_t entry;
+    struct origins *origins;
 };
 
 // `base` is not open if there is none. False with the reason in `wire->why`.
@@ -33,7 +36,8 @@ struct tree_receiver {
     struct tree_position position; // what has been applied; durable after tree_receiver_flush
     // Private.
     uint64_t entry;
-    int file;
+    int file, base;
+    bool has_origin; // of the file that is arriving
 };
 
 // Builds the entry `name` of `parent`, which only root can enter. Trusts nothing in the stream, and

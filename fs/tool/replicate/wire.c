@@ -37,8 +37,11 @@ uint64_t wire_clock_us(void)
 
 void wire_init(struct wire *wire, int in, int out, struct text *why)
 {
-    *wire = (struct wire){
-        .in = in, .out = out, .why = why, .payload = memory_new(WIRE_PAYLOAD_BYTES_MAX + 1)};
+    *wire = (struct wire){.in = in,
+                          .out = out,
+                          .why = why,
+                          .silence_s = SILENCE_S_MAX,
+                          .payload = memory_new(WIRE_PAYLOAD_BYTES_MAX + 1)};
 }
 
 void wire_deinit(struct wire *wire)
@@ -67,7 +70,7 @@ static uint32_t checksum(uint32_t previous, const struct header_wire *header, co
 
 static bool wait_for(struct wire *wire, int fd, short events)
 {
-    for (unsigned seconds = 0; seconds < SILENCE_S_MAX; seconds++) {
+    for (unsigned seconds = 0; seconds < wire->silence_s; seconds++) {
         if (wire->goes_on != NULL && events == POLLIN && wire_clock_us() >= wire->next_call_us) {
             if (!wire->goes_on(wire->context))
                 return false;
@@ -76,7 +79,8 @@ static bool wait_for(struct wire *wire, int fd, short events)
         if (poll(&(struct pollfd){fd, events, 0}, 1, 1000) > 0)
             return true;
     }
-    return fail(wire, "the other site has not answered for an hour");
+    text_add(wire->why, "the other site has not answered for %u s", wire->silence_s);
+    return false;
 }
 
 static bool read_all(struct wire *wire, void *bytes, size_t length)

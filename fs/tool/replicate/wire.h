@@ -48,6 +48,7 @@ struct wire {
     int in, out;
     struct text *why;
     uint64_t bytes_per_s; // 0: no limit
+    unsigned silence_s;   // how long the peer may neither read nor write; at first an hour
     // NULL, or called about once a second while reading. False ends the conversation.
     bool (*goes_on)(void *context);
     void *context;

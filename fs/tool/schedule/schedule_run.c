@@ -23,7 +23,9 @@
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/file_identity.h"
 #include "fs/tool/client/tool.h"
+#include "fs/tool/schedule/schedule_cache.h"
 #include "fs/tool/schedule/schedule_store.h"
+#include "fs/tool/trees/tool_emptied.h"
 #include "fs/tool/trees/tool_tree_lock.h"
 
 #define SELF "/proc/self/exe"
@@ -213,34 +215,14 @@ static bool prune(const struct run *run)
     return is_pruned;
 }
 
-static int is_content(const struct dirent *entry)
-{
-    const char *name = entry->d_name;
-    return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strcmp(name, TOOL_SNAPSHOTS) != 0;
-}
-
-// -1 if the directory cannot be listed.
-static int count_contents(const struct run *run, const char *below)
-{
-    struct dirent **entries = NULL;
-    int count = scandirat(run->folder, below, &entries, is_content, NULL);
-    for (int i = 0; i < count; i++)
-        free(entries[i]);
-    free(entries);
-    return count;
-}
-
 // After an `rm`, or once the directory is a replica, empty snapshots would displace the useful
 // ones.
 static bool check_not_emptied(const struct run *run)
 {
     unsigned count = tool_count(run->record, "snapshots");
-    TEXT(newest, NAME_MAX + 16);
-    if (count == 0 || count_contents(run, ".") != 0)
-        return true;
-    text_add(&newest, TOOL_SNAPSHOTS "/%s",
-             tool_text(tool_element(run->record, "snapshots", count - 1), "name"));
-    if (count_contents(run, newest.bytes) <= 0)
+    if (count == 0 ||
+        !tool_is_emptied(run->folder,
+                         tool_text(tool_element(run->record, "snapshots", count - 1), "name")))
         return true;
     text_add(run->message, "the directory has become empty, so its snapshots are kept as they are");
     return false;
@@ -353,6 +335,8 @@ bool schedule_run_volume(const char *mount)
         is_good = is_good && is_done;
         schedule_deinit(&schedule);
     }
+    if (store.folder.fd >= 0)
+        schedule_cache_renew(mount);
     schedule_store_close(&store);
     return is_good;
 }

@@ -68,9 +68,14 @@ static bool move(const struct site *site, const struct cli_call *call, enum plan
                  site->plan->sites[side].hosts[0]);
         return false;
     }
-    if (!(cli_has(call, "force") ? failover_forced(site, why) : failover_planned(site, why)))
+    bool is_dry_run = cli_has(call, "dry-run");
+    if (!(cli_has(call, "force") ? failover_forced(site, why)
+                                 : failover_planned(site, is_dry_run, why)))
         return false;
-    site_say(site, "%s runs at the %s site", site->name, plan_side_names[side]);
+    site_say(site,
+             is_dry_run ? "%s could move to the %s site; no VM was stopped"
+                        : "%s runs at the %s site",
+             site->name, plan_side_names[side]);
     return true;
 }
 
@@ -102,6 +107,9 @@ static int change(const struct cli_call *call)
     if (cli_has(call, "json"))
         tool_outcome_keep();
     site_init(&site, call->operands[0], print_progress);
+    if (cli_has(call, "dry-run") && cli_has(call, "force"))
+        return tool_refuse(
+            "--dry-run checks a planned move; rehearse a forced one with `lunvm plan test`");
     bool is_done = id == PLAN_DEFINE   ? define(&site, call, &why)
                    : id == PLAN_DELETE ? definition_delete(&site, cli_has(call, "local"), &why)
                                        : site_take(&site, &why) && work_on_plan(&site, call, &why);

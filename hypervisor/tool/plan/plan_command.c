@@ -18,6 +18,7 @@ static const struct cli_option local_options[] = {
 static const struct cli_option move_options[] = {
     {.name = "force",
      .help = "Use the newest replicated states without the other site; later changes are lost"},
+    {.name = "dry-run", .help = "Only replicate and check; stop no VM"},
     {0},
 };
 

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// The age is computed at the scrape, so it keeps growing if the timer runs nowhere.
+#include <json-c/json.h>
+#include <time.h>
+
+#include "fs/tool/client/tool.h"
+#include "fs/tool/doctor/facts.h"
+#include "fs/tool/metrics/volume_metrics.h"
+#include "fs/tool/schedule/schedule_cache.h"
+
+void schedule_metrics_add(struct metrics *metrics, const struct volume_facts *volume)
+{
+    if (volume_facts_answer(volume, "nodes") == NULL)
+        return;
+    struct json_object *cached =
+        schedule_cache_read(volume->directory, tool_text(volume->answers, "socket"));
+    for (unsigned i = 0; i < tool_count(cached, "schedules"); i++) {
+        struct json_object *row = tool_element(cached, "schedules", i);
+        const char *const *labels =
+            METRIC_LABELS("volume", volume->directory, "directory", tool_text(row, "directory"),
+                          "schedule", tool_text(row, "name"));
+        uint64_t now = (uint64_t)time(NULL), since = tool_number(row, "since");
+        metrics_add(metrics, VOLUME_METRIC_SCHEDULE_AGE, labels, now > since ? now - since : 0);
+        metrics_add(metrics, VOLUME_METRIC_SCHEDULE_INTERVAL, labels,
+                    tool_number(row, "interval_seconds"));
+        metrics_add(metrics, VOLUME_METRIC_SCHEDULE_FAILED, labels, tool_flag(row, "failed"));
+    }
+    json_object_put(cached);
+}

@@ -9,16 +9,17 @@
 
 // Tried in this order until one places all VMs. The last is what remains in a shortage.
 static const struct strategy {
-    bool is_by_priority, joins_group, packs;
+    bool is_by_priority, is_by_choice, joins_group, packs;
 } strategies[] = {
     {.joins_group = true},
     {0},
     {.packs = true},
-    {.is_by_priority = true, .joins_group = true},
+    {.is_by_choice = true},
+    {.is_by_priority = true, .is_by_choice = true, .joins_group = true},
 };
 
 struct ranked {
-    int priority;
+    int priority, choices;
     uint64_t bytes;
     size_t vm;
 };
@@ -28,18 +29,33 @@ static int by_rank(const void *one, const void *other)
     const struct ranked *a = one, *b = other;
     if (a->priority != b->priority)
         return a->priority < b->priority ? 1 : -1;
+    if (a->choices != b->choices)
+        return a->choices - b->choices;
     if (a->bytes != b->bytes)
         return a->bytes < b->bytes ? 1 : -1;
     return (a->vm > b->vm) - (a->vm < b->vm);
 }
 
-static void sort(const struct model *model, size_t *vms, size_t count, bool is_by_priority)
+static int count_choices(const struct layout *layout, size_t vm, uint64_t excluded)
+{
+    int count = 0;
+    for (int host = 0; host < layout->model->host_count; host++)
+        count +=
+            (excluded & model_host_bit(host)) == 0 && layout_can_restart(layout, vm, host, NULL);
+    return count;
+}
+
+static void sort(const struct strategy *strategy, const struct layout *layout, size_t *vms,
+                 size_t count, uint64_t excluded)
 {
     struct ranked *ranks = calloc(count + 1, sizeof(*ranks));
     CHECK(ranks != NULL);
     for (size_t i = 0; i < count; i++) {
-        const struct model_vm *vm = &model->vms[vms[i]];
-        ranks[i] = (struct ranked){is_by_priority ? vm->priority : 0, vm->demand_bytes, vms[i]};
+        const struct model_vm *vm = &layout->model->vms[vms[i]];
+        ranks[i] =
+            (struct ranked){strategy->is_by_priority ? vm->priority : 0,
+                            strategy->is_by_choice ? count_choices(layout, vms[i], excluded) : 0,
+                            vm->demand_bytes, vms[i]};
     }
     qsort(ranks, count, sizeof(*ranks), by_rank);
     for (size_t i = 0; i < count; i++)
@@ -83,9 +99,9 @@ static bool place_by(const struct strategy *strategy, struct layout *layout, siz
                      size_t count, uint64_t excluded)
 {
     bool is_complete = true;
-    sort(layout->model, vms, count, strategy->is_by_priority);
     for (size_t i = 0; i < count; i++)
         layout_move(layout, vms[i], MODEL_NOWHERE);
+    sort(strategy, layout, vms, count, excluded);
     for (size_t i = 0; i < count; i++) {
         uint64_t group = strategy->joins_group ? hosts_of_group(layout, vms[i]) : 0;
         int host = group != 0 ? find_host(layout, vms[i], excluded | ~group, false) : MODEL_NOWHERE;
@@ -97,11 +113,22 @@ static bool place_by(const struct strategy *strategy, struct layout *layout, siz
     return is_complete;
 }
 
+// A VM that no host could take even alone must not make the others settle for the last strategy.
 bool restart_place(struct layout *layout, size_t *vms, size_t count, uint64_t excluded)
 {
+    size_t hopeful = 0;
+    for (size_t i = 0; i < count; i++)
+        layout_move(layout, vms[i], MODEL_NOWHERE);
+    for (size_t i = 0; i < count; i++) {
+        size_t vm = vms[i];
+        if (find_host(layout, vm, excluded, false) != MODEL_NOWHERE) {
+            vms[i] = vms[hopeful];
+            vms[hopeful++] = vm;
+        }
+    }
     for (size_t i = 0; i < sizeof(strategies) / sizeof(strategies[0]); i++) {
-        if (place_by(&strategies[i], layout, vms, count, excluded))
-            return true;
+        if (place_by(&strategies[i], layout, vms, hopeful, excluded))
+            return hopeful == count;
     }
     return false;
 }

@@ -125,3 +125,22 @@ step() {
 
 # Without KVM the ledger guest runs on a mock of it, unless the test has VMs of another kind.
 has_kvm || [ "${NEEDS_KVM:-}" = no ] || mount --bind "$TESTS/mock-ledger/lunvm" "$BUILD/lunvm"
+
+# ha_field NAME MEMBER: from `lunvm ha status` of n1.
+ha_field() { on n1 lunvm ha status --json | jq -r --arg name "$1" ".vms[] | select(.name == \$name) | .$2"; }
+ha_has() { [ "$(ha_field "$1" "$2")" = "$3" ]; }
+ha_warns() { on n1 lunvm ha status | grep "^warning: $1"; }
+
+listener_stop() {
+    on "$1" pkill -o -f '^lunvm listen'
+    wait_until 30 "the listener of $1 to end" not _listens "$1"
+}
+
+# has_booted COUNT NAME...: each still writes, after so many boots.
+has_booted() {
+    local name
+    for name in "${@:2}"; do
+        writes "$name"
+        expect_equal "boots of $name" "$(boots_of "$name")" "$1"
+    done
+}

@@ -14,6 +14,7 @@
 #include "hypervisor/placement/admission.h"
 #include "hypervisor/placement/layout.h"
 #include "hypervisor/placement/rebalance.h"
+#include "hypervisor/placement/restart.h"
 #include "hypervisor/placement/rules.h"
 
 enum { VMS_MAX = 5000, MOVES_MAX = 1000, THRESHOLD = 20, WHY_BYTES = 400, CAPACITY = 1000 };
@@ -156,6 +157,36 @@ static void test_admission(void **state)
     assert_true(admission_check(&model, 0, &why));
 }
 
+static void test_restart(void **state)
+{
+    struct restart each[4] = {0};
+    (void)state;
+    begin(3, CAPACITY);
+    size_t small = add_vm("small", 0, 300, 0), large = add_vm("large", 0, 700, 0);
+    size_t high = add_vm("high", 1, 300, 0), huge = add_vm("huge", MODEL_NOWHERE, 2000, 0);
+    for (size_t vm = 0; vm < model.vm_count; vm++)
+        each[vm] =
+            (struct restart){.is_wanted = true, .is_leaving = vm == huge, .next = MODEL_NOWHERE};
+    model.hosts[2].other_bytes = 300;
+    vms[small].banned_hosts = model_host_bit(2);
+    vms[high].priority = 1;
+    restart_decide(&model, each);
+    assert_int_equal(each[small].next, 1); // although the larger VM would have chosen that host
+    assert_int_equal(each[large].next, 2);
+    assert_int_equal(each[huge].next, MODEL_NOWHERE);
+    model.hosts[0].unusable = model.hosts[1].unusable = "is down";
+    restart_decide(&model, each);
+    assert_true(each[high].is_leaving);
+    assert_int_equal(each[high].next, 2);
+    assert_int_equal(each[large].next, MODEL_NOWHERE);
+    // A VM that has started elsewhere does not go back to a host that returns.
+    each[high].active_hosts = model_host_bit(2);
+    model.hosts[0].unusable = model.hosts[1].unusable = NULL;
+    restart_decide(&model, each);
+    assert_int_equal(restart_position(&vms[high], &each[high]), 2);
+    assert_int_equal(restart_position(&vms[large], &each[large]), 0);
+}
+
 static void test_planner(void **state)
 {
     (void)state;
@@ -246,11 +277,9 @@ static int measure(void)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_choice),
-        cmocka_unit_test(test_rules),
-        cmocka_unit_test(test_admission),
-        cmocka_unit_test(test_planner),
-        cmocka_unit_test(test_large_cluster_settles),
+        cmocka_unit_test(test_choice),    cmocka_unit_test(test_rules),
+        cmocka_unit_test(test_admission), cmocka_unit_test(test_restart),
+        cmocka_unit_test(test_planner),   cmocka_unit_test(test_large_cluster_settles),
     };
     if (argc == 2 && strcmp(argv[1], "--measure") == 0)
         return measure();

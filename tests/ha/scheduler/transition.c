@@ -96,10 +96,10 @@ static void judge(const struct world *world, int index, const struct actions *ac
                       (actions->start != WORLD_NOWHERE && actions->start != vm->host);
     if (vm->host != WORLD_NOWHERE && !world->hosts[vm->host].is_standby && is_touched &&
         !vm->is_released)
-        world_fail(world, "rule 1: %s is stopped or moved, but runs on the healthy host %s", vm->id,
-                   world->hosts[vm->host].name);
+        world_fail(world, "rule 81: %s is stopped or moved, but runs on the healthy host %s",
+                   vm->id, world->hosts[vm->host].name);
     if (!vm->is_wanted && actions->start != WORLD_NOWHERE)
-        world_fail(world, "rule 2: %s is started, but a user has stopped it", vm->id);
+        world_fail(world, "rule 82: %s is started, but a user has stopped it", vm->id);
 }
 
 // Returns the host whose agent has refused the start, or WORLD_NOWHERE.

@@ -56,10 +56,10 @@ static void check(const struct world *world, unsigned promised)
         if (!is_watched && (promised >> index & 1) != 0)
             world_fail(
                 world,
-                "rule 3: %s has no host, although admission control has accepted the failure",
+                "rule 83: %s has no host, although admission control has accepted the failure",
                 vm->id);
         if (!is_watched && vm->is_wanted && !is_warned_of(world, vm->directory))
-            world_fail(world, "rule 2: %s is off without a warning", vm->id);
+            world_fail(world, "rule 82: %s is off without a warning", vm->id);
     }
 }
 

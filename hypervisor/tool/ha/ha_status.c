@@ -121,7 +121,7 @@ static bool is_watched(const struct report *report, const struct xml *resource)
 {
     const struct xml *shown = xml_find(xml_child(report->source.monitor, "resources"), "resource",
                                        "id", xml_get(resource, "id"));
-    return !xml_has(shown, "active", "false");
+    return !xml_has(shown, "active", "false") && !xml_has(shown, "failed", "true");
 }
 
 static void add_vm(struct report *report, size_t index)

@@ -31,7 +31,7 @@ TEST_PROGRAMS += tests/descriptor
 tests/descriptor_SOURCES := tests/cluster/programs/descriptor.c
 
 tests/pretended_machine_SOURCES   := tests/cluster/programs/pretended_machine.c
-tests/pretended_machine_LIBRARIES := hypervisor base
+tests/pretended_machine_LIBRARIES := hypervisor fs/protocol base
 
 tests/lun_proxy_SOURCES := tests/lib/lun_proxy.c
 

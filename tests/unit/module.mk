@@ -597,94 +597,94 @@ tests/unit/test_reference_counts_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_devices
 tests/unit/test_machine_devices_SOURCES   := tests/unit/hypervisor/test_machine_devices.c
-tests/unit/test_machine_devices_LIBRARIES := hypervisor base
+tests/unit/test_machine_devices_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_devices_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_board_rtc
 tests/unit/test_board_rtc_SOURCES   := tests/unit/hypervisor/board/test_rtc.c
-tests/unit/test_board_rtc_LIBRARIES := hypervisor base
+tests/unit/test_board_rtc_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_board_rtc_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_board_chipset
 tests/unit/test_board_chipset_SOURCES   := tests/unit/hypervisor/board/test_chipset.c tests/unit/hypervisor/guest_driver.c
-tests/unit/test_board_chipset_LIBRARIES := hypervisor base
+tests/unit/test_board_chipset_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_board_chipset_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_board_smbios
 tests/unit/test_board_smbios_SOURCES   := tests/unit/hypervisor/board/test_smbios.c
-tests/unit/test_board_smbios_LIBRARIES := hypervisor base
+tests/unit/test_board_smbios_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_board_smbios_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_board_extremes
 tests/unit/test_board_extremes_SOURCES   := tests/unit/hypervisor/board/test_extremes.c tests/unit/hypervisor/guest_driver.c
-tests/unit/test_board_extremes_LIBRARIES := hypervisor base
+tests/unit/test_board_extremes_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_board_extremes_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_boot
 tests/unit/test_machine_boot_SOURCES   := tests/unit/hypervisor/test_machine_boot.c
-tests/unit/test_machine_boot_LIBRARIES := hypervisor base
+tests/unit/test_machine_boot_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_boot_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_pci
 tests/unit/test_machine_pci_SOURCES   := tests/unit/hypervisor/test_machine_pci.c
-tests/unit/test_machine_pci_LIBRARIES := hypervisor base
+tests/unit/test_machine_pci_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_pci_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_tables
 tests/unit/test_machine_tables_SOURCES   := tests/unit/hypervisor/test_machine_tables.c
-tests/unit/test_machine_tables_LIBRARIES := hypervisor base
+tests/unit/test_machine_tables_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_tables_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_served
 tests/unit/test_machine_served_SOURCES   := tests/unit/hypervisor/test_machine_served.c tests/unit/hypervisor/guest_driver.c
-tests/unit/test_machine_served_LIBRARIES := hypervisor base
+tests/unit/test_machine_served_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_served_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_ports
 tests/unit/test_machine_ports_SOURCES   := tests/unit/hypervisor/test_machine_ports.c tests/unit/hypervisor/guest_driver.c
-tests/unit/test_machine_ports_LIBRARIES := hypervisor base
+tests/unit/test_machine_ports_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_ports_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_slots
 tests/unit/test_machine_slots_SOURCES   := tests/unit/hypervisor/test_machine_slots.c tests/unit/hypervisor/guest_driver.c
-tests/unit/test_machine_slots_LIBRARIES := hypervisor base
+tests/unit/test_machine_slots_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_slots_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_keeper_devices
 tests/unit/test_keeper_devices_SOURCES   := tests/unit/hypervisor/test_keeper_devices.c \
     $(addprefix hypervisor/,vm/card_pool.c keeper/control_socket.c vm/disk_exports.c vm/foreign_disk.c keeper/keeper_devices.c vm/machine_files.c vm/program.c keeper/qmp.c vm/vm.c vm/vm_lock.c vm/vm_parts.c vm/vm_save.c \
       vm/vm_access.c vm/vm_check.c vm/disk_serials.c)
-tests/unit/test_keeper_devices_LIBRARIES := hypervisor base
+tests/unit/test_keeper_devices_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_ahci
 tests/unit/test_ahci_SOURCES   := tests/unit/hypervisor/drives/test_ahci.c
-tests/unit/test_ahci_LIBRARIES := hypervisor base
+tests/unit/test_ahci_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_ahci_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_atapi
 tests/unit/test_atapi_SOURCES   := tests/unit/hypervisor/drives/test_atapi.c
-tests/unit/test_atapi_LIBRARIES := hypervisor base
+tests/unit/test_atapi_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_atapi_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_e1000
 tests/unit/test_e1000_SOURCES   := tests/unit/hypervisor/net/test_e1000.c
-tests/unit/test_e1000_LIBRARIES := hypervisor base
+tests/unit/test_e1000_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_e1000_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_virtio_net
 tests/unit/test_virtio_net_SOURCES   := tests/unit/hypervisor/net/test_virtio_net.c tests/unit/hypervisor/guest_driver.c
-tests/unit/test_virtio_net_LIBRARIES := hypervisor base
+tests/unit/test_virtio_net_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_virtio_net_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vm_nics
 tests/unit/test_vm_nics_SOURCES   := tests/unit/hypervisor/net/test_vm_nics.c
-tests/unit/test_vm_nics_LIBRARIES := hypervisor base
+tests/unit/test_vm_nics_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_vm_nics_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_machine_bounce
 tests/unit/test_machine_bounce_SOURCES   := tests/unit/hypervisor/test_machine_bounce.c tests/unit/hypervisor/guest_driver.c
-tests/unit/test_machine_bounce_LIBRARIES := hypervisor base
+tests/unit/test_machine_bounce_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_bounce_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_ring3_model
@@ -694,51 +694,51 @@ tests/unit/test_ring3_model_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vcpu_model
 tests/unit/test_vcpu_model_SOURCES   := tests/unit/hypervisor/test_vcpu_model.c
-tests/unit/test_vcpu_model_LIBRARIES := hypervisor base
+tests/unit/test_vcpu_model_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_vcpu_model_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
 UNIT_TESTS += tests/unit/test_cpu
 tests/unit/test_cpu_SOURCES   := tests/unit/hypervisor/test_cpu.c tests/unit/hypervisor/mock_kvm.c
-tests/unit/test_cpu_LIBRARIES := hypervisor base
+tests/unit/test_cpu_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_cpu_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
 UNIT_TESTS += tests/unit/test_plan
 tests/unit/test_plan_SOURCES   := tests/unit/hypervisor/test_plan.c
-tests/unit/test_plan_LIBRARIES := hypervisor base
+tests/unit/test_plan_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_plan_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vm_settings
 tests/unit/test_vm_settings_SOURCES   := tests/unit/hypervisor/test_vm_settings.c
-tests/unit/test_vm_settings_LIBRARIES := hypervisor base
+tests/unit/test_vm_settings_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_vm_settings_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_flash
 tests/unit/test_flash_SOURCES   := tests/unit/hypervisor/nvram/test_flash.c tests/guests/sample_store.c
-tests/unit/test_flash_LIBRARIES := hypervisor base
+tests/unit/test_flash_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_flash_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_tpm
 tests/unit/test_tpm_SOURCES   := tests/unit/hypervisor/nvram/test_tpm.c
-tests/unit/test_tpm_LIBRARIES := hypervisor base
+tests/unit/test_tpm_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_tpm_LDLIBS    := -lcmocka
 UNIT_TESTS += tests/unit/test_vga
 tests/unit/test_vga_SOURCES   := tests/unit/hypervisor/screen/test_vga.c
-tests/unit/test_vga_LIBRARIES := hypervisor base
+tests/unit/test_vga_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_vga_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_input
 tests/unit/test_input_SOURCES   := tests/unit/hypervisor/screen/test_input.c
-tests/unit/test_input_LIBRARIES := hypervisor base
+tests/unit/test_input_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_input_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_vm_log
 tests/unit/test_vm_log_SOURCES   := tests/unit/hypervisor/test_vm_log.c
-tests/unit/test_vm_log_LIBRARIES := hypervisor base
+tests/unit/test_vm_log_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_vm_log_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_moving
 tests/unit/test_moving_SOURCES   := tests/unit/hypervisor/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_access.c vm/vm_save.c)
-tests/unit/test_moving_LIBRARIES := hypervisor base
+tests/unit/test_moving_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_moving_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_foreign_disk

@@ -139,6 +139,10 @@ bool host_step_run_everywhere(const char *step, const char *argument, struct tex
     if (!nodes_read(&nodes, why))
         return false;
     members_read(&members);
+    if (!members.is_quorate && strcmp(step, "ready") == 0) {
+        text_add(why, "this host has no quorum, and cannot reach the others; see `lunfs nodes`");
+        return false;
+    }
     for (unsigned i = 0; i < nodes.count; i++) {
         const struct order order = {i != nodes.own ? nodes.each[i].name : NULL, step, argument};
         if ((members.online >> i & 1) != 0)

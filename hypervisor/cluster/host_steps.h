@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One host's part in a procedure of the whole cluster.
 //
-//   ready      nothing: the host takes such steps
+//   ready      nothing: the host takes such steps; of all hosts, only with quorum
 //   close      it takes no more VMs               shutdown TIME   `lunvm host-shutdown`
 //   unmount V  if the volume V is mounted         resume TIME     `lunvm host-start`
 //   mount V    from /etc/fstab, unless it is

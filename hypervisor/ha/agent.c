@@ -138,7 +138,8 @@ static void begin_run(struct agent *agent)
 struct admission {
     const struct agent *agent;
     const char *host;
-    bool is_admitted, has_run;
+    bool is_admitted, is_ours;
+    bool is_marked; // as off, so whoever has asked for this start knew of the last end
     struct text *why;
 };
 
@@ -149,7 +150,8 @@ static void admit(struct cib *cib, void *context)
     if (resource == NULL || !resources_are_planned(cib))
         return;
     text_init(admission->why, admission->why->bytes, admission->why->capacity);
-    admission->has_run = resources_get_plan(cib, resource).home != NULL;
+    admission->is_marked = cib_get(resource, CIB_META, RESOURCE_OFF) != NULL;
+    admission->is_ours = cib_get(resource, CIB_META, RESOURCE_DEMAND) != NULL;
     admission->is_admitted = ha_plan_admit(cib, resource, admission->host, admission->why);
 }
 
@@ -198,9 +200,11 @@ static int start(struct agent *agent)
     if (!is_admitted(&admission) && !was_here)
         return agent_fail(OCF_ERROR, "%s", why.bytes);
     text_init(&why, why_bytes, sizeof(why_bytes));
-    bool is_off = admission.has_run && stays_off(agent);
+    bool is_off = admission.is_ours && !admission.is_marked && stays_off(agent);
     if (!is_off && !bring_here(agent, &why))
         return refuse_start(agent, why.bytes);
+    if (admission.is_marked)
+        ha_update_home(agent->directory, admission.host, &why);
     begin_run(agent);
     if (!was_here && agent->folder[0] != '\0')
         local_vm_wait_gone(agent->folder, local_now_ms() + agent->policies[POLICY_READY_DELAY]);

@@ -169,6 +169,22 @@ void agent_read_health(struct agent *agent, struct mount_health *health)
     }
 }
 
+void agent_leave_stalled_volumes(const struct agent *agent, const char *host)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    TEXT(ignored, 1);
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        struct mount_health health;
+        mount_health_read(volumes.each[i], &health);
+        if (health.state == MOUNT_STALLED &&
+            (strcmp(volumes.each[i], agent->volume) == 0 || uses_volume(agent, volumes.each[i])))
+            command_run(
+                (const char *[]){"lunfs", "fence", "--yes", "--", host, volumes.each[i], NULL},
+                NULL, NULL, &ignored);
+    }
+}
+
 static struct json_object *look(const void *directory)
 {
     static struct vm vm;

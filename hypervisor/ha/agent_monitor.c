@@ -6,10 +6,10 @@
 
 #include "base/text.h"
 #include "hypervisor/cluster/background.h"
-#include "hypervisor/cluster/command.h"
 #include "hypervisor/cluster/members.h"
 #include "hypervisor/events/vm_event.h"
 #include "hypervisor/ha/agent_private.h"
+#include "hypervisor/host/host_shutdown.h"
 #include "hypervisor/host/local_vms.h"
 #include "hypervisor/moving/nodes.h"
 
@@ -90,6 +90,9 @@ static int monitor_absent(const struct agent *agent)
         return handle_crash(agent, &seen.record);
     if (seen.record.by == RUN_BY_HA || seen.record.by == RUN_BY_HOST)
         return agent_fail(OCF_NOT_RUNNING, "it was stopped: %s", seen.record.reason);
+    // A supervisor of release 8e960478 does not record it.
+    if (seen.record.by == RUN_BY_UNKNOWN && host_shutdown_has_begun())
+        return agent_fail(OCF_NOT_RUNNING, "it was stopped while its host was shutting down");
     // Stopped on purpose. Pacemaker now runs a stop, and records no failure.
     return agent_leave_off(agent, seen.record.by == RUN_BY_GUEST ? "guest" : "user")
                ? OCF_SUCCESS
@@ -152,7 +155,7 @@ static bool another_host_has_lun(const struct agent *agent, const struct nodes *
 
 // Without the LUN this host cannot give up the VM's lock and disks, so it has itself fenced. Its
 // other VMs are stalled anyway, and continue after the rejoin.
-static int monitor_without_disks(struct agent *agent, const struct mount_health *health)
+static int monitor_without_disks(struct agent *agent)
 {
     static struct nodes nodes;
     TEXT(ignored, 1);
@@ -164,10 +167,7 @@ static int monitor_without_disks(struct agent *agent, const struct mount_health 
     if (agent_note_age_ms(agent, NOTE_TROUBLE) < agent->policies[POLICY_LUN_LOSS_TIMEOUT])
         return OCF_SUCCESS;
     int status = end_instance(agent, OCF_WRONG_HERE, "this host has lost the VM's disks");
-    if (health->state == MOUNT_STALLED)
-        command_run((const char *[]){"lunfs", "fence", "--yes", "--", nodes.each[nodes.own].name,
-                                     agent->volume, NULL},
-                    NULL, NULL, &ignored);
+    agent_leave_stalled_volumes(agent, nodes.each[nodes.own].name);
     return status;
 }
 
@@ -192,12 +192,12 @@ int agent_monitor(struct agent *agent)
             return monitor_isolated(agent, &health);
     }
     if (health.state != MOUNT_RUNNING && health.state != MOUNT_WAITING)
-        return monitor_without_disks(agent, &health);
+        return monitor_without_disks(agent);
     // A full volume is full on the other hosts too.
     if (agent_has_status(agent, "io-error") && !agent_waits_for_space(agent))
         return runs_elsewhere(agent)
                    ? end_instance(agent, OCF_NOT_RUNNING, "the VM has been started on another host")
-                   : monitor_without_disks(agent, &health);
+                   : monitor_without_disks(agent);
     agent_drop_note(agent, NOTE_TROUBLE);
     agent_drop_note(agent, NOTE_MOVED);
     agent_pass_policies(agent);

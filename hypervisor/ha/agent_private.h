@@ -58,6 +58,8 @@ bool agent_find_instance(struct agent *agent);
 void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *sighting);
 // Of the directory's volume. If only another volume of the VM is in trouble, `volume` becomes that.
 void agent_read_health(struct agent *agent, struct mount_health *health);
+// Has this host fenced from each of the VM's volumes whose LUN it has lost.
+void agent_leave_stalled_volumes(const struct agent *agent, const char *host);
 bool agent_has_status(const struct agent *agent, const char *wanted);
 // Gives the supervisor the policies for the watchdog and for a panic.
 void agent_pass_policies(const struct agent *agent);

@@ -123,22 +123,31 @@ static void let_go(struct agent *agent, enum intent intent)
                  "keeps running on this host, where Pacemaker no longer watches it");
 }
 
+static void mark_off(struct cib *cib, void *context)
+{
+    const struct agent *agent = context;
+    struct xml *resource = resources_find_vm(cib, agent->directory);
+    if (resource != NULL && cib_get(resource, CIB_META, RESOURCE_OFF) == NULL)
+        cib_set(cib, resource, CIB_META, RESOURCE_OFF, "user");
+}
+
 // It never fails, because Pacemaker would fence the host for that.
 int agent_stop(struct agent *agent)
 {
-    TEXT(ignored, 1);
-    if (!agent_find_instance(agent)) {
-        agent_note_age_ms(agent, NOTE_ENDED);
-        return OCF_SUCCESS;
-    }
+    struct sighting seen = {.is_running = false};
     enum intent intent = find_intent(agent);
-    if (intent == LET_GO || intent == OBSOLETE) {
+    bool is_here = agent_find_instance(agent);
+    TEXT(ignored, 1);
+    if (is_here && (intent == LET_GO || intent == OBSOLETE)) {
         let_go(agent, intent);
         return OCF_SUCCESS;
     }
     agent_note_age_ms(agent, NOTE_ENDED);
-    shut_down(agent, intent);
-    // The VM loses its home, so that the next start does not take this stop for a new wish.
-    ha_update(NULL, NULL, &ignored);
+    if (is_here)
+        shut_down(agent, intent);
+    else if (intent == ASKED)
+        agent_look(agent, AGENT_ANSWER_MS, &seen);
+    if (intent == ASKED && !seen.is_running)
+        ha_update(mark_off, agent, &ignored);
     return OCF_SUCCESS;
 }

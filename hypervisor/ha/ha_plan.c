@@ -8,6 +8,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 
+enum { DECIMAL = 10 };
+
 size_t ha_plan_find_vm(const struct ha_plan *plan, const struct xml *resource)
 {
     size_t vm = 0;
@@ -121,22 +123,27 @@ static void read_volumes(struct ha_plan *plan, const struct cib *cib, int host)
     }
 }
 
-// Pacemaker records the last action that does not recur as ID_last_0, also while it is pending.
+// Pacemaker keeps the last migration of each direction, the last of the other actions that do not
+// recur, and a copy of the last failure. It records an action while that is pending too.
 static void read_history(struct ha_plan *plan, const struct xml *history, size_t vm, int host)
 {
-    TEXT(id, 2 * RESOURCE_ID_BYTES);
-    text_add(&id, "%s_last_0", xml_get(history, "id"));
-    const struct xml *last = xml_find(history, "lrm_rsc_op", "id", id.bytes);
-    bool is_pending = xml_has(last, "op-status", "-1");
-    bool is_probe = xml_has(last, "operation", "monitor");
-    if (last == NULL || (xml_has(last, "operation", "stop") && !is_pending))
-        return;
-    if (is_pending ? !is_probe : xml_has(last, "rc-code", "0"))
+    const struct xml *last = NULL;
+    bool is_pending = false;
+    for (const struct xml *action = xml_child(history, "lrm_rsc_op"); action != NULL;
+         action = action->next) {
+        if (!xml_has(action, "interval", "0"))
+            continue;
+        is_pending = is_pending || (xml_has(action, "op-status", "-1") &&
+                                    !xml_has(action, "operation", "monitor"));
+        if (last == NULL || strtol(xml_get(action, "call-id"), NULL, DECIMAL) >
+                                strtol(xml_get(last, "call-id"), NULL, DECIMAL))
+            last = action;
+    }
+    if (is_pending || (xml_has(last, "rc-code", "0") && !xml_has(last, "operation", "stop")))
         plan->each[vm].active_hosts |= model_host_bit(host);
-    plan->is_busy = plan->is_busy || (is_pending && !is_probe);
+    plan->is_busy = plan->is_busy || is_pending;
 }
 
-// A host that is down keeps its history until it is fenced, and the VM may well still run there.
 static void read_status(struct ha_plan *plan, const struct cib *cib, int host)
 {
     const char *name = plan->model.hosts[host].name;
@@ -228,8 +235,6 @@ void ha_plan_renew(struct cib *cib)
                                             .is_leaving = restart->is_leaving,
                                             .is_binding = !plan.model.vms[vm].is_fixed};
         resources_set_plan(cib, plan.resources[vm], stored);
-        if (!resources_is_stopped(cib, plan.resources[vm]))
-            cib_set(cib, plan.resources[vm], CIB_META, RESOURCE_OFF, NULL);
     }
 }
 

@@ -70,7 +70,7 @@ static void check_vm(struct search *search, size_t vm)
     const char *off = cib_get(resource, CIB_META, RESOURCE_OFF);
     bool is_active = search->plan.each[vm].active_hosts != 0;
     TEXT(why, TEXT_BYTES);
-    if (off != NULL && strcmp(off, "crash") == 0)
+    if (off != NULL && strcmp(off, "crash") == 0 && resources_is_stopped(search->cib, resource))
         warn(search, "crashed", resource,
              "%s has crashed and stays off, by its policies; run `lunvm start` or `lunvm stop`",
              name);

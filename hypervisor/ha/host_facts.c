@@ -91,9 +91,13 @@ static void record_other_vms(struct cib *cib, const struct facts *facts)
     for (struct xml *resource = NULL; (resource = resources_next_vm(cib, resource)) != NULL;) {
         const char *directory = cib_get(resource, CIB_PARAMETERS, "directory");
         TEXT(why, WHY_BYTES);
-        if (json_object_object_get_ex(facts->checked, directory, NULL) ||
-            resources_is_stopped(cib, resource))
+        if (json_object_object_get_ex(facts->checked, directory, NULL))
             continue;
+        if (resources_is_stopped(cib, resource)) { // its start asks the hosts
+            set_objection(cib, facts, resource, &why);
+            json_object_object_del(facts->checked, directory);
+            continue;
+        }
         if (json_object_object_get_ex(facts->before, directory, NULL)) {
             json_object_object_add(facts->checked, directory, NULL);
             continue;

@@ -150,15 +150,10 @@ static void take_running(struct inventory *inventory, int host, struct json_obje
     }
 }
 
-static void take_objection(struct inventory *inventory, int host, struct json_object *report,
-                           const char *directory)
+static void take_objection(struct inventory *inventory, int host, struct json_object *report)
 {
     const char *objection = json_object_get_string(json_object_object_get(report, "objection"));
-    if (objection == NULL || directory == NULL)
-        return;
-    paths_add(&inventory->objections, objection);
-    *model_objection_slot(&inventory->model, inventory_find_vm(inventory, directory), host) =
-        inventory->objections.each[inventory->objections.count - 1];
+    inventory->objections[host] = objection != NULL ? strdup(objection) : NULL;
 }
 
 static void take_report(struct inventory *inventory, int index, struct json_object *report)
@@ -204,7 +199,7 @@ static void read_hosts(struct inventory *inventory, const struct cib *cib,
         host->capacity[MODEL_DISK] =
             wish->disk_bytes_per_s != 0 ? wish->disk_bytes_per_s : DISK_BYTES_PER_S;
         take_report(inventory, i, report);
-        take_objection(inventory, i, report, wish->directory);
+        take_objection(inventory, i, report);
         json_object_put(report);
         if (maintenance_is_set(host->name))
             host->unusable = is_online ? "is in maintenance mode" : "is down, in maintenance mode";
@@ -304,6 +299,12 @@ struct inventory *inventory_read(const struct cib *cib, const struct inventory_w
         read_vm(inventory, i, wish->is_eager);
     read_hosts(inventory, cib, wish);
     inventory_follow(inventory, cib);
+    // What a host has just said counts more than what it has recorded.
+    for (int host = 0; wish->directory != NULL && host < model->host_count; host++) {
+        if ((inventory->planning & model_host_bit(host)) != 0)
+            *model_objection_slot(model, inventory_find_vm(inventory, wish->directory), host) =
+                inventory->objections[host];
+    }
     return inventory;
 }
 
@@ -312,12 +313,13 @@ void inventory_free(struct inventory *inventory)
     if (inventory == NULL)
         return;
     paths_deinit(&inventory->directories);
-    for (size_t i = 0; i < NODES_MAX; i++)
+    for (size_t i = 0; i < NODES_MAX; i++) {
         paths_deinit(&inventory->unlisted[i]);
+        free(inventory->objections[i]);
+    }
     free(inventory->model.vms);
     free(inventory->model.rules);
     free((void *)inventory->model.objections);
-    paths_deinit(&inventory->objections);
     paths_deinit(&inventory->astray);
     free((void *)inventory->resources);
     free(inventory->has_moved);

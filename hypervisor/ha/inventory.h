@@ -20,14 +20,14 @@ struct inventory_wish {
 struct inventory {
     struct model model;
     struct nodes nodes;
-    struct paths directories; // of model.vms, sorted
-    struct xml **resources;   // the same; NULL: Pacemaker does not have it
-    bool *has_moved;          // the same; by this command, and Pacemaker does not know yet
-    uint64_t reported;        // hosts whose listener has told its capacity
-    uint64_t measured;        // ... and its load
-    uint64_t planning;        // ... and follows the restart plan
-    struct paths objections;  // that the model points to
-    struct paths astray;      // VMs whose lock names a host that is no node
+    struct paths directories;    // of model.vms, sorted
+    struct xml **resources;      // the same; NULL: Pacemaker does not have it
+    bool *has_moved;             // the same; by this command, and Pacemaker does not know yet
+    uint64_t reported;           // hosts whose listener has told its capacity
+    uint64_t measured;           // ... and its load
+    uint64_t planning;           // ... and follows the restart plan
+    char *objections[NODES_MAX]; // of each host, to the VM of the wish
+    struct paths astray;         // VMs whose lock names a host that is no node
     // By host: VMs that it runs and that no volume lists, such as one that was moved while it ran.
     struct paths unlisted[NODES_MAX];
 };

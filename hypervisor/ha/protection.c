@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/cluster/command.h"
 #include "hypervisor/ha/ha_update.h"
 #include "hypervisor/host/local_vms.h"
@@ -81,6 +82,29 @@ static void claim_exclusion(struct cib *cib, const struct vm *vm, bool is_protec
     resources_set_exclusion(cib, vm->directory, is_excluded ? own.bytes : NULL);
 }
 
+// Points the resource to where its VM has been moved. False if the VM is gone.
+static bool follow_move(struct cib *cib, struct xml *resource)
+{
+    static struct vm other;
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    bool is_found = false;
+    TEXT(ignored, 1);
+    vm_names_list(NULL, &directories, &ignored);
+    for (size_t i = 0; i < directories.count && !is_found; i++) {
+        TEXT(uuid, NAME_BYTES);
+        if (resources_find_vm(cib, directories.each[i]) != NULL ||
+            !vm_load(&other, directories.each[i], &ignored))
+            continue;
+        vm_uuid_format(&other.machine.hardware, &uuid);
+        is_found = has_uuid(resource, uuid.bytes) && run_record_is_protected(&other) &&
+                   xml_can_hold(other.directory);
+        if (is_found)
+            cib_set(cib, resource, CIB_PARAMETERS, "directory", other.directory);
+        vm_unload(&other);
+    }
+    return is_found;
+}
+
 bool protection_claim(struct protection *protection, const struct vm *vm, struct text *why)
 {
     struct cib *cib = &protection->cib;
@@ -94,7 +118,7 @@ bool protection_claim(struct protection *protection, const struct vm *vm, struct
                  cib_get(own, CIB_PARAMETERS, "directory"));
         return false;
     }
-    protection->resource = named != own ? named : NULL;
+    protection->resource = named != NULL && named != own && !follow_move(cib, named) ? named : NULL;
     claim_exclusion(cib, vm, own != NULL);
     if (own != NULL)
         cib_set(cib, own, CIB_PARAMETERS, "directory", vm->directory);

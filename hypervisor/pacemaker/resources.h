@@ -87,7 +87,8 @@ bool resources_set_policy(struct cib *cib, struct xml *vm, const char *action, c
 // The VM runs on that host, and is to keep running.
 void resources_set_running(struct cib *cib, struct xml *vm, const char *host);
 // The VM has ended and is to stay off, by the wish of "user" or "guest", or after a "crash". Since
-// it had ended, an instance that Pacemaker's stop finds has been started later.
+// it had ended, an instance that Pacemaker's stop finds has been started later. The mark stays
+// until resources_set_running, and tells a start that this end is no news.
 void resources_set_off(struct cib *cib, struct xml *vm, const char *cause);
 // Whether it, its group or all resources have been told to stop.
 bool resources_is_stopped(const struct cib *cib, const struct xml *vm);

@@ -70,15 +70,19 @@ void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_k
                 XML_ATTRIBUTES("id", id.bytes, "rsc", one, "with-rsc", two, "score", score));
 }
 
+// Its scores for hosts without a volume's LUN add up, and with two volumes moved a VM that ran.
 void resources_convert_rules(struct cib *cib)
 {
-    for (struct xml *constraint = cib->constraints->first; constraint != NULL;
-         constraint = constraint->next) {
+    for (struct xml *constraint = cib->constraints->first, *next; constraint != NULL;
+         constraint = next) {
         enum model_rule_kind kind;
         const char *one, *other;
-        if (resources_read_rule(constraint, &kind, &one, &other) && kind != MODEL_AFTER &&
-            names_vm(cib, one) && names_vm(cib, other) &&
-            strchr(xml_get(constraint, "id"), '.') != NULL)
+        next = constraint->next;
+        if (strstr(xml_get(constraint, "id"), ".reaches.lunfs-volume-") != NULL)
+            cib_remove(cib, constraint);
+        else if (resources_read_rule(constraint, &kind, &one, &other) && kind != MODEL_AFTER &&
+                 names_vm(cib, one) && names_vm(cib, other) &&
+                 strchr(xml_get(constraint, "id"), '.') != NULL)
             cib_set_attribute(constraint, "score", kind == MODEL_WITH ? "0" : "-0");
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The scores, from the weakest: a host without the LUN -500; the plan up to 300;
+// The scores, from the weakest: the plan up to 300;
 // stickiness 1000; a command's choice of the host 200000. Only "hosts" and the plan's ban are
 // absolute.
 // An id that is derived from a VM's contains a dot, which no VM's id does.
@@ -70,16 +70,16 @@ static struct xml *add_constraint(struct cib *cib, const char *kind, const struc
     return constraint;
 }
 
-// Returns the rule's expression about `attribute`.
-static struct xml *add_rule(struct xml *location, const char *score_kind, const char *score,
-                            const char *attribute, const char *operation)
+// The host that has the attribute gets its value as a score.
+static void add_score_rule(struct xml *location, const char *attribute)
 {
     TEXT(id, ID_BYTES);
     text_add(&id, "%s.rule", xml_get(location, "id"));
-    struct xml *rule = xml_add(location, "rule", XML_ATTRIBUTES("id", id.bytes, score_kind, score));
+    struct xml *rule =
+        xml_add(location, "rule", XML_ATTRIBUTES("id", id.bytes, "score-attribute", attribute));
     text_add(&id, ".0");
-    return xml_add(rule, "expression",
-                   XML_ATTRIBUTES("id", id.bytes, "attribute", attribute, "operation", operation));
+    xml_add(rule, "expression",
+            XML_ATTRIBUTES("id", id.bytes, "attribute", attribute, "operation", "defined"));
 }
 
 static void depend_on_volume(struct cib *cib, const struct xml *vm, const char *mount)
@@ -100,9 +100,6 @@ static void depend_on_volume(struct cib *cib, const struct xml *vm, const char *
         xml_set(colocation, "with-rsc", clone);
         xml_set(colocation, "score", "INFINITY");
     }
-    struct xml *location = add_constraint(cib, "rsc_location", vm, "reaches.", volume);
-    if (location != NULL)
-        xml_set(add_rule(location, "score", "-500", volume, "eq"), "value", "0");
 }
 
 void resources_attach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes)
@@ -111,7 +108,7 @@ void resources_attach_vm(struct cib *cib, const struct xml *vm, const struct pat
     text_add(&attribute, RESOURCE_AT "%s", xml_get(vm, "id"));
     struct xml *location = add_constraint(cib, "rsc_location", vm, "at", "");
     if (location != NULL)
-        add_rule(location, "score-attribute", attribute.bytes, attribute.bytes, "defined");
+        add_score_rule(location, attribute.bytes);
     for (size_t i = 0; i < volumes->count; i++)
         depend_on_volume(cib, vm, volumes->each[i]);
 }
@@ -128,8 +125,7 @@ bool resources_uses_volume(const struct cib *cib, const struct xml *vm, const ch
 
 void resources_detach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes)
 {
-    static const char *const parts[][2] = {
-        {"rsc_order", "after"}, {"rsc_colocation", "with"}, {"rsc_location", "reaches"}};
+    static const char *const parts[][2] = {{"rsc_order", "after"}, {"rsc_colocation", "with"}};
     CLEANUP_PATHS struct paths all = {.count = 0};
     resources_list_volumes(cib, &all);
     for (size_t i = 0; i < all.count; i++) {

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/plan/capacity.h"
 
-#include <stdlib.h>
-
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/ha/inventory.h"
@@ -22,10 +20,14 @@ static size_t add_replica(struct inventory *inventory, const struct site *site, 
     if (index == inventory->directories.count) {
         index = model->vm_count++;
         model->vms = memory_resize(model->vms, model->vm_count, sizeof(*model->vms));
+        model->objections = (const char **)memory_resize(
+            (void *)model->objections, model->vm_count * (size_t)model->host_count, sizeof(char *));
         model->vms[index] = (struct model_vm){.name = site->plan->members[member].name,
                                               .host = MODEL_NOWHERE,
                                               .is_protected = is_protected};
     }
+    for (int host = 0; host < model->host_count; host++)
+        *model_objection_slot(model, index, host) = NULL;
     model->vms[index].reserved_bytes = vm_reserved_bytes(vm);
     model->vms[index].demand_bytes = vm_demand_bytes(vm);
     return index;
@@ -80,10 +82,6 @@ bool capacity_check(const struct site *site, struct json_object *report, struct 
     CLEANUP_INVENTORY struct inventory *inventory =
         inventory_read(&cib, &(struct inventory_wish){.directory = NULL}, why);
     bool fits = inventory != NULL;
-    if (fits) { // they are about the replicas' empty directories, and the model is to grow
-        free((void *)inventory->model.objections);
-        inventory->model.objections = NULL;
-    }
     for (const struct plan_group *group = plan->groups; group < plan->groups + plan->group_count;
          group++) {
         for (size_t i = group->first; fits && group->starts && i < group->end; i++)

@@ -8,6 +8,7 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/cluster/host_steps.h"
+#include "hypervisor/cluster/members.h"
 #include "hypervisor/devices/vm_log.h"
 #include "hypervisor/ha/protection.h"
 #include "hypervisor/host/host_shutdown.h"
@@ -33,6 +34,19 @@ static int parse(const struct cli_call *call, struct tool_options *options, uint
     return tool_parse(call, options);
 }
 
+static void warn_of_absent_hosts(void)
+{
+    static struct nodes nodes;
+    struct members members;
+    TEXT(ignored, 1);
+    members_read(&members);
+    nodes_read(&nodes, &ignored);
+    for (unsigned i = 0; i < nodes.count; i++) {
+        if ((members.online >> i & 1) == 0)
+            tool_fail("warning: %s is down or cut off, and was left out", nodes.each[i].name);
+    }
+}
+
 // Each step ends on all hosts before the next begins, so no VM goes to a host that is about to
 // close.
 static int run_everywhere(const char *const *steps, uint64_t timeout_ms, const char *outcome)
@@ -44,6 +58,7 @@ static int run_everywhere(const char *const *steps, uint64_t timeout_ms, const c
         if (!host_step_run_everywhere(*step, timeout.bytes, &why))
             return tool_fail("%s%s", why.bytes, step == steps ? "; nothing was changed" : "");
     }
+    warn_of_absent_hosts();
     tool_say("%s", outcome);
     return TOOL_EXIT_OK;
 }
@@ -57,7 +72,7 @@ static int run_host_shutdown(const struct cli_call *call)
         return status;
     if (cli_has(call, "all"))
         return run_everywhere((const char *[]){"ready", "close", "shutdown", NULL}, timeout_ms,
-                              "No VM runs. Power the hosts off, in any order.");
+                              "No VM runs on the hosts that are up. Power them off, in any order.");
     vm_log_begin();
     return host_shutdown_run(timeout_ms, protection_may_migrate) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }

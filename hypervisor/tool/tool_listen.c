@@ -96,15 +96,17 @@ static bool record_cpu(int listener)
     return child > 0;
 }
 
-// True: as above.
-static bool watch_ha(int listener)
+// The child's id, or -1. It waits a moment, so that one that fails at once does not spin.
+static pid_t watch_ha(int listener)
 {
     pid_t parent = getpid(), child = fork();
     if (child != 0)
-        return child > 0;
+        return child;
     close(listener);
+    signal(SIGCHLD, SIG_DFL);
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
         _exit(TOOL_EXIT_FAILURE);
+    sleep(1);
     watcher_run();
 }
 
@@ -123,14 +125,19 @@ static int run_listen(const struct cli_call *call)
     int listener = link_listen(&why);
     if (listener < 0)
         return tool_fail("%s", why.bytes);
-    unsigned helpers = (unsigned)record_cpu(listener) + watch_ha(listener);
+    bool is_recording = record_cpu(listener);
+    pid_t watcher = watch_ha(listener), ended;
     vm_log_begin();
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child}, NULL);
     vm_log("listening for incoming migrations on port " LINK_PORT);
-    for (unsigned count = helpers;; count += accept_one(listener)) {
-        while (count > 0 &&
-               TEMP_FAILURE_RETRY(waitpid(-1, NULL, count < AT_ONCE_MAX ? WNOHANG : 0)) > 0)
-            count--;
+    for (unsigned count = is_recording;; count += accept_one(listener)) {
+        while ((ended = (pid_t)TEMP_FAILURE_RETRY(
+                    waitpid(-1, NULL, count < AT_ONCE_MAX ? WNOHANG : 0))) > 0) {
+            if (ended == watcher)
+                watcher = watch_ha(listener);
+            else
+                count--;
+        }
     }
 }
 

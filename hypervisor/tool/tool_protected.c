@@ -38,6 +38,7 @@ struct start {
     size_t index;
     const char *host_name; // of --on, or NULL
     bool is_anywhere, may_choose;
+    int lock; // see start_placed
 };
 
 static bool is_admitted(struct start *start, int host, struct text *why)
@@ -128,21 +129,19 @@ static void announce(struct start *start, const char *host)
     }
     run_record_set_protected(start->vm, true);
     run_record_forget_crashes(start->vm);
-    if (!protection_tell_running(&protection->cib, protection->resource, host, &why) ||
-        !protection_await(protection->resource, host, &why))
+    bool is_told = protection_tell_running(&protection->cib, protection->resource, host, &why);
+    cleanup_close_descriptor(&start->lock);
+    start->lock = -1;
+    if (!is_told || !protection_await(protection->resource, host, &why))
         warn(start->vm->name, &why);
 }
 
-// The lock makes commands that start VMs at the same moment count each other's.
 static int place_and_launch(struct start *start, tool_work *launch, int *host)
 {
     struct vm *vm = start->vm;
     const struct inventory_wish wish = {.directory = vm->directory,
                                         .measure_ms = start->is_anywhere ? MEASURE_MS : 0};
     TEXT(why, WHY_BYTES);
-    TEXT(ignored, 1);
-    CLEANUP_CLOSE int lock = shared_lock_placement(&ignored); // not on a full volume
-    (void)lock;
     start->inventory = inventory_read(&start->protection.cib, &wish, &why);
     if (start->inventory == NULL)
         return tool_fail("%s", why.bytes);
@@ -189,6 +188,34 @@ static void unlock(struct vm *vm)
     vm->lock = vm->here = -1;
 }
 
+// The lock makes commands that start VMs at the same moment count each other's. So the
+// configuration is read again under it, and it is held until Pacemaker has the VM.
+static int start_placed(struct start *start, tool_work *launch)
+{
+    struct protection *protection = &start->protection;
+    bool has_pacemaker = protection->cib.root != NULL;
+    int host = MODEL_NOWHERE;
+    TEXT(why, WHY_BYTES);
+    TEXT(ignored, 1);
+    start->lock = shared_lock_placement(&ignored); // not on a full volume
+    protection_close(protection);
+    if (has_pacemaker && (!protection_open(protection, start->vm, &why) ||
+                          !protection_claim(protection, start->vm, &why)))
+        return tool_fail("%s", why.bytes);
+    protect(start);
+    int status = place_and_launch(start, launch, &host);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    const char *name = start->inventory->model.hosts[host].name;
+    unlock(start->vm);
+    start->inventory->model.vms[start->index].host = host;
+    if (start->is_anywhere || host != (int)start->inventory->nodes.own)
+        tool_say("%s started on %s", start->vm->name, name);
+    if (protection->resource != NULL || resources_are_enabled(&protection->cib))
+        announce(start, name);
+    return TOOL_EXIT_OK;
+}
+
 int tool_protected_start(struct vm *vm, const struct tool_options *options, tool_work *launch,
                          bool may_choose)
 {
@@ -197,16 +224,11 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
                           .host_name = cli_value(options->call, "on"),
                           .is_anywhere = tool_is_given(options, "any"),
                           .may_choose = may_choose};
-    int host = MODEL_NOWHERE;
     TEXT(why, WHY_BYTES);
     if (start.is_anywhere && start.host_name != NULL)
         return tool_refuse("give either --any or --on, not both");
     if (!tool_is_given(options, "no-ha") && !protection_open(&start.protection, vm, &why))
         return tool_fail("%s", why.bytes);
-    if (!protection_claim(&start.protection, vm, &why)) {
-        protection_close(&start.protection);
-        return tool_fail("%s", why.bytes);
-    }
     if (!start.is_anywhere && start.host_name == NULL && start.protection.resource == NULL &&
         !resources_are_enabled(&start.protection.cib)) {
         protection_close(&start.protection);
@@ -216,17 +238,8 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
         protection_close(&start.protection);
         return TOOL_EXIT_OK;
     }
-    protect(&start);
-    int status = place_and_launch(&start, launch, &host);
-    if (status == TOOL_EXIT_OK) {
-        const char *name = start.inventory->model.hosts[host].name;
-        unlock(vm);
-        start.inventory->model.vms[start.index].host = host;
-        if (start.is_anywhere || host != (int)start.inventory->nodes.own)
-            tool_say("%s started on %s", vm->name, name);
-        if (start.protection.resource != NULL || resources_are_enabled(&start.protection.cib))
-            announce(&start, name);
-    }
+    int status = start_placed(&start, launch);
+    cleanup_close_descriptor(&start.lock);
     inventory_free(start.inventory);
     protection_close(&start.protection);
     return status;
@@ -254,7 +267,11 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
         return status;
     if (!ha_update_off(cib_get(protection.resource, CIB_PARAMETERS, "directory"), "user", &why))
         return tool_fail("%s may be restarted: %s", vm->name, why.bytes);
-    if (!protection_await(protection.resource, NULL, &why))
+    bool has_caught_up = protection_await(protection.resource, NULL, &why);
+    vm_find_runner(vm, &runner);
+    if (cancels_restart && runner.is_running) // the restart was under way
+        return tool_protected_stop(vm, options, stop);
+    if (!has_caught_up)
         warn(vm->name, &why);
     else if (cancels_restart)
         run_record_acknowledge(vm);

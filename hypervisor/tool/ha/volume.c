@@ -12,7 +12,7 @@
 struct volume_work {
     char mount[PATH_MAX];
     struct cib cib; // unread if Pacemaker does not run here
-    bool is_mounted, is_removal;
+    bool is_mounted, is_removal, is_forced;
 };
 
 static bool is_below(const char *path, const char *mount)
@@ -74,6 +74,7 @@ static int begin(const struct cli_call *call, struct volume_work *work)
         return tool_refuse("invalid volume '%s': give the absolute path of its mount point",
                            work->mount);
     shared_volumes(&volumes);
+    work->is_forced = options.is_forced;
     work->is_mounted = paths_have(&volumes, work->mount);
     cib_read(&work->cib, &ignored);
     return host_step_run_everywhere("ready", "", &why)
@@ -141,6 +142,15 @@ static int online(struct volume_work *work)
     return TOOL_EXIT_OK;
 }
 
+// The volume may be offline, so that only Pacemaker knows its VMs.
+static const char *find_dependent(const struct volume_work *work)
+{
+    const struct xml *vm = resources_next_vm(&work->cib, NULL);
+    while (vm != NULL && !resources_uses_volume(&work->cib, vm, work->mount))
+        vm = resources_next_vm(&work->cib, vm);
+    return cib_get(vm, CIB_PARAMETERS, "directory");
+}
+
 static int remove_volume(struct volume_work *work)
 {
     CLEANUP_PATHS struct paths known = {.count = 0};
@@ -152,6 +162,11 @@ static int remove_volume(struct volume_work *work)
         return tool_fail(
             "%s is the last volume, which fences the hosts; run `lunvm ha disable` first",
             work->mount);
+    if (!work->is_mounted && !work->is_forced && find_dependent(work) != NULL)
+        return tool_fail(
+            "%s has files on %s; bring the volume online and move or delete the VM, or "
+            "drop the HA settings of the volume's VMs with --force",
+            basename(find_dependent(work)), work->mount);
     int status = take_offline(work);
     if (status != TOOL_EXIT_OK)
         return status;
@@ -215,7 +230,10 @@ static const struct cli_command remove_command = {
     .summary = "Unmount a volume on all hosts, and take it out of high availability",
     .notes = "Refused while a VM has files on it. Its data is not changed.",
     .examples = "lunvm volume remove /old\n",
-    .options = {tool_outcome_options},
+    .options = {CLI_OPTIONS(
+                    {.name = "force",
+                     .help = "Remove a volume that is offline although Pacemaker has VMs on it"}),
+                tool_outcome_options},
     .run = run_remove,
 };
 

@@ -14,14 +14,16 @@ enum { EVENTS = 4, TOLERANCE_MAX = 3, DECIMAL = 10 };
 enum { FIRST_SEED = 1, COUNT, SCHEMA, FOLDER, COMMAND };
 enum event { FAIL_ONE, FAIL_ANOTHER, FAIL_TWO, STANDBY, RETURN, RULE, EVENT_KINDS };
 
-static bool is_warned_of(const struct world *world, const char *directory)
+static bool is_warned_of(const struct world *world, const char *directory, const char *kind)
 {
     struct json_object *warnings = ha_warnings_find(&world->cib);
     bool is_found = false;
     for (size_t i = 0; i < json_object_array_length(warnings); i++) {
         struct json_object *warning = json_object_array_get_idx(warnings, i);
-        is_found |= strcmp(json_object_get_string(json_object_object_get(warning, "directory")),
-                           directory) == 0;
+        is_found |=
+            strcmp(json_object_get_string(json_object_object_get(warning, "directory")),
+                   directory) == 0 &&
+            strcmp(json_object_get_string(json_object_object_get(warning, "kind")), kind) == 0;
     }
     json_object_put(warnings);
     return is_found;
@@ -58,8 +60,9 @@ static void check(const struct world *world, unsigned promised)
                 world,
                 "rule 83: %s has no host, although admission control has accepted the failure",
                 vm->id);
-        if (!is_watched && vm->is_wanted && !is_warned_of(world, vm->directory))
-            world_fail(world, "rule 82: %s is off without a warning", vm->id);
+        if (vm->is_wanted && is_watched == is_warned_of(world, vm->directory, "off"))
+            world_fail(world, "rule 82: %s is %s", vm->id,
+                       is_watched ? "said to be off" : "off without a warning");
     }
 }
 

@@ -534,6 +534,24 @@ int operation_end_claim(struct open_file *file, bool keeps)
     return 0;
 }
 
+int operation_expire_claim(struct volume *volume, struct open_file *file, bool ends_absent)
+{
+    (void)volume, (void)file, (void)ends_absent;
+    return 0;
+}
+
+int operation_lookup_type(struct volume *volume, uint64_t parent, const char *name)
+{
+    (void)volume, (void)parent, (void)name;
+    return -ENOSYS;
+}
+
+ssize_t operation_read_whole(struct volume *volume, uint64_t inode, void *buffer, size_t capacity)
+{
+    (void)volume, (void)inode, (void)buffer, (void)capacity;
+    return -ENOSYS;
+}
+
 int operation_get_claim(struct volume *volume, uint64_t inode, struct disk_claim *claim)
 {
     (void)volume, (void)inode;

@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -28,7 +29,10 @@
 #include "hypervisor/pacemaker/resources.h"
 
 enum {
-    LOOK_EVERY_S = 2,
+    LOOK_EVERY_MS = 2000,
+    IDLE_MS = 10000,  // without Pacemaker
+    REST_FACTOR = 20, // a slow or busy host spends at most a twentieth of its time on looking
+    US_PER_MS = 1000,
     FOLLOWER_MS = 10000,   // between two plans on a host that is not the coordinator
     FACTS_MS = 30000,      // between two checks of all VMs
     WARN_AFTER_MS = 20000, // a restart in progress is no warning
@@ -202,13 +206,16 @@ void watcher_run(void)
 {
     struct watcher watcher = {.warnings = json_object_new_object()};
     vm_event_act_as_ha();
-    for (;; sleep(LOOK_EVERY_S)) {
+    for (uint64_t rest_ms = 0;; usleep((useconds_t)(rest_ms * US_PER_MS))) {
         if (watcher.is_recording &&
             (background_wait(&watcher.facts, 0) || local_now_ms() - watcher.begun_ms >= HANG_MS))
             end_facts(&watcher);
         while (!watcher.is_recording && waitpid(-1, NULL, WNOHANG) > 0)
             continue;
+        uint64_t begun_ms = local_now_ms();
         struct xml *version = cib_read_version();
+        rest_ms = MIN(REST_FACTOR * (local_now_ms() - begun_ms), FACTS_MS);
+        rest_ms = MAX(rest_ms, version != NULL ? LOOK_EVERY_MS : IDLE_MS);
         if (version == NULL)
             continue;
         plan_if_due(&watcher, version);

@@ -131,8 +131,9 @@ ha_field() { on n1 lunvm ha status --json | jq -r --arg name "$1" ".vms[] | sele
 ha_has() { [ "$(ha_field "$1" "$2")" = "$3" ]; }
 ha_warns() { on n1 lunvm ha status | grep "^warning: $1"; }
 
+# The supervisors of VMs that have arrived have the same command line.
 listener_stop() {
-    on "$1" pkill -o -f '^lunvm listen'
+    on "$1" kill "$(on "$1" ss -Hltp sport = 7712 | sed -n 's/.*pid=\([0-9]*\).*/\1/p')"
     wait_until 30 "the listener of $1 to end" not _listens "$1"
 }
 

@@ -135,7 +135,8 @@ sub _in_time {
     if (!$group) {
         POSIX::setsid();
         my $child = fork;
-        eval { _answer_and_exit($writer, $work); 1 } or POSIX::_exit(1) if defined $child && !$child;
+        POSIX::_exit(0) if !defined $child || $child;
+        eval { _answer_and_exit($writer, $work); 1 } or POSIX::_exit(1);
         POSIX::_exit(0);
     }
     close $writer;

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/runtime/environment.h"
 #include "base/text.h"
 #include "fs/export/export_device.h"
 #include "fs/export/export_image.h"
@@ -18,6 +19,8 @@
 #include "fs/files/open_file.h"
 #include "fs/operations/claim_request.h"
 #include "fs/volume/volume.h"
+
+enum { CLOSE_LOOKS = 20, CLOSE_LOOK_NS = 50000000 };
 
 void export_choose_id(const struct exports *exports, const struct export_options *options,
                       uint8_t id[16])
@@ -58,6 +61,12 @@ int export_claim(struct export *export, bool resumes, const char **why)
     struct open_file *file = export->served.core.file;
     const struct disk_claim wanted = wish.claim;
     int result = operation_claim(config->volume, file, &wish);
+    // close(2) returns before the kernel tells us, so a program that has ended may still count.
+    for (unsigned i = 0; result == -ETXTBSY && !resumes && i < CLOSE_LOOKS; i++) {
+        environment_sleep(config->volume->environment, CLOSE_LOOK_NS);
+        wish.claim = wanted;
+        result = operation_claim(config->volume, file, &wish);
+    }
     if (result == -EBUSY && !resumes && !export_is_foreign(&export->options) &&
         operation_expire_claim(config->volume, file, false) > 0) {
         wish.claim = wanted;

@@ -11,11 +11,12 @@
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
 #include "base/text.h"
+#include "fs/protocol/control_client.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/supervisor_link.h"
 #include "fs/tool/client/tool.h"
 
-enum { SILENCE_MS = 3000 };
+enum { SILENCE_MS = 3000, RESTORE_ASKS = 300000 / CONTROL_PATIENCE_MS };
 
 // With --force the administrator has accepted that descriptors are lost.
 static bool check_files(const struct tool_target *target, bool is_forced)
@@ -34,7 +35,19 @@ static bool check_files(const struct tool_target *target, bool is_forced)
     return is_good;
 }
 
-// The daemon answers once it has tried each of them.
+// The daemon answers once it has tried each of them. Until then it says, after a moment, that it is
+// busy, which is no failure of an export.
+static void await_exports(const struct tool_target *target)
+{
+    int error = -EBUSY;
+    for (unsigned i = 0; i < RESTORE_ASKS && error == -EBUSY; i++) {
+        struct json_object *list = NULL;
+        TEXT(ignored, 1);
+        error = control_client_call(target->socket, "export-list", NULL, &list, &ignored);
+        json_object_put(list);
+    }
+}
+
 static bool check_exports(const struct tool_target *target)
 {
     struct json_object *list = tool_target_ask(target, "export-list", NULL);
@@ -78,6 +91,7 @@ static int ask(const struct cli_call *call, const struct tool_target *target)
     answer[strcspn(answer, "\n")] = '\0';
     if (strcmp(answer, SUPERVISOR_RESTARTED) != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: restart failed: %s", target->name, answer);
+    await_exports(target);
     bool has_files = check_files(target, cli_has(call, "force"));
     if (!check_exports(target) || !has_files)
         return tool_fail(TOOL_EXIT_FAILURE,

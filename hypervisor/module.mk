@@ -16,11 +16,6 @@ PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm)
 lunvm_SOURCES   := hypervisor/tool/lunvm.c
 lunvm_LIBRARIES := hypervisor fs/protocol vhd base
-# Its tables of options and devices hold many pointers, whose relocations would take 45 KB.
-lunvm_LDLIBS    := -Wl,-z,pack-relative-relocs
-# No guest waits for the code of the subcommands, so it is compiled for size.
-$(patsubst %,$(BUILD)/hypervisor/%,tool/%.o cloud_init/%.o pacemaker/%.o placement/%.o storage/backup%.o): \
-    CFLAGS += $(if $(filter -O2,$(OPTIMISE)),-Os)
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-plan)
 lunvm-plan_SOURCES   := hypervisor/tool/plan/lunvm_plan.c

@@ -651,9 +651,7 @@ tests/unit/test_machine_slots_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_machine_slots_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_keeper_devices
-tests/unit/test_keeper_devices_SOURCES   := tests/unit/hypervisor/test_keeper_devices.c \
-    $(addprefix hypervisor/,vm/card_pool.c keeper/control_socket.c vm/disk_exports.c vm/foreign_disk.c keeper/keeper_devices.c vm/machine_files.c vm/program.c keeper/qmp.c vm/vm.c vm/vm_lock.c vm/vm_parts.c vm/vm_save.c \
-      vm/vm_access.c vm/vm_check.c vm/disk_serials.c)
+tests/unit/test_keeper_devices_SOURCES   := tests/unit/hypervisor/test_keeper_devices.c
 tests/unit/test_keeper_devices_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_keeper_devices_LDLIBS    := -lcmocka
 
@@ -737,19 +735,18 @@ tests/unit/test_vm_log_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_vm_log_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_moving
-tests/unit/test_moving_SOURCES   := tests/unit/hypervisor/test_moving.c $(addprefix hypervisor/,moving/manifest.c moving/pages.c moving/remote_ram.c moving/state_file.c vm/vm.c vm/vm_access.c vm/vm_save.c)
+tests/unit/test_moving_SOURCES   := tests/unit/hypervisor/test_moving.c
 tests/unit/test_moving_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_moving_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_foreign_disk
-tests/unit/test_foreign_disk_SOURCES   := tests/unit/hypervisor/test_foreign_disk.c \
-    $(addprefix hypervisor/,devices/vm_log.c storage/image_changes.c storage/mirror.c vm/program.c)
-tests/unit/test_foreign_disk_LIBRARIES := fs vhd base
+tests/unit/test_foreign_disk_SOURCES   := tests/unit/hypervisor/test_foreign_disk.c
+tests/unit/test_foreign_disk_LIBRARIES := hypervisor fs/protocol vhd base
 tests/unit/test_foreign_disk_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_control_socket
-tests/unit/test_control_socket_SOURCES   := tests/unit/hypervisor/test_control_socket.c hypervisor/keeper/control_socket.c hypervisor/keeper/qmp.c
-tests/unit/test_control_socket_LIBRARIES := base
+tests/unit/test_control_socket_SOURCES   := tests/unit/hypervisor/test_control_socket.c
+tests/unit/test_control_socket_LIBRARIES := hypervisor fs/protocol vhd base
 tests/unit/test_control_socket_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_environment

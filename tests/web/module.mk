@@ -13,7 +13,7 @@ web-cluster: $(BUILD)/tests/lun_proxy $(BUILD)/tests/ledger.rom $(BUILD)/tests/m
 TEST_PROGRAMS += tests/mock-kvm/lunvm
 tests/mock-kvm/lunvm_SOURCES   := $(lunvm_SOURCES) $(wildcard tests/web/mock_kvm/*.c)
 tests/mock-kvm/lunvm_LIBRARIES := $(lunvm_LIBRARIES)
-tests/mock-kvm/lunvm_LDLIBS    := $(lunvm_LDLIBS) $(addprefix -Xlinker --wrap=,open64 ioctl)
+tests/mock-kvm/lunvm_LDLIBS    := $(addprefix -Xlinker --wrap=,open64 ioctl)
 
 # The same with the guest of the HA tests.
 TEST_PROGRAMS += tests/mock-ledger/lunvm

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-PURE += $(addprefix hypervisor/boot/,acpi.c acpi_devices.c acpi_pc.c aml.c fw_cfg.c)
-PURE += $(addprefix hypervisor/devices/,device_state.c power.c range_bus.c topology.c)
-PURE += $(addprefix hypervisor/devices/legacy/,pc_power.c pvpanic.c serial.c)
-PURE += $(addprefix hypervisor/devices/pci/,pc_bridges.c pci.c pci_slots.c watchdog.c)
-PURE += $(wildcard hypervisor/devices/net/e1000*.c)
-PURE += $(addprefix hypervisor/devices/ahci/,ahci.c ahci_command.c ahci_dma.c ahci_port.c ata.c \
+PURE += $(addprefix hypervisor/engine/native/boot/,acpi.c acpi_devices.c acpi_pc.c aml.c fw_cfg.c)
+PURE += $(addprefix hypervisor/engine/native/devices/,device_state.c power.c range_bus.c topology.c)
+PURE += $(addprefix hypervisor/engine/native/devices/legacy/,pc_power.c pvpanic.c serial.c)
+PURE += $(addprefix hypervisor/engine/native/devices/pci/,pc_bridges.c pci.c pci_slots.c watchdog.c)
+PURE += $(wildcard hypervisor/engine/native/devices/net/e1000*.c)
+PURE += $(addprefix hypervisor/engine/native/devices/ahci/,ahci.c ahci_command.c ahci_dma.c ahci_port.c ata.c \
                                              ata_identify.c atapi.c atapi_replies.c)
-PURE += $(wildcard hypervisor/devices/display/*.c hypervisor/devices/input/*.c)
-PURE += hypervisor/screen/screen_render.c hypervisor/screen/screen_frame.c
-PURE += hypervisor/devices/nvram/tpm_crb.c hypervisor/nvram/variable_store.c
-PURE += hypervisor/memory/shares.c $(wildcard hypervisor/placement/*.c)
-PURE += $(addprefix hypervisor/moving/,convergence.c hand_over_rule.c)
+PURE += $(wildcard hypervisor/engine/native/devices/display/*.c hypervisor/engine/native/devices/input/*.c)
+PURE += hypervisor/link/screen/screen_render.c hypervisor/link/screen/screen_frame.c
+PURE += hypervisor/engine/native/devices/nvram/tpm_crb.c hypervisor/vm/nvram/variable_store.c
+PURE += hypervisor/manage/memory/shares.c $(wildcard hypervisor/manage/placement/*.c)
+PURE += $(addprefix hypervisor/engine/native/moving/,convergence.c hand_over_rule.c)
 
 # lunvm emulates a PC, and uses the x86 interface of KVM.
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm)
@@ -22,8 +22,8 @@ lunvm-plan_SOURCES   := hypervisor/tool/plan/lunvm_plan.c
 lunvm-plan_LIBRARIES := hypervisor fs/protocol vhd base
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-vnc)
-lunvm-vnc_SOURCES   := hypervisor/vnc/lunvm_vnc.c
-lunvm-vnc_LIBRARIES := hypervisor/vnc hypervisor/screen hypervisor/devices/display base
+lunvm-vnc_SOURCES   := hypervisor/link/vnc/lunvm_vnc.c
+lunvm-vnc_LIBRARIES := hypervisor/link/vnc hypervisor/link/screen hypervisor/engine/native/devices/display base
 lunvm-vnc_LDLIBS    := -lvncserver -lpng
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-import)

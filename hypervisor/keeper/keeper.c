@@ -14,17 +14,17 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "hypervisor/devices/vm_log.h"
-#include "hypervisor/events/vm_event.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/engine/native/machine/life.h"
+#include "hypervisor/engine/native/machine/orders.h"
+#include "hypervisor/engine/native/moving/arrival.h"
+#include "hypervisor/engine/native/parts/parts.h"
 #include "hypervisor/keeper/far_line.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
-#include "hypervisor/machine/life.h"
-#include "hypervisor/machine/orders.h"
-#include "hypervisor/moving/arrival.h"
-#include "hypervisor/parts/parts.h"
+#include "hypervisor/vm/events/vm_event.h"
 
 static struct event *watch(struct keeper *keeper, int file, event_callback_fn call)
 {

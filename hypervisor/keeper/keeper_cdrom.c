@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_access.h"

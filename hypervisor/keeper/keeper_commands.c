@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "hypervisor/engine/native/machine/host_clock.h"
+#include "hypervisor/engine/native/machine/orders.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_shares.h"
 #include "hypervisor/keeper/keeper_state.h"
-#include "hypervisor/machine/host_clock.h"
-#include "hypervisor/machine/orders.h"
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/vm/vm_parts.h"
 

@@ -15,17 +15,17 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "hypervisor/devices/vm_log.h"
-#include "hypervisor/events/vm_event.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/engine/native/machine/host_clock.h"
+#include "hypervisor/engine/native/moving/arrival.h"
+#include "hypervisor/engine/native/moving/hand_over.h"
+#include "hypervisor/engine/native/moving/shared_base.h"
+#include "hypervisor/engine/native/moving/step.h"
+#include "hypervisor/engine/native/moving/streams.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
-#include "hypervisor/machine/host_clock.h"
-#include "hypervisor/metrics/host_counters.h"
-#include "hypervisor/moving/arrival.h"
-#include "hypervisor/moving/hand_over.h"
-#include "hypervisor/moving/shared_base.h"
-#include "hypervisor/moving/step.h"
-#include "hypervisor/moving/streams.h"
+#include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/metrics/host_counters.h"
 
 enum { TICK_US = 250000, DOWNTIME_MS_MAX = 3600000, BYTES_PER_S_MIN = 1 << 20 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A keeper's part in a move: it starts the mover or receives the machine, and then finds out whose
-// the machine is (hypervisor/moving/hand_over.h). Until it knows, the guest stays frozen.
+// the machine is (hypervisor/engine/native/moving/hand_over.h). Until it knows, the guest stays
+// frozen.
 //
 //   leaves    copies ─ the mover is done ───────────────────────────► the machine ends here
 //                    ├ has failed, or is killed, before the offer ──► it goes on
@@ -10,8 +11,8 @@
 // Events MIGRATION tell how far it is, and with a "status" other than "active" how it has ended.
 #pragma once
 
-#include "hypervisor/moving/departure.h"
-#include "hypervisor/moving/hand_over.h"
+#include "hypervisor/engine/native/moving/departure.h"
+#include "hypervisor/engine/native/moving/hand_over.h"
 
 struct arrival;
 struct keeper;

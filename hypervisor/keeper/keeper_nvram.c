@@ -16,10 +16,10 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/keeper/keeper_state.h"
-#include "hypervisor/nvram/nvram_file.h"
-#include "hypervisor/nvram/uefi_files.h"
+#include "hypervisor/vm/nvram/nvram_file.h"
+#include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/vm_access.h"
 
 enum { SETTLE_US = 20000, RETRY_US = 999999, CAPTURE_TRIES = 1000, CAPTURE_REST_US = 1000 };

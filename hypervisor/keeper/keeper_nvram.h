@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The supervisor's part in the UEFI variables and the TPM's state: it loads each file into an NVRAM
-// (hypervisor/devices/nvram/nvram.h), and saves that whenever the guest has changed it.
+// (hypervisor/engine/native/devices/nvram/nvram.h), and saves that whenever the guest has changed
+// it.
 //
 //   REPORT_NVRAM ─ 20 ms, for the rest of the change ─► a child writes the file ─┬─► saved
 //                                                             ▲─── 1 s ◄─ failed ┘
@@ -11,7 +12,7 @@
 
 #include <sys/types.h>
 
-#include "hypervisor/devices/nvram/nvram.h"
+#include "hypervisor/engine/native/devices/nvram/nvram.h"
 
 struct event;
 struct json_object;

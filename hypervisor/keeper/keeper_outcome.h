@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the supervisor does when the guest fails, and how it records the end of a run
-// (hypervisor/status/run_record.h).
+// (hypervisor/vm/status/run_record.h).
 #pragma once
 
-#include "hypervisor/status/run_record.h"
+#include "hypervisor/vm/status/run_record.h"
 
 struct json_object;
 struct keeper;

@@ -12,12 +12,12 @@
 #include "base/host/local_socket.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/devices/vhost/socket_files.h"
-#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/engine/native/devices/vhost/socket_files.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/engine/native/moving/nodes.h"
 #include "hypervisor/keeper/keeper_state.h"
-#include "hypervisor/moving/nodes.h"
-#include "hypervisor/screen/screen_files.h"
-#include "hypervisor/screen/screen_keys.h"
+#include "hypervisor/link/screen/screen_files.h"
+#include "hypervisor/link/screen/screen_keys.h"
 
 enum { HOLD_MS = 100, HOLD_MS_MAX = 10000 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The supervisor's part of a VM's screen. It owns the frame and the socket for inputs
-// (hypervisor/screen/screen_frame.h), so viewers stay connected when the guest reboots, and it
+// (hypervisor/link/screen/screen_frame.h), so viewers stay connected when the guest reboots, and it
 // listens at two sockets in the VM's run directory:
 //
 //   vnc      each connection gets a process lunvm-vnc

@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 
 #include "base/text.h"
-#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/keeper/keeper_state.h"
 
 // A command that kills swtpm is repeated for each new one.

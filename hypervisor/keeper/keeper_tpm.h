@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The supervisor's part in a TPM: each VM process gets a swtpm of its own, and another one if that
-// fails (hypervisor/devices/nvram/tpm.h). Without a TPM these functions do nothing.
+// fails (hypervisor/engine/native/devices/nvram/tpm.h). Without a TPM these functions do nothing.
 #pragma once
 
-#include "hypervisor/nvram/swtpm_process.h"
+#include "hypervisor/vm/nvram/swtpm_process.h"
 
 struct keeper;
 

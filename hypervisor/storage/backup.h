@@ -14,7 +14,7 @@
 // Functions return false with one sentence in the stream's `why`.
 #pragma once
 
-#include "hypervisor/machine/section.h"
+#include "hypervisor/engine/native/machine/section.h"
 #include "hypervisor/vm/vm.h"
 
 // `since`: NULL, for all of it.

@@ -10,8 +10,8 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/catalog/snapshot.h"
 #include "hypervisor/storage/backup_stage.h"
+#include "hypervisor/vm/catalog/snapshot.h"
 #include "vhd/host/file_posix.h"
 #include "vhd/host/name.h"
 

@@ -14,7 +14,7 @@
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
-#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/storage/backup_stage.h"

@@ -14,10 +14,10 @@
 #include "base/host/progress.h"
 #include "base/text.h"
 #include "fs/protocol/file_identity.h"
-#include "hypervisor/catalog/snapshot.h"
-#include "hypervisor/machine/host_clock.h"
+#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
+#include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/disk_serials.h"
 
 enum { DATA_BYTES_MAX = 1 << 20 };

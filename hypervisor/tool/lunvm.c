@@ -2,8 +2,8 @@
 // lunvm: virtual machines on KVM. The table of each subcommand is beside its code.
 #include <string.h>
 
-#include "hypervisor/events/command_rows.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/events/command_rows.h"
 
 extern const struct cli_command tool_metrics_command, tool_plan_command;
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/vm_names.h"
 
 static bool begins_with(const char *words, const char *word)
 {

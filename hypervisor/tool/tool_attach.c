@@ -11,11 +11,11 @@
 
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/keeper/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"

@@ -13,12 +13,12 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/file_identity.h"
-#include "hypervisor/catalog/snapshot.h"
-#include "hypervisor/catalog/vm_names.h"
-#include "hypervisor/catalog/vm_uses.h"
-#include "hypervisor/files/new_file.h"
 #include "hypervisor/storage/backup_chain.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/snapshot.h"
+#include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/files/new_file.h"
 #include "hypervisor/vm/machine_files.h"
 
 // Closes `file`.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node's policy for memory: it asks its machines what they need, and sets their balloons
-// (hypervisor/memory/shares.h). It keeps nothing from one look to the next.
+// (hypervisor/manage/memory/shares.h). It keeps nothing from one look to the next.
 #include <glob.h>
 #include <inttypes.h>
 #include <json-c/json.h>
@@ -12,10 +12,10 @@
 #include "base/host/local_socket.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/keeper/control_call.h"
-#include "hypervisor/memory/pool.h"
-#include "hypervisor/memory/shares.h"
+#include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/manage/memory/shares.h"
 #include "hypervisor/tool/tool.h"
 
 enum { LOOK_EVERY_S = 2 };

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/moving/linked_clone.h"
+#include "hypervisor/engine/native/moving/linked_clone.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_firmware.h"

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cloud-init options of create, set and clone (hypervisor/cloud_init/seed.h).
+// The cloud-init options of create, set and clone (hypervisor/storage/cloud_init/seed.h).
 // What returns false has put one sentence into `why`.
 #pragma once
 
 #include "base/cli/cli.h"
-#include "hypervisor/cloud_init/user_text.h"
+#include "hypervisor/storage/cloud_init/user_text.h"
 #include "hypervisor/vm/vm.h"
 
 extern const struct cli_option tool_cloud_init_options[];

@@ -7,9 +7,9 @@
 #include "base/host/stop_request.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_names.h"
-#include "hypervisor/moving/nodes.h"
+#include "hypervisor/engine/native/moving/nodes.h"
 #include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/vm.h"
 
 struct leaver {

@@ -9,9 +9,9 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/keeper/control_call.h"
-#include "hypervisor/nvram/nvram_file.h"
-#include "hypervisor/nvram/uefi_files.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/nvram/nvram_file.h"
+#include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/program.h"
 
 const struct cli_option tool_firmware_reset_options[] = {

@@ -8,17 +8,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "hypervisor/cluster/host_request.h"
-#include "hypervisor/cluster/shared_files.h"
-#include "hypervisor/devices/vm_log.h"
-#include "hypervisor/ha/watcher.h"
-#include "hypervisor/host/host_shutdown.h"
-#include "hypervisor/memory/pool.h"
-#include "hypervisor/moving/arrival.h"
-#include "hypervisor/moving/link.h"
-#include "hypervisor/moving/streams.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/engine/native/moving/arrival.h"
+#include "hypervisor/engine/native/moving/link.h"
+#include "hypervisor/engine/native/moving/streams.h"
+#include "hypervisor/link/viewing/screen_relay.h"
+#include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/watcher.h"
+#include "hypervisor/manage/host/host_shutdown.h"
+#include "hypervisor/manage/memory/pool.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/viewing/screen_relay.h"
 #include "hypervisor/vm/cpu_baseline.h"
 
 enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // strangers among them

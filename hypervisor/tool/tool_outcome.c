@@ -9,7 +9,7 @@
 #include "base/cli/json.h"
 #include "base/escape.h"
 #include "fs/protocol/command_event.h"
-#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/tool/tool.h"
 
 static struct json_object *outcome; // NULL: people read it

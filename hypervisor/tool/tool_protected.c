@@ -7,12 +7,12 @@
 #include "base/host/stop_request.h"
 #include "base/plural.h"
 #include "base/text.h"
-#include "hypervisor/cluster/host_request.h"
-#include "hypervisor/cluster/shared_files.h"
-#include "hypervisor/ha/ha_update.h"
-#include "hypervisor/placement/admission.h"
-#include "hypervisor/placement/layout.h"
-#include "hypervisor/status/run_record.h"
+#include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/placement/admission.h"
+#include "hypervisor/manage/placement/layout.h"
+#include "hypervisor/vm/status/run_record.h"
 
 enum { WHY_BYTES = 2 * PATH_MAX, MEASURE_MS = 500 };
 

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Start, stop, migrate, rename and delete where Pacemaker may have the VM
-// (hypervisor/ha/protection.h). Each returns the exit status, and with --no-ha only does the work.
+// (hypervisor/manage/ha/protection.h). Each returns the exit status, and with --no-ha only does the
+// work.
 #pragma once
 
-#include "hypervisor/ha/protection.h"
+#include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/tool/tool.h"
 
 typedef int tool_work(struct vm *vm, const struct tool_options *options);

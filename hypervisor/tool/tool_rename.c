@@ -11,10 +11,10 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/name_lock.h"
 

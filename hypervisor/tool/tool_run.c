@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/machine/life.h"
-#include "hypervisor/machine/machine_clock.h"
-#include "hypervisor/machine/terminal.h"
-#include "hypervisor/parts/parts.h"
+#include "hypervisor/engine/native/machine/life.h"
+#include "hypervisor/engine/native/machine/machine_clock.h"
+#include "hypervisor/engine/native/machine/terminal.h"
+#include "hypervisor/engine/native/parts/parts.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/vm_uuid.h"

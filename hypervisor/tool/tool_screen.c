@@ -12,11 +12,11 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_uses.h"
-#include "hypervisor/screen/screen_files.h"
-#include "hypervisor/screen/screen_keys.h"
+#include "hypervisor/link/screen/screen_files.h"
+#include "hypervisor/link/screen/screen_keys.h"
+#include "hypervisor/link/viewing/screen_link.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/viewing/screen_link.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
 
 enum { WHY_BYTES = PATH_MAX + 500, DELAY_MS = 30 };
 

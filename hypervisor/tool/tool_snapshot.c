@@ -10,11 +10,11 @@
 #include "base/cli/table.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
-#include "hypervisor/catalog/snapshot.h"
+#include "hypervisor/engine/native/moving/saved_state.h"
 #include "hypervisor/keeper/control_call.h"
-#include "hypervisor/moving/saved_state.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_drives.h"
 

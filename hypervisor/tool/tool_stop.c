@@ -10,8 +10,8 @@
 #include "base/escape.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/host/local_vms.h"
 #include "hypervisor/keeper/control_call.h"
+#include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/tool/tool_protected.h"
 
 enum {

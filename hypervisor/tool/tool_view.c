@@ -16,9 +16,9 @@
 #include "base/cli/value.h"
 #include "base/host/local_socket.h"
 #include "base/text.h"
+#include "hypervisor/link/viewing/screen_link.h"
+#include "hypervisor/link/viewing/view_server.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/viewing/screen_link.h"
-#include "hypervisor/viewing/view_server.h"
 #include "hypervisor/vm/program.h"
 
 enum { PASSWORD_LENGTH = 8 }; // VNC ignores further characters

@@ -17,8 +17,8 @@
 #include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/cpu/cpu_features.h"
-#include "hypervisor/cpu/cpu_host.h"
+#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/engine/native/cpu/cpu_host.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_settings.h"
 

@@ -13,7 +13,7 @@
 
 #include <limits.h>
 
-#include "hypervisor/devices/hardware.h"
+#include "hypervisor/engine/native/devices/hardware.h"
 
 struct text;
 struct vm;

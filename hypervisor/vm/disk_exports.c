@@ -12,7 +12,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/devices/vm_log.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/program.h"

@@ -17,7 +17,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "hypervisor/machine/machine.h"
+#include "hypervisor/engine/native/machine/machine.h"
 
 struct json_object;
 struct stat;
@@ -35,7 +35,7 @@ enum vm_loss { VM_LOSS_PAUSE, VM_LOSS_RUN, VM_LOSS_STOP };
 extern const char *const vm_loss_names[];
 bool vm_loss_parse(const char *text, enum vm_loss *loss);
 
-// The first thing that is tried when its host shuts down (hypervisor/host/host_shutdown.h).
+// The first thing that is tried when its host shuts down (hypervisor/manage/host/host_shutdown.h).
 enum vm_host_shutdown {
     VM_HOST_SHUTDOWN_MIGRATE,
     VM_HOST_SHUTDOWN_SAVE,
@@ -46,7 +46,8 @@ enum vm_host_shutdown {
 extern const char *const vm_host_shutdown_names[];
 bool vm_host_shutdown_parse(const char *text, enum vm_host_shutdown *policy);
 
-// When a node's machines have more memory than it has (hypervisor/memory/shares.h). 0: not said.
+// When a node's machines have more memory than it has (hypervisor/manage/memory/shares.h). 0: not
+// said.
 struct vm_memory {
     uint64_t reserved_bytes, limit_bytes;
     uint64_t shares; // else one for each MiB
@@ -132,7 +133,7 @@ uint64_t vm_demand_bytes(const struct vm *vm);
 #define VM_CLOCK       "clock.json"
 #define VM_NOTES       "vm.notes"
 
-// Extended attributes of VM_LOCK (hypervisor/status/run_record.h).
+// Extended attributes of VM_LOCK (hypervisor/vm/status/run_record.h).
 #define VM_RUN_ATTRIBUTE       "user.lunvm.run"
 #define VM_PROTECTED_ATTRIBUTE "user.lunvm.protected"
 

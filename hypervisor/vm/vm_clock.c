@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/devices/legacy/rtc.h"
+#include "hypervisor/engine/native/devices/legacy/rtc.h"
 
 enum { FILE_BYTES_MAX = 256 };
 

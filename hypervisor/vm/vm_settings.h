@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "hypervisor/devices/hardware.h"
+#include "hypervisor/engine/native/devices/hardware.h"
 
 struct json_object;
 struct text;

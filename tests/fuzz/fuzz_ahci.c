@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "hypervisor/devices/ahci/ahci.h"
-#include "hypervisor/devices/device_state.h"
+#include "hypervisor/engine/native/devices/ahci/ahci.h"
+#include "hypervisor/engine/native/devices/device_state.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { DISK, CDROM, PORTS };

@@ -9,16 +9,16 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/interrupts.h"
-#include "hypervisor/devices/legacy/pc_power.h"
-#include "hypervisor/devices/legacy/rtc.h"
-#include "hypervisor/devices/legacy/serial.h"
-#include "hypervisor/devices/pci/pc_bridges.h"
-#include "hypervisor/devices/pci/watchdog.h"
-#include "hypervisor/devices/port_bus.h"
-#include "hypervisor/devices/power.h"
-#include "hypervisor/devices/virtio/virtio_rng.h"
+#include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/engine/native/devices/interrupts.h"
+#include "hypervisor/engine/native/devices/legacy/pc_power.h"
+#include "hypervisor/engine/native/devices/legacy/rtc.h"
+#include "hypervisor/engine/native/devices/legacy/serial.h"
+#include "hypervisor/engine/native/devices/pci/pc_bridges.h"
+#include "hypervisor/engine/native/devices/pci/watchdog.h"
+#include "hypervisor/engine/native/devices/port_bus.h"
+#include "hypervisor/engine/native/devices/power.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_rng.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { STEPS_MAX = 256, BAR_BYTES = 32, STATE_BYTES = 4096 };

@@ -5,11 +5,11 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "hypervisor/cpu/cpu_features.h"
-#include "hypervisor/cpu/cpu_fit.h"
-#include "hypervisor/cpu/cpu_leaves.h"
-#include "hypervisor/cpu/cpu_msrs.h"
-#include "hypervisor/devices/device_state.h"
+#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/engine/native/cpu/cpu_fit.h"
+#include "hypervisor/engine/native/cpu/cpu_leaves.h"
+#include "hypervisor/engine/native/cpu/cpu_msrs.h"
+#include "hypervisor/engine/native/devices/device_state.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { LIST, MODEL, LIMITS, KINDS };

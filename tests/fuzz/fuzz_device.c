@@ -13,12 +13,12 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/interrupts.h"
-#include "hypervisor/devices/virtio/virtio_balloon.h"
-#include "hypervisor/devices/virtio/virtio_console.h"
-#include "hypervisor/devices/virtio/virtio_mem.h"
-#include "hypervisor/devices/virtio/virtio_rng.h"
+#include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/engine/native/devices/interrupts.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_balloon.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_console.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_mem.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_rng.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { RING_SIZE = 4, QUEUES = 8, MEMORY_BYTES = 4096, NOTIFY_AT = 0x3000, STEPS_MAX = 64 };

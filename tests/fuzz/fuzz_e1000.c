@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/net/e1000_ring.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/net/e1000_ring.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { RING_SIZE = 8, MEMORY_BYTES = 1 << 17, STEPS_MAX = 32, FRAMES_PER_STEP_MAX = 256 };

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "hypervisor/devices/nvram/flash.h"
-#include "hypervisor/nvram/variable_store.h"
+#include "hypervisor/engine/native/devices/nvram/flash.h"
+#include "hypervisor/vm/nvram/variable_store.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/guests/sample_store.h"
 

@@ -7,8 +7,8 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/import/readers/charset.h"
-#include "hypervisor/import/readers/source_vm.h"
+#include "hypervisor/storage/import/readers/charset.h"
+#include "hypervisor/storage/import/readers/source_vm.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { MARK_REFUSED, MARK_VMX_DEVICES, MARK_XML_DEVICES, MARK_OMISSION, MARK_SECURE_BOOT };

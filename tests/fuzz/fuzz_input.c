@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/input/i8042.h"
-#include "hypervisor/devices/input/vmmouse.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/input/i8042.h"
+#include "hypervisor/engine/native/devices/input/vmmouse.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { STEPS_MAX = 256, MAGIC = 0x564d5868, FETCH = 39, SEND = 41 };

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/endian.h"
-#include "hypervisor/devices/nvram/tpm.h"
+#include "hypervisor/engine/native/devices/nvram/tpm.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { STEPS_MAX = 48, START = 0x4c, REPLY_BYTES_MAX = 6000 };

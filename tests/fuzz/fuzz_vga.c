@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/display/vga.h"
-#include "hypervisor/screen/screen_render.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/display/vga.h"
+#include "hypervisor/link/screen/screen_render.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { STEPS_MAX = 128, REGISTERS_BAR = 2 };

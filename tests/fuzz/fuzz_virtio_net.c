@@ -11,10 +11,10 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/interrupts.h"
-#include "hypervisor/devices/net/nic.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/engine/native/devices/interrupts.h"
+#include "hypervisor/engine/native/devices/net/nic.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { PAIRS = 2, CONTROL = 2 * PAIRS, QUEUES, RING_SIZE = 2, NOTIFY_AT = 0x3000, STEPS_MAX = 24 };

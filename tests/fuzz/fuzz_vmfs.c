@@ -9,8 +9,8 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/vmfs/disk.h"
-#include "hypervisor/vmfs/walk.h"
+#include "hypervisor/storage/vmfs/disk.h"
+#include "hypervisor/storage/vmfs/walk.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/vmfs/builder.h"
 

@@ -20,38 +20,38 @@ FUZZ_vhd          := $(FUZZ_BASE) $(filter-out %/file_posix.c %/new_file.c vhd/t
                      base/random.c tests/lib/image_states.c tests/sim/image/cut_file.c tests/sim/lib/disk_pages.c
 FUZZ_ring         := $(FUZZ_BASE) base/virtio/virtio_ring.c fs/export/queue/virtio_block.c base/virtio/guest_memory.c
 FUZZ_device       := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/guest_memory.c \
-                     $(addprefix hypervisor/devices/,device_state.c guest_ram.c interrupts.c pci/msix.c pci/pci.c) \
-                     $(filter-out %/served_devices.c,$(wildcard hypervisor/devices/virtio/*.c))
+                     $(addprefix hypervisor/engine/native/devices/,device_state.c guest_ram.c interrupts.c pci/msix.c pci/pci.c) \
+                     $(filter-out %/served_devices.c,$(wildcard hypervisor/engine/native/devices/virtio/*.c))
 
 FUZZ_TARGETS      += flash tpm
-FUZZ_tpm          := $(FUZZ_BASE) hypervisor/devices/device_state.c $(wildcard hypervisor/devices/nvram/*.c)
-FUZZ_flash        := $(FUZZ_tpm) hypervisor/nvram/variable_store.c tests/guests/sample_store.c
+FUZZ_tpm          := $(FUZZ_BASE) hypervisor/engine/native/devices/device_state.c $(wildcard hypervisor/engine/native/devices/nvram/*.c)
+FUZZ_flash        := $(FUZZ_tpm) hypervisor/vm/nvram/variable_store.c tests/guests/sample_store.c
 
 FUZZ_TARGETS      += ahci
-FUZZ_ahci         := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/devices/ahci/*.c) \
-                     $(addprefix hypervisor/devices/,device_state.c pci/pci.c)
+FUZZ_ahci         := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/engine/native/devices/ahci/*.c) \
+                     $(addprefix hypervisor/engine/native/devices/,device_state.c pci/pci.c)
 
 FUZZ_TARGETS      += e1000 virtio_net
-FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/devices/net/e1000*.c) \
-                     $(addprefix hypervisor/devices/,device_state.c pci/pci.c)
-FUZZ_virtio_net   := $(FUZZ_device) base/escape.c $(wildcard hypervisor/devices/net/*.c) \
-                     $(addprefix hypervisor/devices/,vhost/vhost_kernel.c vm_log.c)
+FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/engine/native/devices/net/e1000*.c) \
+                     $(addprefix hypervisor/engine/native/devices/,device_state.c pci/pci.c)
+FUZZ_virtio_net   := $(FUZZ_device) base/escape.c $(wildcard hypervisor/engine/native/devices/net/*.c) \
+                     $(addprefix hypervisor/engine/native/devices/,vhost/vhost_kernel.c vm_log.c)
 
 FUZZ_TARGETS      += cpu
-FUZZ_cpu          := $(FUZZ_BASE) $(wildcard hypervisor/cpu/*.c) hypervisor/devices/device_state.c hypervisor/devices/topology.c
+FUZZ_cpu          := $(FUZZ_BASE) $(wildcard hypervisor/engine/native/cpu/*.c) hypervisor/engine/native/devices/device_state.c hypervisor/engine/native/devices/topology.c
 
 FUZZ_TARGETS      += board
-FUZZ_board        := $(FUZZ_device) $(addprefix hypervisor/devices/,port_bus.c legacy/pc_power.c legacy/rtc.c \
+FUZZ_board        := $(FUZZ_device) $(addprefix hypervisor/engine/native/devices/,port_bus.c legacy/pc_power.c legacy/rtc.c \
                      legacy/serial.c pci/pc_bridges.c pci/watchdog.c)
 
 FUZZ_TARGETS      += vga input
-FUZZ_vga          := $(FUZZ_BASE) $(wildcard hypervisor/devices/display/*.c) hypervisor/screen/screen_render.c \
-                     $(addprefix hypervisor/devices/,device_state.c pci/pci.c)
-FUZZ_input        := $(FUZZ_BASE) $(wildcard hypervisor/devices/input/*.c) hypervisor/devices/device_state.c
+FUZZ_vga          := $(FUZZ_BASE) $(wildcard hypervisor/engine/native/devices/display/*.c) hypervisor/link/screen/screen_render.c \
+                     $(addprefix hypervisor/engine/native/devices/,device_state.c pci/pci.c)
+FUZZ_input        := $(FUZZ_BASE) $(wildcard hypervisor/engine/native/devices/input/*.c) hypervisor/engine/native/devices/device_state.c
 
 FUZZ_TARGETS      += vmfs
 FUZZ_vmfs         := $(FUZZ_BASE) tests/vmfs/builder.c \
-                     $(filter-out %/device.c %/copy.c,$(wildcard hypervisor/vmfs/*.c))
+                     $(filter-out %/device.c %/copy.c,$(wildcard hypervisor/storage/vmfs/*.c))
 
 FUZZ_TARGETS      += events
 FUZZ_events       := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/event_block.c
@@ -64,7 +64,7 @@ FUZZ_web          := $(FUZZ_BASE) base/escape.c $(addprefix hypervisor/web/api/,
                      $(wildcard hypervisor/web/api/route*.c)
 
 FUZZ_TARGETS      += import
-FUZZ_import       := $(FUZZ_BASE) $(wildcard hypervisor/import/readers/*.c) \
+FUZZ_import       := $(FUZZ_BASE) $(wildcard hypervisor/storage/import/readers/*.c) \
                      $(addprefix base/cli/,value_mac.c value_number.c value_scan.c)
 FUZZ_LDLIBS_import := -lxml2
 

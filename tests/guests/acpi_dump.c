@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "hypervisor/boot/acpi.h"
+#include "hypervisor/engine/native/boot/acpi.h"
 
 static void write_table(const uint8_t *table, size_t length)
 {

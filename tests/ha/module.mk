@@ -10,7 +10,7 @@ tests/scheduler_trial_LIBRARIES := hypervisor fs/protocol vhd base
 
 UNIT_TESTS += tests/unit/test_placement
 tests/unit/test_placement_SOURCES   := tests/ha/test_placement.c
-tests/unit/test_placement_LIBRARIES := hypervisor/placement base
+tests/unit/test_placement_LIBRARIES := hypervisor/manage/placement base
 tests/unit/test_placement_LDLIBS    := -lcmocka
 
 LEDGER_SOURCES := tests/payload/start.S tests/payload/processor.c tests/payload/virtio.c tests/ha/guest/ledger_guest.c

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Host choice, rules, admission control and the planner of hypervisor/placement.
+// Host choice, rules, admission control and the planner of hypervisor/manage/placement.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,11 +11,11 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "hypervisor/placement/admission.h"
-#include "hypervisor/placement/layout.h"
-#include "hypervisor/placement/rebalance.h"
-#include "hypervisor/placement/restart.h"
-#include "hypervisor/placement/rules.h"
+#include "hypervisor/manage/placement/admission.h"
+#include "hypervisor/manage/placement/layout.h"
+#include "hypervisor/manage/placement/rebalance.h"
+#include "hypervisor/manage/placement/restart.h"
+#include "hypervisor/manage/placement/rules.h"
 
 enum { VMS_MAX = 5000, MOVES_MAX = 1000, THRESHOLD = 20, WHY_BYTES = 400, CAPACITY = 1000 };
 

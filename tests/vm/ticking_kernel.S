@@ -10,7 +10,7 @@
         .set    LINE_STATUS, SERIAL + 5
         .set    KEYBOARD, 0x64
         .set    RESET, 0xfe
-        # ACPI_SLEEP, a port, comes from hypervisor/devices/acpi_ports.h: test-lunvm-control
+        # ACPI_SLEEP, a port, comes from hypervisor/engine/native/devices/acpi_ports.h: test-lunvm-control
         .set    OFF, 5 << 2 | 1 << 5
 
         .text

@@ -7,14 +7,14 @@
 #include "base/cli/value.h"
 #include "base/plural.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_names.h"
-#include "hypervisor/cluster/command.h"
-#include "hypervisor/cluster/shared_files.h"
-#include "hypervisor/ha/agent.h"
-#include "hypervisor/placement/admission.h"
-#include "hypervisor/status/run_record.h"
+#include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/agent.h"
+#include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/tool/ha/ha_commands.h"
+#include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/program.h"
+#include "hypervisor/vm/status/run_record.h"
 
 // --- checks --------------------------------------------------------------------------------------
 

@@ -5,14 +5,14 @@
 #include "base/cleanup.h"
 #include "base/plural.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_names.h"
-#include "hypervisor/cluster/shared_files.h"
-#include "hypervisor/ha/policy.h"
-#include "hypervisor/placement/admission.h"
-#include "hypervisor/placement/layout.h"
-#include "hypervisor/placement/rules.h"
-#include "hypervisor/status/run_record.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/policy.h"
+#include "hypervisor/manage/placement/admission.h"
+#include "hypervisor/manage/placement/layout.h"
+#include "hypervisor/manage/placement/rules.h"
 #include "hypervisor/tool/ha/ha_commands.h"
+#include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/status/run_record.h"
 
 enum { VALUE_BYTES = 32, RULE_KINDS = 3 };
 

@@ -8,15 +8,15 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
-#include "hypervisor/cluster/background.h"
-#include "hypervisor/cluster/shared_files.h"
-#include "hypervisor/ha/ha_warnings.h"
-#include "hypervisor/ha/policy.h"
-#include "hypervisor/ha/vm_status.h"
-#include "hypervisor/placement/admission.h"
-#include "hypervisor/placement/layout.h"
-#include "hypervisor/status/run_record.h"
+#include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/ha_warnings.h"
+#include "hypervisor/manage/ha/policy.h"
+#include "hypervisor/manage/ha/vm_status.h"
+#include "hypervisor/manage/placement/admission.h"
+#include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/tool/ha/ha_commands.h"
+#include "hypervisor/vm/status/run_record.h"
 
 enum { STATE_BYTES = 32, TROUBLED_MS = 5000, PATIENT_MS = 120000 };
 

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/cluster/command.h"
-#include "hypervisor/cluster/shared_files.h"
-#include "hypervisor/ha/ha_plan.h"
-#include "hypervisor/ha/ha_update.h"
+#include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 #include "hypervisor/vm/cpu_baseline.h"
 

@@ -7,10 +7,10 @@
 #include "base/host/stop_request.h"
 #include "base/plural.h"
 #include "base/text.h"
-#include "hypervisor/cluster/shared_files.h"
-#include "hypervisor/placement/layout.h"
-#include "hypervisor/status/run_record.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/tool/ha/ha_commands.h"
+#include "hypervisor/vm/status/run_record.h"
 
 enum { PASSES_MAX = 5 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunvm rebalance: measures, plans (hypervisor/placement/rebalance.h), prints, and perhaps
+// lunvm rebalance: measures, plans (hypervisor/manage/placement/rebalance.h), prints, and perhaps
 // migrates.
-#include "hypervisor/placement/rebalance.h"
+#include "hypervisor/manage/placement/rebalance.h"
 
 #include <errno.h>
 #include <json-c/json.h>
@@ -14,10 +14,10 @@
 #include "base/host/stop_request.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/cluster/host_request.h"
-#include "hypervisor/cluster/shared_files.h"
-#include "hypervisor/placement/admission.h"
-#include "hypervisor/placement/layout.h"
+#include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/placement/admission.h"
+#include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 
 enum {

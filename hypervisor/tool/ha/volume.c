@@ -4,10 +4,10 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_names.h"
-#include "hypervisor/cluster/host_steps.h"
-#include "hypervisor/cluster/shared_files.h"
+#include "hypervisor/manage/cluster/host_steps.h"
+#include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/tool/ha/ha_commands.h"
+#include "hypervisor/vm/catalog/vm_names.h"
 
 struct volume_work {
     char mount[PATH_MAX];

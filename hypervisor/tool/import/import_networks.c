@@ -7,9 +7,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_names.h"
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/vm_nics.h"
 
 enum { SETTINGS_BYTES = 512 };

@@ -4,7 +4,7 @@
 // real one carries out.
 #pragma once
 
-#include "hypervisor/import/source.h"
+#include "hypervisor/storage/import/source.h"
 #include "hypervisor/tool/tool_options.h"
 
 #define IMPORT_DOMAIN "domain.xml"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/cli/cli.h"
-#include "hypervisor/import/import_store.h"
+#include "hypervisor/storage/import/import_store.h"
 
 // The source is `store`, or, if that is NULL, what the call's operands name. Returns the exit
 // status.

@@ -10,9 +10,9 @@
 #include "base/cli/json.h"
 #include "base/escape.h"
 #include "base/text.h"
+#include "hypervisor/storage/vmfs/copy.h"
+#include "hypervisor/storage/vmfs/device.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vmfs/copy.h"
-#include "hypervisor/vmfs/device.h"
 
 enum { WATCH_STEP_MS = 250 };
 

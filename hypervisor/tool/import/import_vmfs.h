@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/cli/cli.h"
-#include "hypervisor/vmfs/vmfs.h"
+#include "hypervisor/storage/vmfs/vmfs.h"
 
 struct json_object;
 

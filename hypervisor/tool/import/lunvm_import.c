@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm-import: the part of `lunvm import` that reads whole VMs. lunvm runs it in its own place.
-#include "hypervisor/events/command_rows.h"
 #include "hypervisor/tool/import/import_run.h"
 #include "hypervisor/tool/import/import_vmfs.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/events/command_rows.h"
 
 static const struct cli_program program = {
     .root = {.name = "lunvm",

@@ -9,10 +9,10 @@
 #include "base/host/path_beneath.h"
 #include "base/plural.h"
 #include "base/text.h"
-#include "hypervisor/files/new_file.h"
+#include "hypervisor/storage/vmfs/walk.h"
 #include "hypervisor/tool/import/import_vmfs.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vmfs/walk.h"
+#include "hypervisor/vm/files/new_file.h"
 
 struct extraction {
     struct datastore *datastore;

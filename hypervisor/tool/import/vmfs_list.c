@@ -7,11 +7,11 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
-#include "hypervisor/import/readers/vmx_file.h"
+#include "hypervisor/storage/import/readers/vmx_file.h"
+#include "hypervisor/storage/vmfs/disk.h"
+#include "hypervisor/storage/vmfs/walk.h"
 #include "hypervisor/tool/import/import_vmfs.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vmfs/disk.h"
-#include "hypervisor/vmfs/walk.h"
 
 enum { DISKS_MAX = 256 }; // the most that vSphere gives a VM
 

@@ -8,10 +8,10 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/storage/vmfs/disk.h"
 #include "hypervisor/tool/import/import_run.h"
 #include "hypervisor/tool/import/import_vmfs.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vmfs/disk.h"
 
 struct vm_source {
     struct datastore *datastore;

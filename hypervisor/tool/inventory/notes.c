@@ -8,9 +8,9 @@
 #include "base/cli/json.h"
 #include "base/escape.h"
 #include "base/text.h"
-#include "hypervisor/cloud_init/user_text.h"
-#include "hypervisor/files/vm_notes.h"
+#include "hypervisor/storage/cloud_init/user_text.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/files/vm_notes.h"
 
 enum { WHY_BYTES = 2 * PATH_MAX };
 

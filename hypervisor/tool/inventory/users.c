@@ -8,8 +8,8 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_uses.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
 
 static bool add_row(void *rows, const struct vm_use *use)
 {

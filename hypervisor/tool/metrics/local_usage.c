@@ -15,7 +15,7 @@
 #include "base/cli/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/host/local_vms.h"
+#include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/vm.h"
 
 #define LAST_ID "\"last\""

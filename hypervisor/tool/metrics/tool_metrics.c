@@ -10,12 +10,12 @@
 #include "base/cli/metrics.h"
 #include "base/host/cached_result.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_names.h"
-#include "hypervisor/ha/ha_warnings.h"
-#include "hypervisor/ha/vm_status.h"
-#include "hypervisor/metrics/host_counters.h"
+#include "hypervisor/manage/ha/ha_warnings.h"
+#include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/tool/metrics/local_usage.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/metrics/host_counters.h"
 #include "hypervisor/vm/vm.h"
 
 enum {

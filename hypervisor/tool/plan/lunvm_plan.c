@@ -7,15 +7,15 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/events/command_rows.h"
-#include "hypervisor/plan/definition.h"
-#include "hypervisor/plan/failover.h"
-#include "hypervisor/plan/power.h"
-#include "hypervisor/plan/rehearsal.h"
-#include "hypervisor/plan/remote.h"
+#include "hypervisor/manage/plan/definition.h"
+#include "hypervisor/manage/plan/failover.h"
+#include "hypervisor/manage/plan/power.h"
+#include "hypervisor/manage/plan/rehearsal.h"
+#include "hypervisor/manage/plan/remote.h"
 #include "hypervisor/tool/plan/plan_command.h"
 #include "hypervisor/tool/plan/plan_status.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/events/command_rows.h"
 
 static const struct cli_program program = {
     .root = {.name = "lunvm",

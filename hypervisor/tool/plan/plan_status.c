@@ -8,11 +8,11 @@
 #include "base/escape.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/plan/copies.h"
-#include "hypervisor/plan/divergence.h"
-#include "hypervisor/plan/failover.h"
-#include "hypervisor/plan/rehearsal.h"
-#include "hypervisor/plan/remote.h"
+#include "hypervisor/manage/plan/copies.h"
+#include "hypervisor/manage/plan/divergence.h"
+#include "hypervisor/manage/plan/failover.h"
+#include "hypervisor/manage/plan/rehearsal.h"
+#include "hypervisor/manage/plan/remote.h"
 #include "hypervisor/tool/tool.h"
 
 static void print_line(const char *sentence)

@@ -10,7 +10,7 @@
 #include "base/cli/json.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/catalog/vm_uses.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"

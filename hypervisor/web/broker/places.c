@@ -11,7 +11,7 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
-#include "hypervisor/catalog/vm_names.h"
+#include "hypervisor/vm/catalog/vm_names.h"
 
 // --- volumes -------------------------------------------------------------------------------------
 

@@ -11,7 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/cluster/background.h"
+#include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/members.h"
 #include "hypervisor/web/broker/places.h"

@@ -15,7 +15,7 @@
 #include <ucontext.h>
 #include <unistd.h>
 
-#include "hypervisor/devices/acpi_ports.h"
+#include "hypervisor/engine/native/devices/acpi_ports.h"
 #include "tests/ha/guest/ledger.h"
 #include "tests/web/mock_kvm/guest.h"
 

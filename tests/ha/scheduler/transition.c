@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/cluster/command.h"
-#include "hypervisor/ha/ha_plan.h"
+#include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/ha/ha_plan.h"
 #include "tests/ha/scheduler/world.h"
 
 enum { ROUNDS_MAX = 12, ARGUMENTS_MAX = 20, WHY_BYTES = 600 };

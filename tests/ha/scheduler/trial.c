@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hypervisor/ha/ha_plan.h"
-#include "hypervisor/ha/ha_warnings.h"
+#include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/ha/ha_warnings.h"
 #include "tests/ha/scheduler/world.h"
 
 enum { EVENTS = 4, TOLERANCE_MAX = 3, DECIMAL = 10 };

@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/ha/ha_plan.h"
-#include "hypervisor/placement/admission.h"
+#include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/placement/admission.h"
 
 #define VOLUME "/vm"
 

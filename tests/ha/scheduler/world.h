@@ -3,7 +3,7 @@
 // world keeps its own record of the facts, so that the checks do not rely on the planner.
 #pragma once
 
-#include "hypervisor/pacemaker/resources.h"
+#include "hypervisor/manage/pacemaker/resources.h"
 
 enum { WORLD_HOSTS = 6, WORLD_VMS = 14, WORLD_NAME_BYTES = 32, WORLD_NOWHERE = -1 };
 

@@ -6,10 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/interrupts.h"
-#include "hypervisor/devices/pci/pci.h"
-#include "hypervisor/devices/virtio/virtio_served.h"
+#include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/engine/native/devices/interrupts.h"
+#include "hypervisor/engine/native/devices/pci/pci.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_served.h"
 
 enum {
     GUEST_DRIVER_RING_SIZE = 8,

@@ -3,7 +3,7 @@
 // -Wl,--wrap=ioctl.
 #pragma once
 
-#include "hypervisor/machine/vcpus.h"
+#include "hypervisor/engine/native/machine/vcpus.h"
 
 enum { MOCK_MSRS_MAX = 16 };
 

@@ -8,10 +8,10 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/boot/boot.h"
-#include "hypervisor/cpu/cpu_failure.h"
-#include "hypervisor/cpu/cpu_features.h"
-#include "hypervisor/devices/device_state.h"
+#include "hypervisor/engine/native/boot/boot.h"
+#include "hypervisor/engine/native/cpu/cpu_failure.h"
+#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/engine/native/devices/device_state.h"
 #include "hypervisor/vm/cpu_baseline.h"
 #include "tests/unit/hypervisor/mock_kvm.h"
 

@@ -12,9 +12,9 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/boot/acpi.h"
-#include "hypervisor/boot/boot.h"
-#include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/engine/native/boot/acpi.h"
+#include "hypervisor/engine/native/boot/boot.h"
+#include "hypervisor/engine/native/devices/guest_ram.h"
 
 enum { MEMORY_BYTES = 64 << 20, ENTRY = 0x1000040, INITRD_BYTES = 5000 };
 

@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/vhost/bounce.h"
-#include "hypervisor/devices/virtio/vhost_ring.h"
+#include "hypervisor/engine/native/devices/vhost/bounce.h"
+#include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
 #include "tests/unit/hypervisor/guest_driver.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES, HEADER = 16, BUFFER = 1 << 20, QUEUES = 2 };

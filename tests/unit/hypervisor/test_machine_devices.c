@@ -9,13 +9,13 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/boot/acpi.h"
-#include "hypervisor/devices/guest_ram.h"
-#include "hypervisor/devices/legacy/pvpanic.h"
-#include "hypervisor/devices/legacy/rtc.h"
-#include "hypervisor/devices/legacy/serial.h"
-#include "hypervisor/devices/port_bus.h"
-#include "hypervisor/devices/power.h"
+#include "hypervisor/engine/native/boot/acpi.h"
+#include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/engine/native/devices/legacy/pvpanic.h"
+#include "hypervisor/engine/native/devices/legacy/rtc.h"
+#include "hypervisor/engine/native/devices/legacy/serial.h"
+#include "hypervisor/engine/native/devices/port_bus.h"
+#include "hypervisor/engine/native/devices/power.h"
 
 // --- serial --------------------------------------------------------------------------------------
 

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/pci/pci.h"
-#include "hypervisor/devices/pci/watchdog.h"
+#include "hypervisor/engine/native/devices/pci/pci.h"
+#include "hypervisor/engine/native/devices/pci/watchdog.h"
 
 // --- the PCI bus ---------------------------------------------------------------------------------
 

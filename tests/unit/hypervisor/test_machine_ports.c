@@ -15,8 +15,8 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/virtio/virtio_console.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_console.h"
 #include "tests/unit/hypervisor/guest_driver.h"
 
 enum { BUFFER = 0x100000 };

@@ -12,10 +12,10 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/virtio/virtio_balloon.h"
-#include "hypervisor/devices/virtio/virtio_mem.h"
-#include "hypervisor/devices/virtio/virtio_rng.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_balloon.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_mem.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_rng.h"
 #include "tests/unit/hypervisor/guest_driver.h"
 
 enum { BUFFER = 0x100000 };

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/pci/pci_slots.h"
-#include "hypervisor/devices/virtio/virtio_rng.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/pci/pci_slots.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_rng.h"
 #include "tests/unit/hypervisor/guest_driver.h"
 
 enum { SLOT = 20, OTHER = 9 };

@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/boot/firmware.h"
-#include "hypervisor/devices/legacy/rtc.h"
-#include "hypervisor/devices/port_bus.h"
-#include "hypervisor/devices/power.h"
+#include "hypervisor/engine/native/boot/firmware.h"
+#include "hypervisor/engine/native/devices/legacy/rtc.h"
+#include "hypervisor/engine/native/devices/port_bus.h"
+#include "hypervisor/engine/native/devices/power.h"
 
 static uint32_t le32_at(const uint8_t *bytes)
 {

@@ -14,12 +14,12 @@
 
 #include "base/crc32c.h"
 #include "base/text.h"
-#include "hypervisor/cpu/processor_model.h"
-#include "hypervisor/machine/machine_state.h"
-#include "hypervisor/memory/shares.h"
-#include "hypervisor/moving/convergence.h"
-#include "hypervisor/moving/manifest.h"
-#include "hypervisor/moving/state_file.h"
+#include "hypervisor/engine/native/cpu/processor_model.h"
+#include "hypervisor/engine/native/machine/machine_state.h"
+#include "hypervisor/engine/native/moving/convergence.h"
+#include "hypervisor/engine/native/moving/manifest.h"
+#include "hypervisor/engine/native/moving/state_file.h"
+#include "hypervisor/manage/memory/shares.h"
 
 static const uint64_t mib = 1 << 20, second_ns = 1000000000;
 

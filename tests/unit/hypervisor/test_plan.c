@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/plan/plan.h"
+#include "hypervisor/manage/plan/plan.h"
 
 #define SITES                                                                                      \
     "'protected': {'hosts': ['a1'], 'volume': '/vm'},"                                             \

@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/boot/boot.h"
-#include "hypervisor/cpu/cpu_fit.h"
-#include "hypervisor/machine/vcpus.h"
+#include "hypervisor/engine/native/boot/boot.h"
+#include "hypervisor/engine/native/cpu/cpu_fit.h"
+#include "hypervisor/engine/native/machine/vcpus.h"
 
 enum { VCPUS = 2, MISC_ENABLE = 0x1a0, MISC_ENABLE_AT_RESET = 0x1800 };
 enum { AVX512_STATES = 0xe7, TILE_CONFIG = 1 << 17, TILE_DATA = 1 << 18 };

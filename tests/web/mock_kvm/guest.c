@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "hypervisor/devices/acpi_ports.h"
-#include "hypervisor/devices/display/vga.h"
+#include "hypervisor/engine/native/devices/acpi_ports.h"
+#include "hypervisor/engine/native/devices/display/vga.h"
 
 enum {
     SERIAL_DATA = 0x3f8,

@@ -13,10 +13,10 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/legacy/pc_power.h"
-#include "hypervisor/devices/pci/pc_bridges.h"
-#include "hypervisor/devices/range_bus.h"
-#include "hypervisor/devices/virtio/virtio_rng.h"
+#include "hypervisor/engine/native/devices/legacy/pc_power.h"
+#include "hypervisor/engine/native/devices/pci/pc_bridges.h"
+#include "hypervisor/engine/native/devices/range_bus.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_rng.h"
 #include "tests/unit/hypervisor/guest_driver.h"
 
 #define SECOND UINT64_C(1000000000)

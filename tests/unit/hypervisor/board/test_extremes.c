@@ -9,11 +9,11 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/boot/fw_cfg.h"
-#include "hypervisor/devices/legacy/pvpanic.h"
-#include "hypervisor/devices/legacy/serial.h"
-#include "hypervisor/devices/pci/watchdog.h"
-#include "hypervisor/devices/virtio/virtio_balloon.h"
+#include "hypervisor/engine/native/boot/fw_cfg.h"
+#include "hypervisor/engine/native/devices/legacy/pvpanic.h"
+#include "hypervisor/engine/native/devices/legacy/serial.h"
+#include "hypervisor/engine/native/devices/pci/watchdog.h"
+#include "hypervisor/engine/native/devices/virtio/virtio_balloon.h"
 #include "tests/unit/hypervisor/guest_driver.h"
 
 static struct {

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/legacy/rtc.h"
+#include "hypervisor/engine/native/devices/legacy/rtc.h"
 
 enum { SECONDS, SECONDS_ALARM, MINUTES, MINUTES_ALARM, HOURS, HOURS_ALARM, DAY = 7, MONTH, YEAR };
 enum { A = 10, B, C, D, CENTURY = 50 };

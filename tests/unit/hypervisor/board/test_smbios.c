@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/boot/smbios.h"
-#include "hypervisor/devices/guest_ram.h"
+#include "hypervisor/engine/native/boot/smbios.h"
+#include "hypervisor/engine/native/devices/guest_ram.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 static struct smbios smbios;

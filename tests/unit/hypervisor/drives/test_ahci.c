@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "base/memory.h"
-#include "hypervisor/devices/ahci/ahci.h"
-#include "hypervisor/devices/device_state.h"
+#include "hypervisor/engine/native/devices/ahci/ahci.h"
+#include "hypervisor/engine/native/devices/device_state.h"
 
 enum { CAP = 0x00, GHC = 0x04, IS = 0x08, PI = 0x0c };
 enum { CLB = 0x100, FB = 0x108, PIS = 0x110, PIE = 0x114, CMD = 0x118, TFD = 0x120, SIG = 0x124 };

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/ahci/atapi.h"
+#include "hypervisor/engine/native/devices/ahci/atapi.h"
 
 enum { GOOD = 0, CHANGED = 0x062800, EMPTY = 0x023a01, OPEN = 0x023a02, LOCKED = 0x055302 };
 enum { NO_SUCH_BLOCK = 0x052100, INVALID_FIELD = 0x052400, UNKNOWN_COMMAND = 0x052000 };

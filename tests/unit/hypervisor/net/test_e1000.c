@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "base/memory.h"
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/net/e1000.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/net/e1000.h"
 
 enum { CTRL = 0x0, STATUS = 0x8, EECD = 0x10, EERD = 0x14, MDIC = 0x20, ICR = 0xc0, IMS = 0xd0 };
 enum { IMC = 0xd8, RCTL = 0x100, TCTL = 0x400, RDBAL = 0x2800, RDLEN = 0x2808, RDH = 0x2810 };

@@ -13,8 +13,8 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/net/nic.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/net/nic.h"
 #include "tests/unit/hypervisor/guest_driver.h"
 
 #define BIT(feature) (UINT64_C(1) << (feature))

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/nvram/flash.h"
-#include "hypervisor/nvram/variable_store.h"
+#include "hypervisor/engine/native/devices/nvram/flash.h"
+#include "hypervisor/vm/nvram/variable_store.h"
 #include "tests/guests/sample_store.h"
 
 enum { PROGRAM = 0x10, ERASE = 0x20, CLEAR = 0x50, STATUS = 0x70, CONFIRM = 0xd0, ARRAY = 0xff };

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/endian.h"
-#include "hypervisor/devices/nvram/tpm.h"
+#include "hypervisor/engine/native/devices/nvram/tpm.h"
 
 enum { LOC_STATE = 0, LOC_CTRL = 8, LOC_STS = 0xc, INTF_ID = 0x30, REQ = 0x40, STS = 0x44 };
 enum { CANCEL = 0x48, START = 0x4c, CMD_SIZE = 0x58, CMD_ADDR = 0x5c, RSP_SIZE = 0x64 };

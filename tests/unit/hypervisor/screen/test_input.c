@@ -9,11 +9,11 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/input/i8042.h"
-#include "hypervisor/devices/input/vmmouse.h"
-#include "hypervisor/screen/screen_keys.h"
-#include "hypervisor/vnc/vnc_input.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/input/i8042.h"
+#include "hypervisor/engine/native/devices/input/vmmouse.h"
+#include "hypervisor/link/screen/screen_keys.h"
+#include "hypervisor/link/vnc/vnc_input.h"
 
 enum { MAGIC = 0x564d5868, GET_DATA = 39, GET_STATUS, SEND_COMMAND };
 

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "hypervisor/devices/device_state.h"
-#include "hypervisor/devices/display/vga.h"
-#include "hypervisor/screen/screen_render.h"
+#include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/engine/native/devices/display/vga.h"
+#include "hypervisor/link/screen/screen_render.h"
 
 enum { SEQUENCER = 0x3c4, GRAPHICS = 0x3ce, CRTC = 0x3d4, STATUS = 0x3da, TEXT_AT = 0x18000 };
 enum { XRES = 1, YRES, BPP, ENABLE, BANK, VIRT_WIDTH, VIRT_HEIGHT, X_OFFSET, Y_OFFSET, MEMORY };

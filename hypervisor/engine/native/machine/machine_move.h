@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the machine's process does when it leaves or arrives. It talks with its mover in sections
+// (hypervisor/engine/native/machine/section.h), on the socket that ORDER_MOVE has brought:
+//
+//   leaves    ◄─ "memory", a byte with the memfd, "model"    from then on writes are logged
+//             "fits" of the destination ─► "fits" hypervisor/engine/native/cpu/cpu_msrs.h "harvest"
+//             ─► "harvested"                       hypervisor/engine/native/machine/dirty_pages.h
+//             "throttle", percent of the time that the guest is kept from running
+//             "freeze" ─► "frozen"                           nothing of it runs any more
+//             "state" ─► its state, "end"
+//   arrives   ◄─ "memory", a byte with the memfd, and the userfaultfd if it is lazy
+//             "model" ─► "fits"
+//             its state, "end" ─► "loaded"                   nothing of it runs yet
+//
+// A frozen machine stays so whatever becomes of its mover, until ORDER_STAY: only its keeper finds
+// out whether the disks are its own (rule 29).
+//
+// For the machine's own thread, without the lock of the devices.
+#pragma once
+
+#include "base/text.h"
+#include "hypervisor/engine/native/machine/dirty_pages.h"
+#include "hypervisor/engine/native/machine/section.h"
+
+struct machine;
+
+// The section "memory"; it does not leave the host.
+struct machine_memory {
+    uint64_t address; // in the machine's process
+    uint64_t is_private;
+    uint64_t video_address; // in the guest; 0: it has no frame buffer
+};
+
+struct machine_move {
+    struct section_stream mover;
+    struct text why;
+    char why_bytes[300];
+    struct dirty_pages dirty;
+    unsigned throttle_percent;
+    uint64_t runs_until_ns; // of CLOCK_MONOTONIC: then it is throttled again
+    bool is_frozen;
+    bool has_arrived; // and has not run here yet
+};
+
+// ORDER_MOVE, to a machine that runs; the files are ours.
+void machine_move_begin(struct machine *machine, int socket, int dirty_pages);
+// The mover's socket can be read.
+void machine_move_hear(struct machine *machine);
+// Keeps the guest from running for a moment if it is time. In how many ms it is next; -1: never.
+int machine_move_throttle(struct machine *machine);
+// ORDER_STAY: the move is over, and the machine goes on here.
+void machine_move_end(struct machine *machine);
+// ORDER_COMPLETE.
+void machine_move_complete(struct machine *machine);
+
+// Before its processors start; `is_built`, or the machine's `why` says why not. True: it is frozen,
+// as it was where it came from. Else `why` has a sentence, and the mover has been told.
+bool machine_move_arrive(struct machine *machine, bool is_built);

@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: Apache-2.0
+// The AHCI controller of a VM. Its disks have the first ports, in their order, and the CD-ROM drive
+// has the last. Each drive's storage is a vhost-user back end, as that of a virtio disk.
+#include <errno.h>
+#include <linux/kvm.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/ioctl.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/engine/native/boot/boot_order.h"
+#include "hypervisor/engine/native/devices/ahci/ahci.h"
+#include "hypervisor/engine/native/devices/vhost/vhost_user_driver.h"
+#include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/engine/native/machine/machine_state.h"
+#include "hypervisor/engine/native/parts/parts.h"
+
+enum { RETRY_NS = 100 * 1000 * 1000 };
+
+_Static_assert(AHCI_PORTS_MAX == MACHINE_DISKS_MAX + 1, "all disks and a CD-ROM drive");
+
+struct drive {
+    struct ahci *ahci;
+    unsigned port;
+    const char *socket; // NULL: an empty CD-ROM drive
+    struct vhost_user_driver driver;
+};
+
+struct part {
+    struct machine *machine;
+    struct guest_memory memory;
+    struct ahci ahci;
+    struct drive drives[AHCI_PORTS_MAX];
+    unsigned drive_count;
+    int news, retry_timer;
+    struct drive *cdrom; // NULL: there is none
+    uint64_t medium;     // machine_cdrom.medium of what the guest knows
+    uint64_t tray;       // as the supervisor knows it
+    struct boot_order boot_order;
+};
+
+static struct atapi *atapi_of(const struct drive *drive)
+{
+    return &drive->ahci->ports[drive->port].drive.cdrom;
+}
+
+// --- wires ---------------------------------------------------------------------------------------
+
+static void on_message(void *context, uint64_t address, uint32_t data)
+{
+    const struct part *part = context;
+    const struct kvm_msi message = {
+        .address_lo = (uint32_t)address, .address_hi = (uint32_t)(address >> 32), .data = data};
+    ioctl(part->machine->file, KVM_SIGNAL_MSI, &message);
+}
+
+static void report_tray(void *context)
+{
+    struct part *part = context;
+    if (part->cdrom == NULL)
+        return;
+    const struct atapi *atapi = atapi_of(part->cdrom);
+    uint64_t tray = (atapi->is_open ? TRAY_OPEN : 0) | (atapi->is_locked ? TRAY_LOCKED : 0);
+    if (tray != part->tray)
+        machine_report(part->machine, REPORT_TRAY, 0, tray);
+    part->tray = tray;
+}
+
+static void on_complete(void *context, unsigned tag, bool is_good)
+{
+    const struct drive *drive = context;
+    ahci_complete(drive->ahci, drive->port, tag, is_good);
+}
+
+// --- back ends -----------------------------------------------------------------------------------
+
+static bool is_disconnected(const struct drive *drive)
+{
+    return drive->socket != NULL && drive->driver.socket < 0;
+}
+
+static uint32_t blocks_of(const struct drive *drive)
+{
+    uint64_t blocks = drive->driver.capacity_bytes / ATAPI_BLOCK_BYTES;
+    return blocks < UINT32_MAX ? (uint32_t)blocks : UINT32_MAX;
+}
+
+// A new medium is inserted when its size is known. After a failure the timer calls `work`.
+static bool reconnect(struct part *part, struct drive *drive)
+{
+    const struct itimerspec soon = {.it_value = {.tv_nsec = RETRY_NS}};
+    if (!is_disconnected(drive))
+        return false;
+    if (!vhost_user_driver_connect(&drive->driver, drive->socket)) {
+        timerfd_settime(part->retry_timer, 0, &soon, NULL);
+        return false;
+    }
+    if (drive == part->cdrom && atapi_of(drive)->blocks != blocks_of(drive))
+        atapi_change_medium(atapi_of(drive), blocks_of(drive));
+    return true;
+}
+
+static int news(void *device)
+{
+    return ((const struct part *)device)->news;
+}
+
+static void work(void *device)
+{
+    struct part *part = device;
+    uint64_t expirations;
+    bool is_time = read(part->retry_timer, &expirations, sizeof(expirations)) > 0;
+    for (unsigned i = 0; i < part->drive_count; i++) {
+        struct drive *drive = &part->drives[i];
+        bool was_connected = !is_disconnected(drive);
+        vhost_user_driver_work(&drive->driver);
+        if (was_connected && is_disconnected(drive))
+            vm_log("%s: the disk's back end disconnected; guest I/O waits until it returns",
+                   drive->socket);
+        if ((was_connected || is_time) && reconnect(part, drive))
+            vm_log("%s: the disk's back end reconnected", drive->socket);
+    }
+}
+
+static bool lacks_disk(const void *device)
+{
+    const struct part *part = device;
+    for (unsigned i = 0; i < part->drive_count; i++) {
+        if (is_disconnected(&part->drives[i]) || part->drives[i].driver.waits_for_space)
+            return true;
+    }
+    return false;
+}
+
+// --- media ---------------------------------------------------------------------------------------
+
+// A read that is under way starts again, and so fails with the reason.
+static void change_medium(struct part *part, uint64_t medium, unsigned socket)
+{
+    struct drive *drive = part->cdrom;
+    vhost_user_driver_drop(&drive->driver);
+    atapi_change_medium(atapi_of(drive), 0);
+    part->medium = medium;
+    drive->socket = medium != 0 ? part->machine->options->cdrom.sockets[socket] : NULL;
+    reconnect(part, drive);
+    ahci_restart(&part->ahci, drive->port);
+}
+
+static bool follow(void *device, const struct message *order, const int files[MESSAGE_FILES_MAX])
+{
+    struct part *part = device;
+    (void)files;
+    if (part->cdrom == NULL || (order->what != ORDER_MEDIUM && order->what != ORDER_OPEN_TRAY))
+        return false;
+    if (order->what == ORDER_OPEN_TRAY) {
+        atapi_request_eject(atapi_of(part->cdrom));
+        return true;
+    }
+    change_medium(part, order->number, order->index % MACHINE_CDROM_SOCKETS);
+    machine_report(part->machine, REPORT_MEDIUM, 0, 0);
+    return true;
+}
+
+// --- migration -----------------------------------------------------------------------------------
+
+// Only `work` and the vCPUs write to guest memory, so nothing has to be stopped for a rest.
+static void wake(void *device)
+{
+    struct part *part = device;
+    vhost_ring_view_memory(&part->machine->ram, &part->memory);
+}
+
+static bool leave_disks(void *device)
+{
+    struct part *part = device;
+    bool are_drained = true;
+    for (unsigned i = 0; i < part->drive_count; i++) {
+        struct drive *drive = &part->drives[i];
+        if (drive != part->cdrom && !vhost_user_driver_leave(&drive->driver))
+            are_drained = false;
+    }
+    return are_drained;
+}
+
+static void state(void *device, struct machine_passing *passing)
+{
+    struct part *part = device;
+    struct device_state *section = machine_next_section(passing, "ahci");
+    ahci_state(&part->ahci, section);
+    device_state_u64(section, &part->medium);
+}
+
+// The medium of a saved VM may have been changed.
+static void stay(void *device, bool has_arrived)
+{
+    struct part *part = device;
+    const struct machine_cdrom *cdrom = &part->machine->options->cdrom;
+    if (has_arrived && part->cdrom != NULL && part->medium != cdrom->medium)
+        change_medium(part, cdrom->medium, cdrom->socket);
+    for (unsigned i = 0; i < part->drive_count; i++) {
+        reconnect(part, &part->drives[i]);
+        if (has_arrived && part->ahci.ports[i].submitted == 0)
+            ahci_restart(&part->ahci, i);
+    }
+}
+
+// --- life ----------------------------------------------------------------------------------------
+
+static bool is_wanted(const struct machine_options *options)
+{
+    for (unsigned i = 0; i < options->disk_count; i++) {
+        if (hardware_is_ahci_disk(&options->hardware, i))
+            return true;
+    }
+    return options->cdrom.is_present;
+}
+
+static void destroy(void *device)
+{
+    struct part *part = device;
+    pci_remove(&part->machine->pci, &part->ahci.pci);
+    for (unsigned i = 0; i < part->drive_count; i++)
+        vhost_user_driver_deinit(&part->drives[i].driver);
+    close(part->news);
+    close(part->retry_timer);
+    free(part);
+}
+
+// The disks of a VM that arrives are not served yet, and its state says what they are.
+static bool add_drive(struct part *part, const char *socket, bool is_cdrom)
+{
+    struct drive *drive = &part->drives[part->drive_count];
+    struct vhost_user_driver *driver = &drive->driver;
+    bool connects = socket != NULL && part->machine->options->arrives == NULL;
+    struct ata_drive ata;
+    *drive = (struct drive){.ahci = &part->ahci, .port = part->drive_count++, .socket = socket};
+    const struct vhost_user_driver_wires wires = {on_complete, drive, part->news};
+    if (!vhost_user_driver_init(driver, &wires) ||
+        (connects && !vhost_user_driver_connect(driver, socket))) {
+        text_add(part->machine->why, "%s: %s", socket != NULL ? socket : "CD-ROM drive",
+                 errno == EPROTO ? "not a vhost-user-blk back end" : strerror(errno));
+        return false;
+    }
+    if (is_cdrom) {
+        ata_init_cdrom(&ata);
+        ata.cdrom.blocks = blocks_of(drive);
+        part->cdrom = drive;
+    } else {
+        ata_init_disk(&ata, driver->capacity_bytes, driver->sector_bytes,
+                      vhost_user_driver_can_discard(driver));
+        ata.has_small_sectors = part->machine->options->hardware.has_small_sectors;
+    }
+    const struct block_storage storage = vhost_user_driver_storage(driver);
+    ahci_add_drive(&part->ahci, &ata, &storage);
+    return true;
+}
+
+static bool add_drives(struct part *part, const struct machine_options *options)
+{
+    const struct machine_cdrom *cdrom = &options->cdrom;
+    for (unsigned i = 0; i < options->disk_count; i++) {
+        const char *socket = options->disks[machine_disk_slot(options, i) - MACHINE_DISK_SLOT];
+        if (hardware_is_ahci_disk(&options->hardware, i) && !add_drive(part, socket, false))
+            return false;
+    }
+    part->medium = cdrom->medium;
+    return !cdrom->is_present ||
+           add_drive(part, cdrom->medium != 0 ? cdrom->sockets[cdrom->socket] : NULL, true);
+}
+
+// Without a list SeaBIOS prefers the CD, and would start an installer again after its reboot.
+static void tell_boot_order(struct part *part, const struct machine_options *options)
+{
+    struct boot_order *order = &part->boot_order;
+    bool is_cdrom_first = part->cdrom != NULL && options->hardware.boots_cdrom_first;
+    if (is_cdrom_first)
+        boot_order_add_ahci(order, part->cdrom->port);
+    for (unsigned i = 0, port = 0; i < options->disk_count; i++) {
+        if (hardware_is_ahci_disk(&options->hardware, i))
+            boot_order_add_ahci(order, port++);
+        else
+            boot_order_add_virtio(order, machine_disk_slot(options, i));
+    }
+    if (part->cdrom != NULL && !is_cdrom_first)
+        boot_order_add_ahci(order, part->cdrom->port);
+    boot_order_tell(order, &part->machine->firmware.fw_cfg);
+}
+
+static void *create(struct machine *machine)
+{
+    struct part *part = memory_new(sizeof(*part));
+    struct epoll_event readable = {.events = EPOLLIN};
+    part->machine = machine;
+    part->news = epoll_create1(EPOLL_CLOEXEC);
+    part->retry_timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
+    wake(part);
+    ahci_init(&part->ahci, &machine->pci, &part->memory,
+              &(struct ahci_wires){on_message, report_tray, part});
+    bool can_wait = epoll_ctl(part->news, EPOLL_CTL_ADD, part->retry_timer, &readable) == 0;
+    if (!can_wait)
+        text_add(machine->why, "cannot create the AHCI controller: %s", strerror(errno));
+    if (!can_wait || !add_drives(part, machine->options)) {
+        destroy(part);
+        return NULL;
+    }
+    if (machine_has_firmware(machine))
+        tell_boot_order(part, machine->options);
+    return part;
+}
+
+const struct machine_part part_ahci = {
+    .is_wanted = is_wanted,
+    .create = create,
+    .destroy = destroy,
+    .news = news,
+    .work = work,
+    .follow = follow,
+    .lacks_disk = lacks_disk,
+    .wake = wake,
+    .leave_disks = leave_disks,
+    .state = state,
+    .stay = stay,
+};

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// The keys of a US keyboard, by name, character and X11 keysym. A key is a number as in
+// hypervisor/engine/native/devices/input/ps2_keyboard.h, and 0 means that there is none.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { SCREEN_KEY_SHIFT = 0x2a, SCREEN_KEY_RIGHT_SHIFT = 0x36, SCREEN_CHORD_KEYS_MAX = 8 };
+
+// Keys that are pressed in this order, and released in the opposite one.
+struct screen_chord {
+    uint8_t keys[SCREEN_CHORD_KEYS_MAX];
+    unsigned count;
+};
+
+// QEMU's name, a common alias, or a character that needs no Shift. Case does not matter.
+uint8_t screen_key_of_name(const char *name);
+// `*needs_shift` takes the guest's Caps Lock in `leds` into account.
+uint8_t screen_key_of_character(uint32_t character, unsigned leds, bool *needs_shift);
+// For keysyms that are not characters.
+uint8_t screen_key_of_keysym(uint32_t keysym);
+
+// Names that are joined by '-' or '+', such as "ctrl-alt-delete". False if one is unknown.
+bool screen_chord_parse(const char *text, struct screen_chord *chord);
+// False if no key types it.
+bool screen_chord_of_character(uint32_t character, unsigned leds, struct screen_chord *chord);

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/cluster/host_report.h"
+
+#include <json-c/json.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/host/local_socket.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/manage/host/host_fitness.h"
+#include "hypervisor/manage/host/host_shutdown.h"
+#include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/manage/memory/pool.h"
+
+enum { MILLI = 1000, NS_PER_MS = 1000000, ANSWER_MS = 5000, LINE_BYTES = 512, DECIMAL = 10 };
+
+struct cpu_times {
+    uint64_t busy, all;
+};
+
+// The first line of /proc/stat: user, nice, system, idle, iowait, irq, softirq, steal.
+static struct cpu_times read_cpu_times(void)
+{
+    enum { IDLE = 3, IO_WAIT = 4, FIELDS = 8 };
+    char line[LINE_BYTES] = "cpu", *rest = line + 3;
+    struct cpu_times times = {0, 0};
+    FILE *file = fopen("/proc/stat", "re");
+    if (file == NULL)
+        return times;
+    bool is_read = fgets(line, sizeof(line), file) != NULL;
+    (void)fclose(file);
+    for (int field = 0; is_read && field < FIELDS; field++) {
+        uint64_t ticks = strtoull(rest, &rest, DECIMAL);
+        times.all += ticks;
+        times.busy += field != IDLE && field != IO_WAIT ? ticks : 0;
+    }
+    return times;
+}
+
+// The answer to query-usage of each VM here, by directory.
+static struct json_object *sample_vms(void)
+{
+    static struct vm vm;
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    struct json_object *samples = json_object_new_object();
+    local_vms_list(&folders);
+    for (size_t i = 0; i < folders.count; i++) {
+        struct json_object *usage = NULL;
+        TEXT(ignored, 1);
+        TEXT(path, PATH_MAX);
+        if (!local_vm_load(folders.each[i], &vm, &ignored))
+            continue;
+        text_add(&path, "%s/control", folders.each[i]);
+        int socket = local_socket_connect(path.bytes);
+        if (socket >= 0)
+            control_limit_wait(socket, ANSWER_MS);
+        if (socket >= 0 && control_call(socket, "query-usage", NULL, &usage, &ignored))
+            json_object_object_add(samples, vm.directory, usage);
+        vm_unload(&vm);
+    }
+    return samples;
+}
+
+static int64_t number_of(struct json_object *object, const char *name)
+{
+    return json_object_get_int64(json_object_object_get(object, name));
+}
+
+static int64_t disk_bytes(struct json_object *usage)
+{
+    struct json_object *disks = json_object_object_get(usage, "disks");
+    int64_t bytes = 0;
+    for (size_t i = 0; disks != NULL && i < json_object_array_length(disks); i++) {
+        struct json_object *disk = json_object_array_get_idx(disks, i);
+        bytes += number_of(disk, "read_bytes") + number_of(disk, "write_bytes");
+    }
+    return bytes;
+}
+
+// NULL if the VM was reset or started between the samples.
+static struct json_object *rates_between(struct json_object *before, struct json_object *after)
+{
+    int64_t passed_ms = (number_of(after, "clock_ns") - number_of(before, "clock_ns")) / NS_PER_MS;
+    int64_t cpu_ns = number_of(after, "cpu_ns") - number_of(before, "cpu_ns");
+    int64_t bytes = disk_bytes(after) - disk_bytes(before);
+    if (before == NULL || passed_ms <= 0 || cpu_ns < 0)
+        return NULL;
+    struct json_object *rates = json_object_new_object();
+    cli_json_add_number(rates, "cpu_milli", (uint64_t)(cpu_ns / MILLI / passed_ms));
+    cli_json_add_number(rates, "memory_bytes", (uint64_t)number_of(after, "memory_bytes"));
+    cli_json_add_number(rates, "disk_bytes_per_s",
+                        bytes > 0 ? (uint64_t)(bytes / passed_ms * MILLI) : 0);
+    return rates;
+}
+
+static void add_load(struct json_object *report, uint64_t cpus, uint64_t measure_ms)
+{
+    struct json_object *before = sample_vms(), *vms = json_object_new_object();
+    struct timespec pause = {(time_t)(measure_ms / MILLI), (long)(measure_ms % MILLI) * NS_PER_MS};
+    struct cpu_times first = read_cpu_times();
+    while (nanosleep(&pause, &pause) != 0)
+        continue;
+    struct cpu_times last = read_cpu_times();
+    struct json_object *after = sample_vms();
+    json_object_object_foreach(after, directory, usage)
+    {
+        json_object_object_add(vms, directory,
+                               rates_between(json_object_object_get(before, directory), usage));
+    }
+    if (last.all > first.all && last.busy >= first.busy)
+        cli_json_add_number(report, "cpu_milli",
+                            cpus * MILLI * (last.busy - first.busy) / (last.all - first.all));
+    json_object_object_add(report, "vms", vms);
+    json_object_put(before);
+    json_object_put(after);
+}
+
+static struct json_object *list_running(void)
+{
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    struct json_object *directories = json_object_new_array();
+    local_vms_list(&folders);
+    for (size_t i = 0; i < folders.count; i++) {
+        char directory[PATH_MAX];
+        if (local_vm_read_directory(folders.each[i], directory))
+            json_object_array_add(directories, json_object_new_string(directory));
+    }
+    return directories;
+}
+
+static void add_objection(struct json_object *report, const char *directory)
+{
+    static struct vm vm;
+    TEXT(why, LINE_BYTES);
+    bool is_loaded = vm_load(&vm, directory, &why);
+    if (!is_loaded || !host_fitness_check(&vm, false, &why))
+        cli_json_add_text(report, "objection", why.bytes);
+    if (is_loaded)
+        vm_unload(&vm);
+}
+
+struct json_object *host_report_make(uint64_t measure_ms, const char *directory)
+{
+    struct json_object *report = json_object_new_object();
+    uint64_t cpus = (uint64_t)sysconf(_SC_NPROCESSORS_ONLN);
+    cli_json_add_number(report, "memory_bytes", memory_pool_bytes());
+    cli_json_add_number(report, "cpus", cpus);
+    cli_json_add_flag(report, "shutting_down", host_shutdown_has_begun());
+    json_object_object_add(report, "running", list_running());
+    cli_json_add_flag(report, "plans", true);
+    if (directory != NULL)
+        add_objection(report, directory);
+    if (measure_ms > 0)
+        add_load(report, cpus, measure_ms);
+    return report;
+}

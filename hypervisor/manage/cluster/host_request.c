@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/cluster/host_request.h"
+
+#include <json-c/json.h>
+#include <limits.h>
+#include <string.h>
+
+#include "base/cli/json.h"
+#include "base/text.h"
+#include "fs/protocol/command_event.h"
+#include "hypervisor/engine/native/moving/link.h"
+#include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/cluster/host_report.h"
+#include "hypervisor/manage/cluster/host_steps.h"
+#include "hypervisor/manage/cluster/stale_claims.h"
+#include "hypervisor/manage/cluster/vm_survey.h"
+#include "hypervisor/manage/host/local_vms.h"
+
+enum { WORKING_EVERY_MS = 5000, WHY_BYTES = 2 * PATH_MAX };
+
+static bool put_json(struct section_stream *stream, const char *name, struct json_object *object)
+{
+    const char *text = json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN);
+    return strlen(text) <= SECTION_BYTES_MAX && section_put(stream, name, text, strlen(text));
+}
+
+// --- asking --------------------------------------------------------------------------------------
+
+// Releases `request`.
+static struct json_object *ask(const char *host, struct json_object *request, bool *is_reached,
+                               struct text *why)
+{
+    struct section_stream stream;
+    struct json_object *result = NULL;
+    *is_reached = link_connect_any(&stream, host, why);
+    bool is_open = *is_reached && put_json(&stream, "request", request) && section_get(&stream);
+    while (is_open && section_is(&stream, "working"))
+        is_open = section_get(&stream);
+    if (is_open && section_require(&stream, "result"))
+        result = json_tokener_parse((const char *)stream.bytes);
+    link_close(&stream);
+    json_object_put(request);
+    return result;
+}
+
+struct json_object *host_request_report(const char *host, uint64_t measure_ms,
+                                        const char *directory, struct text *why)
+{
+    struct json_object *request = json_object_new_object();
+    bool is_reached;
+    cli_json_add_text(request, "what", "report");
+    cli_json_add_number(request, "measure_ms", measure_ms);
+    cli_json_add_text(request, "directory", directory);
+    struct json_object *report = ask(host, request, &is_reached, why);
+    return report == NULL && is_reached ? json_object_new_object() : report;
+}
+
+struct json_object *host_request_survey(const char *host, const char *command)
+{
+    struct json_object *request = json_object_new_object();
+    bool is_reached;
+    TEXT(ignored, 1);
+    cli_json_add_text(request, "what", "survey");
+    cli_json_add_text(request, "command", command);
+    return ask(host, request, &is_reached, &ignored);
+}
+
+bool host_request_start(const char *host, const struct host_start *wish, struct text *why)
+{
+    struct json_object *request = json_object_new_object(), *error = NULL;
+    bool is_reached;
+    cli_json_add_text(request, "what", wish->restores ? "restore" : "start");
+    cli_json_add_text(request, "directory", wish->directory);
+    cli_json_add_flag(request, "force", wish->is_forced);
+    cli_json_add_flag(request, "eager", wish->is_eager);
+    cli_json_add_text(request, "bandwidth", wish->bandwidth);
+    struct json_object *result = ask(host, request, &is_reached, why);
+    if (json_object_object_get_ex(result, "error", &error))
+        text_add(why, "%s: %s", host, json_object_get_string(error));
+    bool has_started = result != NULL && error == NULL;
+    if (has_started)
+        command_event_note_host(host);
+    json_object_put(result);
+    return has_started;
+}
+
+bool host_request_step(const char *host, const char *step, const char *argument, struct text *why)
+{
+    struct json_object *request = json_object_new_object(), *error = NULL;
+    bool is_reached;
+    cli_json_add_text(request, "what", step);
+    cli_json_add_text(request, "argument", argument);
+    struct json_object *result = ask(host, request, &is_reached, why);
+    if (json_object_object_get_ex(result, "error", &error))
+        text_add(why, "%s", json_object_get_string(error));
+    else if (result == NULL && is_reached)
+        text_add(why, "; its `lunvm listen` may be of an earlier release");
+    bool is_done = result != NULL && error == NULL;
+    json_object_put(result);
+    return is_done;
+}
+
+void host_request_release(const char *host, const char *directory)
+{
+    struct json_object *request = json_object_new_object();
+    bool is_reached;
+    TEXT(ignored, 1);
+    cli_json_add_text(request, "what", "release");
+    cli_json_add_text(request, "directory", directory);
+    json_object_put(ask(host, request, &is_reached, &ignored));
+}
+
+// --- serving -------------------------------------------------------------------------------------
+
+// `subcommand` is "start" or "restore".
+static struct json_object *start(struct json_object *request, const char *subcommand)
+{
+    enum { FIXED = 4, ARGUMENTS_MAX = 9 };
+    const char *directory = json_object_get_string(json_object_object_get(request, "directory"));
+    const char *bandwidth = json_object_get_string(json_object_object_get(request, "bandwidth"));
+    const char *arguments[ARGUMENTS_MAX] = {COMMAND_SELF, subcommand, "--no-ha", directory};
+    size_t count = FIXED;
+    if (json_object_get_boolean(json_object_object_get(request, "force")))
+        arguments[count++] = "--force";
+    if (json_object_get_boolean(json_object_object_get(request, "eager")))
+        arguments[count++] = "--eager";
+    if (bandwidth != NULL) {
+        arguments[count++] = "--bandwidth";
+        arguments[count++] = bandwidth;
+    }
+    struct json_object *result = json_object_new_object();
+    TEXT(why, WHY_BYTES);
+    if (directory == NULL || directory[0] != '/')
+        cli_json_add_text(result, "error", "the request does not name a VM's directory");
+    else if (!command_run(arguments, NULL, NULL, &why))
+        cli_json_add_text(result, "error", why.bytes);
+    return result;
+}
+
+static struct json_object *take_step(struct json_object *request, const char *step)
+{
+    const char *argument = json_object_get_string(json_object_object_get(request, "argument"));
+    struct json_object *result = json_object_new_object();
+    TEXT(why, WHY_BYTES);
+    if (!host_step_run(step, argument != NULL ? argument : "", &why))
+        cli_json_add_text(result, "error", why.bytes);
+    return result;
+}
+
+static struct json_object *work(const void *text)
+{
+    struct json_object *request = json_tokener_parse(text);
+    const char *what = json_object_get_string(json_object_object_get(request, "what"));
+    uint64_t measure_ms = json_object_get_uint64(json_object_object_get(request, "measure_ms"));
+    if (what != NULL && strcmp(what, "report") == 0 && measure_ms <= HOST_MEASURE_MS_MAX)
+        return host_report_make(
+            measure_ms, json_object_get_string(json_object_object_get(request, "directory")));
+    if (what != NULL && strcmp(what, "survey") == 0)
+        return vm_survey_answer(json_object_get_string(json_object_object_get(request, "command")));
+    if (what != NULL && strcmp(what, "release") == 0) {
+        stale_claims_release(json_object_get_string(json_object_object_get(request, "directory")));
+        return json_object_new_object();
+    }
+    if (what != NULL && host_step_exists(what))
+        return take_step(request, what);
+    bool starts = what != NULL && (strcmp(what, "start") == 0 || strcmp(what, "restore") == 0);
+    return starts ? start(request, what) : NULL;
+}
+
+void host_request_serve(struct section_stream *peer)
+{
+    struct background job;
+    background_begin(&job, work, peer->bytes);
+    while (!background_wait(&job, local_now_ms() + WORKING_EVERY_MS) &&
+           section_say(peer, "working"))
+        continue;
+    struct json_object *result = background_end(&job, 0);
+    if (result != NULL)
+        put_json(peer, "result", result);
+    else
+        section_stream_fail(peer, "its request is unknown");
+    json_object_put(result);
+}

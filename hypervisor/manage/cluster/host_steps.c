@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/cluster/host_steps.h"
+
+#include <json-c/json.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cli/json.h"
+#include "base/text.h"
+#include "fs/protocol/mount_health.h"
+#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/manage/cluster/members.h"
+#include "hypervisor/manage/host/host_shutdown.h"
+#include "hypervisor/manage/host/local_vms.h"
+
+enum { LEAVE_MS = 120000, LOOK_EVERY_US = 100000, STEP_MS = 90000000, WHY_BYTES = 2 * PATH_MAX };
+
+static bool do_nothing(const char *argument, struct text *why)
+{
+    (void)argument;
+    (void)why;
+    return true;
+}
+
+static bool close_host(const char *argument, struct text *why)
+{
+    (void)argument;
+    bool is_closed = host_shutdown_begin();
+    if (!is_closed)
+        text_add(why, "cannot record the shutdown in " VM_RUN);
+    return is_closed;
+}
+
+static bool shut_down(const char *timeout, struct text *why)
+{
+    return command_run((const char *[]){COMMAND_SELF, "host-shutdown", "--timeout", timeout, NULL},
+                       NULL, NULL, why);
+}
+
+static bool resume(const char *timeout, struct text *why)
+{
+    return command_run((const char *[]){COMMAND_SELF, "host-start", "--timeout", timeout, NULL},
+                       NULL, NULL, why);
+}
+
+static enum mount_state state_of(const char *volume)
+{
+    struct mount_health health;
+    mount_health_read(volume, &health);
+    return health.state;
+}
+
+// The daemon leaves the cluster after umount has returned.
+static bool unmount_volume(const char *volume, struct text *why)
+{
+    if (state_of(volume) != MOUNT_ABSENT &&
+        !command_run((const char *[]){"umount", "--", volume, NULL}, NULL, NULL, why))
+        return false;
+    for (uint64_t deadline_ms = local_now_ms() + LEAVE_MS; local_now_ms() < deadline_ms;
+         usleep(LOOK_EVERY_US)) {
+        if (state_of(volume) == MOUNT_ABSENT)
+            return true;
+    }
+    text_add(why, "the daemon of %s has not ended", volume);
+    return false;
+}
+
+// Through systemd, or the daemon would end with this service.
+static bool mount_volume(const char *volume, struct text *why)
+{
+    const char *const known[] = {"findmnt",      "--fstab", "--types=lunfs",
+                                 "--mountpoint", volume,    NULL};
+    const char *const by_systemd[] = {"systemctl", "start", "--", volume, NULL};
+    const char *const directly[] = {"mount", "--target", volume, NULL};
+    TEXT(ignored, 1);
+    if (state_of(volume) != MOUNT_ABSENT)
+        return true;
+    if (volume[0] != '/' || !command_run(known, NULL, NULL, &ignored)) {
+        text_add(why, "/etc/fstab has no lunfs volume at %s", volume);
+        return false;
+    }
+    return command_run(access("/run/systemd/system", F_OK) == 0 ? by_systemd : directly, NULL, NULL,
+                       why);
+}
+
+static const struct step {
+    const char *name;
+    bool (*run)(const char *argument, struct text *why);
+} steps[] = {{"ready", do_nothing},       {"close", close_host},   {"shutdown", shut_down},
+             {"unmount", unmount_volume}, {"mount", mount_volume}, {"resume", resume}};
+
+static const struct step *find_step(const char *name)
+{
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        if (strcmp(steps[i].name, name) == 0)
+            return &steps[i];
+    }
+    return NULL;
+}
+
+bool host_step_exists(const char *step)
+{
+    return find_step(step) != NULL;
+}
+
+bool host_step_run(const char *step, const char *argument, struct text *why)
+{
+    return find_step(step)->run(argument, why);
+}
+
+// --- all hosts -----------------------------------------------------------------------------------
+
+struct order {
+    const char *host; // NULL: this one
+    const char *step, *argument;
+};
+
+static struct json_object *give(const void *context)
+{
+    const struct order *order = context;
+    struct json_object *result = json_object_new_object();
+    TEXT(why, WHY_BYTES);
+    if (order->host != NULL ? !host_request_step(order->host, order->step, order->argument, &why)
+                            : !host_step_run(order->step, order->argument, &why))
+        cli_json_add_text(result, "error", why.bytes);
+    return result;
+}
+
+bool host_step_run_everywhere(const char *step, const char *argument, struct text *why)
+{
+    static struct nodes nodes;
+    struct background jobs[NODES_MAX] = {{0}};
+    struct members members;
+    const char *separator = "";
+    if (!nodes_read(&nodes, why))
+        return false;
+    members_read(&members);
+    if (!members.is_quorate && strcmp(step, "ready") == 0) {
+        text_add(why, "this host has no quorum, and cannot reach the others; see `lunfs nodes`");
+        return false;
+    }
+    for (unsigned i = 0; i < nodes.count; i++) {
+        const struct order order = {i != nodes.own ? nodes.each[i].name : NULL, step, argument};
+        if ((members.online >> i & 1) != 0)
+            background_begin(&jobs[i], give, &order);
+    }
+    for (unsigned i = 0; i < nodes.count; i++) {
+        if ((members.online >> i & 1) == 0)
+            continue;
+        struct json_object *result = background_end(&jobs[i], local_now_ms() + STEP_MS);
+        const char *error = json_object_get_string(json_object_object_get(result, "error"));
+        if (result == NULL || error != NULL) {
+            text_add(why, "%s%s: %s", separator, nodes.each[i].name,
+                     error != NULL ? error : "no answer");
+            separator = "; ";
+        }
+        json_object_put(result);
+    }
+    return *separator == '\0';
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/cluster/members.h"
+
+#include <corosync/quorum.h>
+#include <string.h>
+
+#include "base/host/corosync_map.h"
+#include "base/text.h"
+#include "hypervisor/engine/native/moving/nodes.h"
+
+enum { KEY_BYTES = 64 };
+
+static uint32_t node_id_of(cmap_handle_t cmap, unsigned index)
+{
+    char address[NODE_TEXT_BYTES];
+    uint32_t id = 0;
+    TEXT(id_key, KEY_BYTES);
+    TEXT(address_key, KEY_BYTES);
+    text_add(&id_key, "nodelist.node.%u.nodeid", index);
+    text_add(&address_key, "nodelist.node.%u.ring0_addr", index);
+    if (cmap_get_uint32(cmap, id_key.bytes, &id) != CS_OK &&
+        corosync_map_string(cmap, address_key.bytes, address, sizeof(address)))
+        id = corosync_map_generated_id(cmap, address);
+    return id;
+}
+
+static bool is_quorate(void)
+{
+    quorum_handle_t quorum;
+    uint32_t type;
+    int quorate = 0;
+    if (quorum_initialize(&quorum, NULL, &type) != CS_OK)
+        return false;
+    quorum_getquorate(quorum, &quorate);
+    quorum_finalize(quorum);
+    return quorate != 0;
+}
+
+void members_read(struct members *members)
+{
+    cmap_handle_t cmap;
+    uint8_t two_node = 0;
+    *members = (struct members){.is_quorate = is_quorate()};
+    if (cmap_initialize(&cmap) != CS_OK)
+        return;
+    uint32_t id;
+    for (unsigned index = 0; index < NODES_MAX && (id = node_id_of(cmap, index)) != 0; index++) {
+        char status[KEY_BYTES] = "";
+        TEXT(key, KEY_BYTES);
+        text_add(&key, "runtime.members.%u.status", id);
+        corosync_map_string(cmap, key.bytes, status, sizeof(status));
+        if (strcmp(status, "joined") == 0)
+            members->online |= UINT64_C(1) << index;
+    }
+    cmap_get_uint8(cmap, "runtime.votequorum.two_node", &two_node);
+    members->is_two_node = two_node != 0;
+    cmap_finalize(cmap);
+}

@@ -1,0 +1,319 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/ha/agent.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/escape.h"
+#include "base/text.h"
+#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/manage/cluster/members.h"
+#include "hypervisor/manage/ha/agent_private.h"
+#include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/host/host_shutdown.h"
+#include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/metrics/host_counters.h"
+
+enum {
+    RETRY_US = 200000,
+    JOIN_MS = 10000,      // a rejoin after the death of the daemon's worker takes less
+    TAKE_OVER_MS = 30000, // for the fence and the recovery of a host that has lost the LUN
+    REFUSED_MS = 5000,    // a migration may be refused while another one ends
+    VOLUME_MS = 300000,
+    LOOK_EVERY_MS = 1000,
+    US_PER_MS = 1000,
+    DECIMAL = 10,
+};
+
+int agent_fail(enum ocf_status status, const char *format, ...)
+{
+    va_list arguments;
+    TEXT(reason, AGENT_WHY_BYTES);
+    va_start(arguments, format);
+    text_add_arguments(&reason, format, arguments);
+    va_end(arguments);
+    escape_fprintf(stderr, "ocf-exit-reason:%s\n", reason.bytes);
+    return (int)status;
+}
+
+// --- start ---------------------------------------------------------------------------------------
+
+// Fails at once where waiting would only delay the start on another host.
+static bool await_volume(struct agent *agent, struct text *why)
+{
+    struct mount_health health;
+    struct members members = {.is_quorate = true};
+    uint64_t deadline_ms = local_now_ms() + JOIN_MS;
+    for (;; usleep(RETRY_US)) {
+        agent_read_health(agent, &health);
+        if (health.state != MOUNT_RUNNING)
+            members_read(&members);
+        if (health.state != MOUNT_JOINING || !members.is_quorate || local_now_ms() >= deadline_ms)
+            break;
+    }
+    if (health.state == MOUNT_RUNNING || (health.state == MOUNT_WAITING && members.is_quorate))
+        return true;
+    text_add(why, "the VM's volume is %s on this host", mount_state_name(health.state));
+    return false;
+}
+
+// Where a host was fenced but is still up, its claim on the disks has to be taken from it.
+static bool boot(const struct agent *agent, const struct sighting *seen, struct text *why)
+{
+    TEXT(first, AGENT_WHY_BYTES);
+    if (agent_start_here(agent, seen->is_saved, &first))
+        return true;
+    if (seen->is_saved || strstr(first.bytes, "the disk is in use") == NULL) {
+        text_add(why, "%s", first.bytes);
+        return false;
+    }
+    agent_release_disks(agent);
+    return agent_start_here(agent, false, why);
+}
+
+static void record_boot(const struct agent *agent, const struct sighting *seen)
+{
+    const struct run_record *record = &seen->record;
+    if (!seen->is_known || seen->is_saved || record->end == RUN_STOPPED || seen->is_unrecorded) {
+        vm_event(agent->directory, EVENT_INFO, "ha.start", "was started on this host by HA");
+        return;
+    }
+    host_counters_add_ha_restart();
+    vm_event(agent->directory, EVENT_WARNING, "ha.restart", "was restarted on this host by HA: %s",
+             record->end == RUN_OPEN ? "its host or its supervisor failed" : record->reason);
+}
+
+static bool is_healthy_elsewhere(struct agent *agent)
+{
+    struct mount_health health;
+    struct sighting seen;
+    agent_read_health(agent, &health);
+    agent_look(agent, AGENT_ANSWER_MS, &seen);
+    return health.is_fully_responsive && seen.is_running && !seen.is_here &&
+           agent_note_age_ms(agent, NOTE_TROUBLE) >= REFUSED_MS;
+}
+
+// A VM that still runs elsewhere is never stopped there. It comes by live migration, or not at all.
+static bool bring_here(struct agent *agent, struct text *why)
+{
+    static struct nodes nodes;
+    struct sighting seen;
+    uint64_t deadline_ms = local_now_ms() + TAKE_OVER_MS;
+    for (bool has_booted = false;; usleep(RETRY_US)) {
+        agent_look(agent, VOLUME_MS, &seen);
+        if (agent_find_instance(agent) && seen.is_here)
+            return true;
+        // The LUN can be slow after a fence, which resets it.
+        bool is_final = has_booted && !seen.is_running && !strstr(why->bytes, "did not answer");
+        if (is_final || (why->length > 0 && local_now_ms() >= deadline_ms))
+            return false;
+        text_init(why, why->bytes, why->capacity);
+        if (agent->folder[0] != '\0' && seen.is_known && !seen.is_running)
+            agent_kill(agent);
+        has_booted = !seen.is_running;
+        if (has_booted && boot(agent, &seen, why)) {
+            record_boot(agent, &seen);
+            return true;
+        }
+        if (!has_booted && nodes_read(&nodes, why) &&
+            agent_migrate(agent, nodes.each[nodes.own].name, why))
+            return true;
+        // That host is up and has refused. Pacemaker recovers nothing else meanwhile.
+        if (!has_booted && is_healthy_elsewhere(agent))
+            return false;
+    }
+}
+
+static void begin_run(struct agent *agent)
+{
+    for (int note = 0; note < NOTES; note++)
+        agent_drop_note(agent, note);
+    if (agent_find_instance(agent))
+        agent_pass_policies(agent);
+}
+
+struct admission {
+    const struct agent *agent;
+    const char *host;
+    bool is_admitted, is_ours;
+    bool is_marked; // as off, so whoever has asked for this start knew of the last end
+    struct text *why;
+};
+
+static void admit(struct cib *cib, void *context)
+{
+    struct admission *admission = context;
+    struct xml *resource = resources_find_vm(cib, admission->agent->directory);
+    if (resource == NULL || !resources_are_planned(cib))
+        return;
+    text_init(admission->why, admission->why->bytes, admission->why->capacity);
+    admission->is_marked = cib_get(resource, CIB_META, RESOURCE_OFF) != NULL;
+    admission->is_ours = cib_get(resource, CIB_META, RESOURCE_DEMAND) != NULL;
+    admission->is_admitted = ha_plan_admit(cib, resource, admission->host, admission->why);
+}
+
+// Pacemaker acts on the plan that it had when the host failed. That may be out of date, as when a
+// second host has failed with it. If the plan cannot be made, a start is better than none.
+static bool is_admitted(struct admission *admission)
+{
+    TEXT(ignored, 1);
+    admission->host = agent_parameter("CRM_meta_on_node");
+    admission->is_admitted = true;
+    if (*admission->host != '\0')
+        ha_update(admit, admission, &ignored);
+    return admission->is_admitted;
+}
+
+static int refuse_start(const struct agent *agent, const char *reason)
+{
+    struct sighting seen;
+    agent_look(agent, AGENT_ANSWER_MS, &seen);
+    if (seen.is_running)
+        agent_record_host(agent, &seen, false);
+    vm_event(agent->directory, EVENT_ERROR, "ha.failed", "cannot be %s this host by HA: %s",
+             seen.is_running ? "migrated to" : "started on", reason);
+    return agent_fail(OCF_ERROR, "%s", reason);
+}
+
+// It was stopped while Pacemaker did not watch it, or just before its host failed.
+static bool stays_off(const struct agent *agent)
+{
+    struct sighting seen;
+    agent_look(agent, VOLUME_MS, &seen);
+    return !seen.is_running && (seen.record.by == RUN_BY_GUEST || seen.record.by == RUN_BY_USER) &&
+           agent_leave_off(agent, run_actor_names[seen.record.by]);
+}
+
+static int start(struct agent *agent)
+{
+    TEXT(why, AGENT_WHY_BYTES);
+    struct admission admission = {.agent = agent, .why = &why};
+    bool was_here = agent_find_instance(agent);
+    agent_drop_note(agent, NOTE_TROUBLE);
+    if (!was_here && host_shutdown_has_begun())
+        return agent_fail(OCF_ERROR, "this host is shutting down");
+    if (!await_volume(agent, &why))
+        return refuse_start(agent, why.bytes);
+    if (!is_admitted(&admission) && !was_here)
+        return agent_fail(OCF_ERROR, "%s", why.bytes);
+    text_init(&why, why_bytes, sizeof(why_bytes));
+    bool is_off = admission.is_ours && !admission.is_marked && stays_off(agent);
+    if (!is_off && !bring_here(agent, &why))
+        return refuse_start(agent, why.bytes);
+    if (admission.is_marked)
+        ha_update_home(agent->directory, admission.host, &why);
+    begin_run(agent);
+    if (!was_here && agent->folder[0] != '\0')
+        local_vm_wait_gone(agent->folder, local_now_ms() + agent->policies[POLICY_READY_DELAY]);
+    return OCF_SUCCESS;
+}
+
+// --- live migration ------------------------------------------------------------------------------
+
+static bool is_on(const struct sighting *seen, const char *host)
+{
+    static struct nodes nodes;
+    TEXT(ignored, 1);
+    unsigned node = nodes_read(&nodes, &ignored) ? nodes_find_host(&nodes, seen->node) : NODES_MAX;
+    return node != NODES_MAX && node == nodes_find_host(&nodes, host);
+}
+
+// A command may have migrated it already, or may be doing so.
+static int migrate_to(struct agent *agent)
+{
+    const char *target = agent_parameter("CRM_meta_migrate_target");
+    struct sighting seen;
+    if (*target == '\0')
+        return agent_fail(OCF_NOT_CONFIGURED, "the destination of the migration is missing");
+    for (;; usleep(LOOK_EVERY_MS * US_PER_MS)) {
+        TEXT(why, AGENT_WHY_BYTES);
+        agent_look(agent, TAKE_OVER_MS, &seen);
+        if (!seen.is_running)
+            return agent_fail(OCF_ERROR, seen.is_known ? "the VM is not running"
+                                                       : "the VM's directory cannot be read");
+        if (is_on(&seen, target) || agent_migrate(agent, target, &why))
+            return OCF_SUCCESS;
+        if (strstr(why.bytes, "is in progress") == NULL)
+            return agent_fail(OCF_ERROR, "%s", why.bytes);
+    }
+}
+
+static int migrate_from(struct agent *agent)
+{
+    begin_run(agent);
+    return agent->folder[0] != '\0' ? OCF_SUCCESS : agent_fail(OCF_ERROR, "the VM has not arrived");
+}
+
+// --- all actions ---------------------------------------------------------------------------------
+
+static int monitor(struct agent *agent)
+{
+    bool is_probe = strtoull(agent_parameter("CRM_meta_interval"), NULL, DECIMAL) == 0;
+    return is_probe ? agent_probe(agent) : agent_monitor(agent);
+}
+
+// The monitor reads the policies anew each time.
+static int succeed(struct agent *agent)
+{
+    (void)agent;
+    return OCF_SUCCESS;
+}
+
+static const struct {
+    const char *name;
+    int (*run)(struct agent *agent);
+    bool is_strict; // the others use the default for an invalid policy, and leave the VM alone
+} actions[] = {
+    {"start", start, true},
+    {"stop", agent_stop, false},
+    {"monitor", monitor, false},
+    {"migrate_to", migrate_to, false},
+    {"migrate_from", migrate_from, false},
+    {"reload", succeed, false},
+    {"validate-all", succeed, true},
+};
+
+static bool read_parameters(struct agent *agent, char directory[PATH_MAX], struct text *why)
+{
+    const char *id = getenv("OCF_RESOURCE_INSTANCE");
+    bool is_valid = true;
+    text_copy(directory, PATH_MAX, agent_parameter("directory"));
+    for (size_t end = strlen(directory); end > 1 && directory[end - 1] == '/'; end--)
+        directory[end - 1] = '\0';
+    agent->id = id != NULL ? id : "vm";
+    agent->directory = directory;
+    for (int name = 0; name < POLICIES; name++) {
+        TEXT(meta, NAME_MAX);
+        text_add(&meta, "CRM_meta_%s", policy_parameter(name));
+        const char *value =
+            agent_parameter(*agent_parameter(meta.bytes) ? meta.bytes : policy_parameter(name));
+        if (policy_parse(name, value, &agent->policies[name], why))
+            continue;
+        policy_parse(name, NULL, &agent->policies[name], why);
+        is_valid = false;
+    }
+    return is_valid;
+}
+
+int agent_run(const char *action)
+{
+    static struct agent agent;
+    static char directory[PATH_MAX];
+    TEXT(why, AGENT_WHY_BYTES);
+    vm_event_act_as_ha();
+    bool is_valid = read_parameters(&agent, directory, &why);
+    for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
+        if (strcmp(actions[i].name, action) != 0)
+            continue;
+        if (directory[0] != '/' && actions[i].run != agent_stop)
+            return agent_fail(OCF_NOT_CONFIGURED, "invalid directory '%s': give an absolute path",
+                              directory);
+        if (!is_valid && actions[i].is_strict)
+            return agent_fail(OCF_NOT_CONFIGURED, "%s", why.bytes);
+        return directory[0] == '/' ? actions[i].run(&agent) : OCF_SUCCESS;
+    }
+    return OCF_UNIMPLEMENTED;
+}

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+// The agent's means: the VM's instance on this host, a look at the volume, and notes.
+#include <fcntl.h>
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/host/local_socket.h"
+#include "base/host/mount_type.h"
+#include "base/host/node_name.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/ha/agent_private.h"
+#include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/vm/vm_access.h"
+
+#define NOTES_FOLDER VM_RUN "/.notes"
+
+enum { GONE_MS = 3000, NUMBER_BYTES = 24, DECIMAL = 10, STATUS_BYTES = 32 };
+
+const char *agent_parameter(const char *name)
+{
+    TEXT(variable, NAME_MAX);
+    text_add(&variable, "OCF_RESKEY_%s", name);
+    const char *value = getenv(variable.bytes);
+    return value != NULL ? value : "";
+}
+
+// --- the instance --------------------------------------------------------------------------------
+
+static struct json_object *find_folder(const void *directory)
+{
+    static struct vm vm;
+    char folder[VM_RUN_PATH_BYTES];
+    TEXT(ignored, 1);
+    if (!vm_find(&vm, directory, &ignored))
+        return NULL;
+    vm_run_path(&vm, "", folder);
+    return json_object_new_string(folder);
+}
+
+// A supervisor of release 559a5fa does not link its folder to the VM's directory.
+static void link_old_instance(const struct agent *agent, const char *folder)
+{
+    struct stat status;
+    TEXT(link, PATH_MAX);
+    TEXT(name, NAME_MAX);
+    text_add(&link, "%s/" VM_RUN_LINK, folder);
+    text_add(&name, "%.40s", basename(agent->directory));
+    if (lstat(link.bytes, &status) == 0 || !local_vm_is_named(folder, name.bytes))
+        return;
+    struct json_object *own = background_run(find_folder, agent->directory, AGENT_ANSWER_MS);
+    if (own != NULL && strcmp(json_object_get_string(own), folder) == 0)
+        (void)!symlink(agent->directory, link.bytes);
+    json_object_put(own);
+}
+
+bool agent_find_instance(struct agent *agent)
+{
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    local_vms_list(&folders);
+    agent->folder[0] = '\0';
+    for (size_t i = 0; i < folders.count; i++) {
+        link_old_instance(agent, folders.each[i]);
+        if (local_vm_is_named(folders.each[i], agent->directory))
+            text_copy(agent->folder, sizeof(agent->folder), folders.each[i]);
+    }
+    return agent->folder[0] != '\0';
+}
+
+// The supervisor leads a process group. Its exit may hang on the volume long after the guest has
+// ended, so the folder is then renamed to no VM.
+void agent_kill(struct agent *agent)
+{
+    struct ucred peer = {0};
+    socklen_t length = sizeof(peer);
+    TEXT(control, PATH_MAX);
+    TEXT(link, PATH_MAX);
+    text_add(&control, "%s/control", agent->folder);
+    text_add(&link, "%s/" VM_RUN_LINK, agent->folder);
+    CLEANUP_CLOSE int socket = local_socket_connect(control.bytes);
+    if (socket >= 0 && getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 &&
+        peer.pid > 1)
+        kill(-peer.pid, SIGKILL);
+    if (!local_vm_wait_gone(agent->folder, local_now_ms() + GONE_MS)) {
+        unlink(link.bytes);
+        (void)!symlink("killed", link.bytes);
+    }
+    agent->folder[0] = '\0';
+}
+
+bool agent_has_status(const struct agent *agent, const char *wanted)
+{
+    TEXT(status, STATUS_BYTES);
+    local_vm_find_status(agent->folder, local_now_ms() + AGENT_ANSWER_MS, &status);
+    return strcmp(status.bytes, wanted) == 0;
+}
+
+void agent_pass_policies(const struct agent *agent)
+{
+    struct json_object *actions = json_object_new_object();
+    bool resets = agent->policies[POLICY_ON_WATCHDOG] == POLICY_GUEST_IN_PLACE;
+    bool ignores = agent->policies[POLICY_ON_PANIC] == POLICY_GUEST_IN_PLACE;
+    TEXT(ignored, 1);
+    cli_json_add_text(actions, "watchdog", resets ? "reset" : "poweroff");
+    cli_json_add_text(actions, "panic", ignores ? "none" : "shutdown");
+    local_vm_call(agent->folder, "set-action", actions, local_now_ms() + AGENT_ANSWER_MS, &ignored);
+    json_object_put(actions);
+}
+
+bool agent_waits_for_space(const struct agent *agent)
+{
+    struct json_object *usage = NULL;
+    bool waits = false;
+    TEXT(control, PATH_MAX);
+    TEXT(ignored, 1);
+    text_add(&control, "%s/control", agent->folder);
+    int socket = local_socket_connect(control.bytes);
+    if (socket < 0)
+        return false;
+    control_limit_wait(socket, AGENT_ANSWER_MS);
+    control_call(socket, "query-usage", NULL, &usage, &ignored);
+    struct json_object *disks = json_object_object_get(usage, "disks");
+    for (size_t i = 0; disks != NULL && i < json_object_array_length(disks); i++) {
+        struct json_object *disk = json_object_array_get_idx(disks, i);
+        waits |= json_object_get_int64(json_object_object_get(disk, "waiting_for_space")) > 0;
+    }
+    json_object_put(usage);
+    return waits;
+}
+
+// --- the volume ----------------------------------------------------------------------------------
+
+static bool uses_volume(const struct agent *agent, const char *volume)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(ignored, 1);
+    return cib_read(&cib, &ignored) &&
+           resources_uses_volume(&cib, resources_find_vm(&cib, agent->directory), volume);
+}
+
+void agent_read_health(struct agent *agent, struct mount_health *health)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    *health = (struct mount_health){.state = MOUNT_ABSENT};
+    if (cpu_volume_of(agent->directory, agent->volume))
+        mount_health_read(agent->volume, health);
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count && health->state == MOUNT_RUNNING; i++) {
+        struct mount_health other = *health;
+        if (strcmp(volumes.each[i], agent->volume) != 0)
+            mount_health_read(volumes.each[i], &other);
+        if (other.state != MOUNT_RUNNING && uses_volume(agent, volumes.each[i])) {
+            *health = other;
+            text_copy(agent->volume, sizeof(agent->volume), volumes.each[i]);
+        }
+    }
+}
+
+void agent_leave_stalled_volumes(const struct agent *agent, const char *host)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    TEXT(ignored, 1);
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        struct mount_health health;
+        mount_health_read(volumes.each[i], &health);
+        if (health.state == MOUNT_STALLED &&
+            (strcmp(volumes.each[i], agent->volume) == 0 || uses_volume(agent, volumes.each[i])))
+            command_run(
+                (const char *[]){"lunfs", "fence", "--yes", "--", host, volumes.each[i], NULL},
+                NULL, NULL, &ignored);
+    }
+}
+
+static struct json_object *look(const void *directory)
+{
+    static struct vm vm;
+    struct vm_runner runner;
+    struct run_record record;
+    TEXT(ignored, 1);
+    if (!vm_find(&vm, directory, &ignored))
+        return NULL;
+    vm_find_runner(&vm, &runner);
+    if (runner.error != 0)
+        return NULL;
+    run_record_read(&vm, &record);
+    struct json_object *seen = json_object_new_object();
+    cli_json_add_text(seen, "node", runner.is_running ? runner.node : "");
+    cli_json_add_flag(seen, "saved", vm_is_saved(&vm));
+    // The supervisor of an earlier release records nothing, so its end may have been a crash.
+    cli_json_add_number(seen, "end", record.since_s != 0 ? record.end : RUN_OPEN);
+    cli_json_add_number(seen, "by", record.by);
+    cli_json_add_flag(seen, "unrecorded", record.since_s == 0);
+    cli_json_add_text(seen, "reason", record.reason);
+    return seen;
+}
+
+void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *sighting)
+{
+    struct json_object *seen = background_run(look, agent->directory, limit_ms);
+    *sighting = (struct sighting){.is_known = seen != NULL};
+    if (seen == NULL)
+        return;
+    text_copy(sighting->node, sizeof(sighting->node),
+              json_object_get_string(json_object_object_get(seen, "node")));
+    text_copy(sighting->record.reason, sizeof(sighting->record.reason),
+              json_object_get_string(json_object_object_get(seen, "reason")));
+    sighting->is_running = sighting->node[0] != '\0';
+    sighting->is_here = sighting->is_running && node_name_is_own(sighting->node);
+    sighting->is_unrecorded = json_object_get_boolean(json_object_object_get(seen, "unrecorded"));
+    sighting->is_saved = json_object_get_boolean(json_object_object_get(seen, "saved"));
+    sighting->record.end = (enum run_end)json_object_get_int(json_object_object_get(seen, "end"));
+    sighting->record.by = (enum run_actor)json_object_get_int(json_object_object_get(seen, "by"));
+    json_object_put(seen);
+}
+
+bool agent_record_host(const struct agent *agent, const struct sighting *seen, bool revives)
+{
+    static struct nodes nodes;
+    TEXT(ignored, 1);
+    if (!nodes_read(&nodes, &ignored))
+        return false;
+    unsigned node = seen->is_here ? nodes.own : nodes_find_host(&nodes, seen->node);
+    return node != NODES_MAX && (revives ? ha_update_running : ha_update_home)(
+                                    agent->directory, nodes.each[node].name, &ignored);
+}
+
+bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why)
+{
+    return command_run((const char *[]){COMMAND_SELF, is_saved ? "restore" : "start", "--no-ha",
+                                        agent->directory, NULL},
+                       NULL, NULL, why);
+}
+
+// The host may be about to shut down, which is worse than a long pause.
+bool agent_migrate(const struct agent *agent, const char *host, struct text *why)
+{
+    return command_run((const char *[]){COMMAND_SELF, "migrate", "--no-ha", "--if-busy=force", "--",
+                                        agent->directory, host, NULL},
+                       NULL, NULL, why);
+}
+
+// lunfs refuses this for a disk that is being served. The lock keeps the VM from starting
+// meanwhile.
+void agent_release_disks(const struct agent *agent)
+{
+    static struct vm vm;
+    TEXT(ignored, 1);
+    if (!vm_load(&vm, agent->directory, &ignored) || !vm_take(&vm, &ignored))
+        return;
+    for (unsigned i = 0; i < vm.disk_count && !vm_is_saved(&vm); i++) {
+        const char *const create[] = {"lunfs", "export", "create", "--force", vm.disks[i], NULL};
+        const char *const delete[] = {"lunfs", "export", "delete", vm.disks[i], NULL};
+        if (vm_access_check(&vm, vm.disks[i], &ignored) != VM_ACCESS_DENIED &&
+            command_run(create, NULL, NULL, &ignored))
+            command_run(delete, NULL, NULL, &ignored);
+    }
+    vm_unload(&vm);
+}
+
+// --- notes ---------------------------------------------------------------------------------------
+
+// A note is a symbolic link to the time at which it was made.
+static void name_note(const struct agent *agent, enum agent_note note, struct text *path)
+{
+    static const char *const names[] = {[NOTE_SETTLED] = "settled",
+                                        [NOTE_TROUBLE] = "trouble",
+                                        [NOTE_MOVED] = "moved",
+                                        [NOTE_ENDED] = "ended"};
+    text_add(path, NOTES_FOLDER "/%s.%s", basename(agent->id), names[note]);
+}
+
+uint64_t agent_note_age_ms(const struct agent *agent, enum agent_note note)
+{
+    char made[NUMBER_BYTES] = "";
+    TEXT(path, PATH_MAX);
+    TEXT(now, NUMBER_BYTES);
+    name_note(agent, note, &path);
+    if (readlink(path.bytes, made, sizeof(made) - 1) > 0)
+        return local_now_ms() - strtoull(made, NULL, DECIMAL);
+    mkdir(VM_RUN, S_IRWXU);
+    mkdir(NOTES_FOLDER, S_IRWXU);
+    text_add(&now, "%" PRIu64, local_now_ms());
+    (void)!symlink(now.bytes, path.bytes);
+    return 0;
+}
+
+bool agent_has_note(const struct agent *agent, enum agent_note note)
+{
+    struct stat status;
+    TEXT(path, PATH_MAX);
+    name_note(agent, note, &path);
+    return lstat(path.bytes, &status) == 0;
+}
+
+void agent_drop_note(const struct agent *agent, enum agent_note note)
+{
+    TEXT(path, PATH_MAX);
+    name_note(agent, note, &path);
+    unlink(path.bytes);
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the files of the agent share.
+#pragma once
+
+#include "fs/protocol/mount_health.h"
+#include "hypervisor/manage/ha/policy.h"
+#include "hypervisor/manage/pacemaker/resources.h"
+#include "hypervisor/vm/status/run_record.h"
+
+enum ocf_status {
+    OCF_SUCCESS = 0,
+    OCF_ERROR = 1,
+    OCF_WRONG_HERE = 2, // Pacemaker uses another host
+    OCF_UNIMPLEMENTED = 3,
+    OCF_NOT_CONFIGURED = 6,
+    OCF_NOT_RUNNING = 7,
+};
+
+enum { AGENT_WHY_BYTES = 2 * PATH_MAX, AGENT_ANSWER_MS = 10000 };
+
+struct agent {
+    const char *id, *directory;
+    uint64_t policies[POLICIES];
+    char volume[PATH_MAX]; // that has the directory, or see agent_read_health; empty: none
+    char folder[PATH_MAX]; // of the instance on this host (local_vms.h); empty: there is none
+};
+
+// What the volume says about the VM.
+struct sighting {
+    bool is_known; // false: it has not answered in time, or has no such VM
+    bool is_running, is_here, is_saved;
+    char node[HOST_NAME_MAX + 1];
+    struct run_record record;
+    bool is_unrecorded; // it has never run, or only under an earlier release
+};
+
+// agent.c. Tells Pacemaker the reason, and returns `status`.
+int agent_fail(enum ocf_status status, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+// agent_stop.c
+int agent_stop(struct agent *agent);
+// Records that the VM has ended and is to stay off, unless it has been started meanwhile.
+bool agent_leave_off(const struct agent *agent, const char *cause);
+
+// agent_monitor.c
+int agent_monitor(struct agent *agent);
+int agent_probe(struct agent *agent);
+
+// agent_instance.c
+// A parameter that Pacemaker has passed, or "".
+const char *agent_parameter(const char *name);
+// Tells Pacemaker that the VM runs on the host that the volume names. `revives`: also if
+// it has been told to stop.
+bool agent_record_host(const struct agent *agent, const struct sighting *seen, bool revives);
+// Sets `folder`, and returns whether there is one.
+bool agent_find_instance(struct agent *agent);
+void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *sighting);
+// Of the directory's volume. If only another volume of the VM is in trouble, `volume` becomes that.
+void agent_read_health(struct agent *agent, struct mount_health *health);
+// Has this host fenced from each of the VM's volumes whose LUN it has lost.
+void agent_leave_stalled_volumes(const struct agent *agent, const char *host);
+bool agent_has_status(const struct agent *agent, const char *wanted);
+// Gives the supervisor the policies for the watchdog and for a panic.
+void agent_pass_policies(const struct agent *agent);
+// Whether a disk of the instance waits because its volume or its quota is full.
+bool agent_waits_for_space(const struct agent *agent);
+// Ends the guest at once, whatever the volume does. The run counts as crashed.
+void agent_kill(struct agent *agent);
+// Starts the VM here, or live-migrates it to `host`, with lunvm's own commands.
+bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why);
+bool agent_migrate(const struct agent *agent, const char *host, struct text *why);
+// Takes the disks from a host that is up, but no longer serves them.
+void agent_release_disks(const struct agent *agent);
+
+// Notes from one action for the next, until the host reboots or Pacemaker starts the VM here again.
+enum agent_note { NOTE_SETTLED, NOTE_TROUBLE, NOTE_MOVED, NOTE_ENDED, NOTES };
+// Milliseconds since the note was made, which this does if there is none.
+uint64_t agent_note_age_ms(const struct agent *agent, enum agent_note note);
+bool agent_has_note(const struct agent *agent, enum agent_note note);
+void agent_drop_note(const struct agent *agent, enum agent_note note);

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/ha/ha_update.h"
+
+#include <unistd.h>
+
+#include "base/text.h"
+#include "hypervisor/manage/cluster/members.h"
+#include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/host/local_vms.h"
+
+enum { PATIENCE_MS = 60000, BACK_OFF_US = 20000, BACK_OFF_STEPS = 16, WHY_BYTES = 600 };
+
+bool ha_update(ha_change *change, void *context, struct text *why)
+{
+    uint64_t deadline_ms = local_now_ms() + PATIENCE_MS;
+    for (unsigned attempt = 1;; attempt++) {
+        CLEANUP_CIB struct cib cib = {.root = NULL};
+        struct members members;
+        TEXT(problem, WHY_BYTES);
+        if (!cib_read(&cib, why))
+            return false;
+        if (change != NULL)
+            change(&cib, context);
+        ha_plan_renew(&cib);
+        members_read(&members);
+        if (!members.is_quorate) {
+            text_add(why, "this host has no quorum");
+            return false;
+        }
+        enum cib_outcome outcome = cib_commit_exactly(&cib, &problem);
+        if (outcome != CIB_OUTDATED || local_now_ms() >= deadline_ms) {
+            text_add(why, "%s", problem.bytes);
+            return outcome == CIB_DONE;
+        }
+        // Different for each process, so that they do not meet again.
+        usleep(BACK_OFF_US * ((unsigned)getpid() * attempt % BACK_OFF_STEPS));
+    }
+}
+
+struct news {
+    const char *directory, *host, *cause;
+};
+
+static void record(struct cib *cib, void *context)
+{
+    const struct news *news = context;
+    struct xml *resource = resources_find_vm(cib, news->directory);
+    if (resource != NULL && news->host != NULL)
+        resources_set_running(cib, resource, news->host);
+    else if (resource != NULL)
+        resources_set_off(cib, resource, news->cause);
+}
+
+bool ha_update_running(const char *directory, const char *host, struct text *why)
+{
+    return ha_update(record, &(struct news){.directory = directory, .host = host}, why);
+}
+
+bool ha_update_off(const char *directory, const char *cause, struct text *why)
+{
+    return ha_update(record, &(struct news){.directory = directory, .cause = cause}, why);
+}
+
+static void record_home(struct cib *cib, void *context)
+{
+    const struct news *news = context;
+    struct xml *resource = resources_find_vm(cib, news->directory);
+    if (resource != NULL && !resources_is_stopped(cib, resource))
+        resources_set_running(cib, resource, news->host);
+}
+
+bool ha_update_home(const char *directory, const char *host, struct text *why)
+{
+    return ha_update(record_home, &(struct news){.directory = directory, .host = host}, why);
+}

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// Changes Pacemaker's configuration together with the plan (ha_plan.h), as one transaction. Hosts
+// need no lock for it, which a failed host could hold: of two updates, the later one starts over.
+#pragma once
+
+#include "hypervisor/manage/pacemaker/cib.h"
+
+// Gets the configuration as it is now, perhaps several times.
+typedef void ha_change(struct cib *cib, void *context);
+
+// `change` may be NULL. False with a sentence in `why`, also without quorum: when the hosts join
+// again, Pacemaker keeps the configuration that has had more changes.
+bool ha_update(ha_change *change, void *context, struct text *why);
+
+// resources_set_running and resources_set_off for the VM in `directory`, if it has a resource.
+bool ha_update_running(const char *directory, const char *host, struct text *why);
+bool ha_update_off(const char *directory, const char *cause, struct text *why);
+// Only records the host, and leaves alone whether the VM is to run.
+bool ha_update_home(const char *directory, const char *host, struct text *why);

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/ha/host_facts.h"
+
+#include <json-c/json.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/host/node_name.h"
+#include "base/text.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/ha/protection.h"
+#include "hypervisor/manage/host/host_fitness.h"
+#include "hypervisor/manage/host/host_shutdown.h"
+#include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/manage/memory/pool.h"
+
+enum {
+    ADOPT_S = 30, // a command that has started a VM tells Pacemaker sooner
+    WHY_BYTES = 300,
+};
+
+struct facts {
+    const char *host;
+    struct json_object *before, *checked;
+    struct xml *node;
+    bool is_recorded;
+};
+
+static void set_objection(struct cib *cib, const struct facts *facts, const struct xml *resource,
+                          const struct text *why)
+{
+    const char *objection = xml_can_hold(why->bytes) ? why->bytes : "see `lunvm show`";
+    TEXT(name, 2 * RESOURCE_ID_BYTES);
+    text_add(&name, RESOURCE_LACKS "%s", xml_get(resource, "id"));
+    cib_set(cib, facts->node, CIB_PARAMETERS, name.bytes, why->length > 0 ? objection : NULL);
+    json_object_object_add(facts->checked, cib_get(resource, CIB_PARAMETERS, "directory"), NULL);
+}
+
+// Disks come and go while a VM runs, and commands are killed or have --no-ha.
+static void record_protected(struct cib *cib, const struct facts *facts, const struct vm *vm,
+                             struct xml *resource)
+{
+    struct protection protection = {.cib = *cib, .resource = resource};
+    struct run_record record;
+    TEXT(why, WHY_BYTES);
+    run_record_read(vm, &record);
+    if (protection_add(&protection, vm, &why))
+        host_fitness_check(vm, true, &why);
+    *cib = protection.cib;
+    set_objection(cib, facts, resource, &why);
+    bool is_forgotten = cib_get(resource, CIB_META, RESOURCE_OFF) != NULL &&
+                        record.end == RUN_OPEN && time(NULL) - record.since_s >= ADOPT_S;
+    if (is_forgotten || !resources_is_stopped(cib, resource))
+        resources_set_running(cib, resource, facts->host);
+}
+
+static bool is_owned_here(const struct vm *vm)
+{
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    return runner.is_running && runner.error == 0 && node_name_is_own(runner.node);
+}
+
+static void record_own_vms(struct cib *cib, const struct facts *facts)
+{
+    static struct vm vm;
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    uint64_t others = 0;
+    local_vms_list(&folders);
+    for (size_t i = 0; i < folders.count; i++) {
+        TEXT(ignored, 1);
+        if (!local_vm_load(folders.each[i], &vm, &ignored))
+            continue;
+        struct xml *resource = resources_find_vm(cib, vm.directory);
+        bool is_here = is_owned_here(&vm);
+        if (is_here && resource != NULL)
+            record_protected(cib, facts, &vm, resource);
+        if (is_here && (resource == NULL || !resources_wants_running(cib, resource)))
+            others += vm_demand_bytes(&vm);
+        vm_unload(&vm);
+    }
+    resources_set_number(cib, facts->node, RESOURCE_POOL, memory_pool_bytes());
+    resources_set_number(cib, facts->node, RESOURCE_OTHERS, others);
+}
+
+static void record_other_vms(struct cib *cib, const struct facts *facts)
+{
+    static struct vm vm;
+    for (struct xml *resource = NULL; (resource = resources_next_vm(cib, resource)) != NULL;) {
+        const char *directory = cib_get(resource, CIB_PARAMETERS, "directory");
+        TEXT(why, WHY_BYTES);
+        if (json_object_object_get_ex(facts->checked, directory, NULL))
+            continue;
+        if (resources_is_stopped(cib, resource)) { // its start asks the hosts
+            set_objection(cib, facts, resource, &why);
+            json_object_object_del(facts->checked, directory);
+            continue;
+        }
+        if (json_object_object_get_ex(facts->before, directory, NULL)) {
+            json_object_object_add(facts->checked, directory, NULL);
+            continue;
+        }
+        if (vm_load_briefly(&vm, directory, &why)) {
+            host_fitness_check(&vm, false, &why);
+            vm_unload(&vm);
+        }
+        set_objection(cib, facts, resource, &why);
+    }
+}
+
+static void record_closure(const struct cib *cib, const char *host)
+{
+    const char *old = cib_get_transient(cib, host, RESOURCE_CLOSED);
+    const char *closed = host_shutdown_has_begun()  ? "is shutting down"
+                         : maintenance_is_set(host) ? "is in maintenance mode"
+                                                    : "";
+    TEXT(ignored, 1);
+    if (strcmp(old != NULL ? old : "", closed) != 0)
+        cib_set_transient(NULL, RESOURCE_CLOSED, *closed != '\0' ? closed : NULL, &ignored);
+}
+
+static bool is_pacemaker_busy(const struct cib *cib)
+{
+    CLEANUP_HA_PLAN struct ha_plan plan;
+    ha_plan_init(&plan, cib);
+    return plan.is_busy;
+}
+
+// Where a VM runs is read after the configuration, so a command that has moved it meanwhile makes
+// this start over.
+static void record(struct cib *cib, void *context)
+{
+    struct facts *facts = context;
+    json_object_put(facts->checked);
+    facts->checked = json_object_new_object();
+    facts->node = cib_find_node(cib, facts->host);
+    facts->is_recorded = false;
+    if (facts->node == NULL || !resources_are_enabled(cib))
+        return;
+    record_closure(cib, facts->host);
+    if (is_pacemaker_busy(cib))
+        return;
+    record_own_vms(cib, facts);
+    record_other_vms(cib, facts);
+    facts->is_recorded = true;
+}
+
+struct json_object *host_facts_record(struct json_object *checked)
+{
+    static struct nodes nodes;
+    struct facts facts = {.before = checked};
+    TEXT(ignored, 1);
+    if (!nodes_read(&nodes, &ignored))
+        return NULL;
+    facts.host = nodes.each[nodes.own].name;
+    if (ha_update(record, &facts, &ignored) && facts.is_recorded)
+        return facts.checked;
+    json_object_put(facts.checked);
+    return NULL;
+}

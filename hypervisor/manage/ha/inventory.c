@@ -1,0 +1,332 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/ha/inventory.h"
+
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/host_report.h"
+#include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/manage/cluster/members.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/status/run_record.h"
+#include "hypervisor/vm/vm.h"
+
+_Static_assert((int)NODES_MAX <= (int)MODEL_HOSTS_MAX, "a bit for each node");
+
+enum {
+    REPORT_MS = 30000,
+    MILLI = 1000,
+    DISK_BYTES_PER_S = 1 << 30,
+    SETTLING_S = 600, // the load of a VM that came so recently says little
+};
+
+// --- VMs -----------------------------------------------------------------------------------------
+
+static int by_name(const void *one, const void *other)
+{
+    return strcmp(*(char *const *)one, *(char *const *)other);
+}
+
+size_t inventory_find_vm(const struct inventory *inventory, const char *directory)
+{
+    const struct paths *all = &inventory->directories;
+    char **found = all->count > 0 ? (char **)bsearch((const void *)&directory, (void *)all->each,
+                                                     all->count, sizeof(char *), by_name)
+                                  : NULL;
+    return found != NULL ? (size_t)(found - all->each) : all->count;
+}
+
+static bool list_vms(struct inventory *inventory, const struct cib *cib, const char *directory,
+                     struct text *why)
+{
+    CLEANUP_PATHS struct paths found = {.count = 0};
+    if (!vm_names_list(NULL, &found, why))
+        return false;
+    if (directory != NULL)
+        paths_add(&found, directory);
+    for (const struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;)
+        paths_add(&found, cib_get(vm, CIB_PARAMETERS, "directory"));
+    if (found.count > 0)
+        qsort((void *)found.each, found.count, sizeof(char *), by_name);
+    for (size_t i = 0; i < found.count; i++) {
+        if (i == 0 || strcmp(found.each[i], found.each[i - 1]) != 0)
+            paths_add(&inventory->directories, found.each[i]);
+    }
+    return true;
+}
+
+// One that cannot be loaded stays in the model, without a host.
+static void read_vm(struct inventory *inventory, size_t index, bool is_eager)
+{
+    static struct vm vm;
+    struct vm_runner runner;
+    struct run_record record;
+    const char *directory = inventory->directories.each[index];
+    struct model_vm *entry = &inventory->model.vms[index];
+    TEXT(ignored, 1);
+    *entry = (struct model_vm){.name = basename(directory), .host = MODEL_NOWHERE};
+    if (!vm_load(&vm, directory, &ignored))
+        return;
+    vm_find_runner(&vm, &runner);
+    unsigned node = runner.is_running ? nodes_find_host(&inventory->nodes, runner.node) : NODES_MAX;
+    entry->host = node != NODES_MAX ? (int)node : MODEL_NOWHERE;
+    if (runner.is_running && node == NODES_MAX)
+        paths_add(&inventory->astray, directory);
+    entry->reserved_bytes = vm_reserved_bytes(&vm);
+    entry->demand_bytes = vm_demand_bytes(&vm);
+    entry->load[MODEL_MEMORY] = entry->demand_bytes;
+    if (runner.is_running && !is_eager) {
+        run_record_read(&vm, &record);
+        entry->is_fixed = time(NULL) - record.since_s < SETTLING_S;
+    }
+    vm_unload(&vm);
+}
+
+// --- hosts ---------------------------------------------------------------------------------------
+
+struct question {
+    const char *host; // NULL: this one
+    const struct inventory_wish *wish;
+};
+
+static struct json_object *ask_host(const void *context)
+{
+    const struct question *question = context;
+    TEXT(ignored, 1);
+    return question->host != NULL
+               ? host_request_report(question->host, question->wish->measure_ms,
+                                     question->wish->directory, &ignored)
+               : host_report_make(question->wish->measure_ms, question->wish->directory);
+}
+
+static uint64_t number_of(struct json_object *object, const char *name)
+{
+    return json_object_get_uint64(json_object_object_get(object, name));
+}
+
+static void take_load(struct inventory *inventory, int host, struct json_object *report)
+{
+    struct json_object *vms = json_object_object_get(report, "vms");
+    uint64_t all_cpu = number_of(report, "cpu_milli"), vm_cpu = 0;
+    for (size_t i = 0; i < inventory->model.vm_count; i++) {
+        struct model_vm *vm = &inventory->model.vms[i];
+        if (vm->host != host)
+            continue;
+        struct json_object *rates = json_object_object_get(vms, inventory->directories.each[i]);
+        vm->is_fixed = vm->is_fixed || rates == NULL;
+        if (rates == NULL)
+            continue;
+        vm->load[MODEL_CPU] = number_of(rates, "cpu_milli");
+        vm->load[MODEL_MEMORY] = number_of(rates, "memory_bytes");
+        vm->load[MODEL_DISK] = number_of(rates, "disk_bytes_per_s");
+        vm_cpu += vm->load[MODEL_CPU];
+    }
+    inventory->model.hosts[host].other_cpu = all_cpu > vm_cpu ? all_cpu - vm_cpu : 0;
+    inventory->measured |= vms != NULL ? model_host_bit(host) : 0;
+}
+
+static void take_running(struct inventory *inventory, int host, struct json_object *report)
+{
+    struct json_object *running = json_object_object_get(report, "running");
+    size_t count =
+        json_object_is_type(running, json_type_array) ? json_object_array_length(running) : 0;
+    for (size_t i = 0; i < count; i++) {
+        const char *directory = json_object_get_string(json_object_array_get_idx(running, i));
+        size_t vm = directory != NULL ? inventory_find_vm(inventory, directory) : 0;
+        if (directory != NULL && vm == inventory->directories.count)
+            paths_add(&inventory->unlisted[host], directory);
+        // An earlier release has recorded a host name that is not the node's.
+        else if (directory != NULL && paths_have(&inventory->astray, directory))
+            inventory->model.vms[vm].host = host;
+    }
+}
+
+static void take_objection(struct inventory *inventory, int host, struct json_object *report)
+{
+    const char *objection = json_object_get_string(json_object_object_get(report, "objection"));
+    inventory->objections[host] = objection != NULL ? strdup(objection) : NULL;
+}
+
+static void take_report(struct inventory *inventory, int index, struct json_object *report)
+{
+    struct model_host *host = &inventory->model.hosts[index];
+    if (report == NULL)
+        host->unusable = "does not run `lunvm listen`";
+    if (json_object_get_boolean(json_object_object_get(report, "shutting_down")))
+        host->unusable = "is shutting down";
+    if (number_of(report, "memory_bytes") != 0) {
+        host->capacity[MODEL_MEMORY] = number_of(report, "memory_bytes");
+        host->capacity[MODEL_CPU] = number_of(report, "cpus") * MILLI;
+        inventory->reported |= model_host_bit(index);
+    }
+    if (json_object_get_boolean(json_object_object_get(report, "plans")))
+        inventory->planning |= model_host_bit(index);
+    take_running(inventory, index, report);
+    take_load(inventory, index, report);
+}
+
+// A host that does not tell its size is taken to be as Pacemaker knows it, or as this one.
+static void read_hosts(struct inventory *inventory, const struct cib *cib,
+                       const struct inventory_wish *wish)
+{
+    struct background jobs[NODES_MAX] = {{0}};
+    struct members members;
+    const struct nodes *nodes = &inventory->nodes;
+    members_read(&members);
+    for (unsigned i = 0; i < nodes->count; i++) {
+        struct question question = {i != nodes->own ? nodes->each[i].name : NULL, wish};
+        if ((members.online & model_host_bit((int)i)) != 0)
+            background_begin(&jobs[i], ask_host, &question);
+    }
+    uint64_t deadline_ms = local_now_ms() + wish->measure_ms + REPORT_MS;
+    for (int i = 0; i < (int)nodes->count; i++) {
+        struct model_host *host = &inventory->model.hosts[i];
+        bool is_online = (members.online & model_host_bit(i)) != 0;
+        struct json_object *report = is_online ? background_end(&jobs[i], deadline_ms) : NULL;
+        uint64_t known_bytes =
+            resources_get_number(cib_find_node(cib, nodes->each[i].name), RESOURCE_POOL);
+        host->name = nodes->each[i].name;
+        host->capacity[MODEL_MEMORY] = known_bytes != 0 ? known_bytes : memory_pool_bytes();
+        host->capacity[MODEL_DISK] =
+            wish->disk_bytes_per_s != 0 ? wish->disk_bytes_per_s : DISK_BYTES_PER_S;
+        take_report(inventory, i, report);
+        take_objection(inventory, i, report);
+        json_object_put(report);
+        if (maintenance_is_set(host->name))
+            host->unusable = is_online ? "is in maintenance mode" : "is down, in maintenance mode";
+        else if (!is_online)
+            host->unusable = "is down";
+        else if (cib_node_is_standby(cib, host->name))
+            host->unusable = "is in Pacemaker's standby mode";
+        host->lacks_pacemaker = cib->root != NULL && !cib_node_is_online(cib, host->name);
+    }
+}
+
+int inventory_find_host(const struct inventory *inventory, const char *name, struct text *why)
+{
+    const struct nodes *nodes = &inventory->nodes;
+    size_t length = strcspn(name, ".");
+    int similar = MODEL_NOWHERE, similar_count = 0;
+    for (int i = 0; i < (int)nodes->count; i++) {
+        const char *known = nodes->each[i].name;
+        if (strcmp(known, name) == 0)
+            return i;
+        if (strcspn(known, ".") == length && strncasecmp(known, name, length) == 0) {
+            similar = i;
+            similar_count++;
+        }
+    }
+    if (similar_count == 1)
+        return similar;
+    nodes_find(nodes, name, why);
+    return MODEL_NOWHERE;
+}
+
+// --- Pacemaker -----------------------------------------------------------------------------------
+
+void inventory_follow(struct inventory *inventory, const struct cib *cib)
+{
+    struct model *model = &inventory->model;
+    for (size_t i = 0; i < model->vm_count; i++)
+        inventory->resources[i] = NULL;
+    for (struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;) {
+        size_t index = inventory_find_vm(inventory, cib_get(vm, CIB_PARAMETERS, "directory"));
+        if (index < model->vm_count && inventory->resources[index] == NULL)
+            inventory->resources[index] = vm;
+    }
+    resources_read_model(cib, inventory->resources, model);
+}
+
+void inventory_publish(const struct inventory *inventory, struct cib *cib)
+{
+    const struct model *model = &inventory->model;
+    uint64_t others[MODEL_HOSTS_MAX] = {0};
+    for (size_t i = 0; i < model->vm_count; i++) {
+        const struct model_vm *vm = &model->vms[i];
+        if (inventory->resources[i] != NULL && vm->demand_bytes != 0)
+            resources_set_number(cib, inventory->resources[i], RESOURCE_DEMAND, vm->demand_bytes);
+        if (inventory->resources[i] == NULL && vm->host != MODEL_NOWHERE)
+            others[vm->host] += vm->demand_bytes;
+    }
+    for (int i = 0; i < model->host_count; i++) {
+        struct xml *node = cib_find_node(cib, model->hosts[i].name);
+        if (node == NULL || (inventory->planning & model_host_bit(i)) == 0)
+            continue;
+        resources_set_number(cib, node, RESOURCE_POOL, model->hosts[i].capacity[MODEL_MEMORY]);
+        resources_set_number(cib, node, RESOURCE_OTHERS, others[i]);
+    }
+}
+
+const char *inventory_find_astray(const struct inventory *inventory)
+{
+    for (size_t i = 0; i < inventory->astray.count; i++) {
+        const struct model_vm *vm =
+            &inventory->model.vms[inventory_find_vm(inventory, inventory->astray.each[i])];
+        if (vm->host == MODEL_NOWHERE)
+            return vm->name;
+    }
+    return NULL;
+}
+
+// --- all of it -----------------------------------------------------------------------------------
+
+struct inventory *inventory_read(const struct cib *cib, const struct inventory_wish *wish,
+                                 struct text *why)
+{
+    struct inventory *inventory = memory_new(sizeof(*inventory));
+    struct model *model = &inventory->model;
+    if (!nodes_read(&inventory->nodes, why) || !list_vms(inventory, cib, wish->directory, why)) {
+        inventory_free(inventory);
+        return NULL;
+    }
+    model->vm_count = inventory->directories.count;
+    model->host_count = (int)inventory->nodes.count;
+    model->objections =
+        (const char **)memory_new((model->vm_count * inventory->nodes.count + 1) * sizeof(char *));
+    model->vms = memory_new((model->vm_count + 1) * sizeof(*model->vms));
+    inventory->resources = (struct xml **)memory_new((model->vm_count + 1) * sizeof(void *));
+    inventory->has_moved = memory_new((model->vm_count + 1) * sizeof(bool));
+    for (size_t i = 0; i < model->vm_count; i++)
+        read_vm(inventory, i, wish->is_eager);
+    read_hosts(inventory, cib, wish);
+    inventory_follow(inventory, cib);
+    // What a host has just said counts more than what it has recorded.
+    for (int host = 0; wish->directory != NULL && host < model->host_count; host++) {
+        if ((inventory->planning & model_host_bit(host)) != 0)
+            *model_objection_slot(model, inventory_find_vm(inventory, wish->directory), host) =
+                inventory->objections[host];
+    }
+    return inventory;
+}
+
+void inventory_free(struct inventory *inventory)
+{
+    if (inventory == NULL)
+        return;
+    paths_deinit(&inventory->directories);
+    for (size_t i = 0; i < NODES_MAX; i++) {
+        paths_deinit(&inventory->unlisted[i]);
+        free(inventory->objections[i]);
+    }
+    free(inventory->model.vms);
+    free(inventory->model.rules);
+    free((void *)inventory->model.objections);
+    paths_deinit(&inventory->astray);
+    free((void *)inventory->resources);
+    free(inventory->has_moved);
+    free(inventory);
+}
+
+void inventory_cleanup(struct inventory **inventory)
+{
+    inventory_free(*inventory);
+}

@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+// All work is done in child processes. One that hangs on a volume then delays no plan.
+#include "hypervisor/manage/ha/watcher.h"
+
+#include <json-c/json.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/cli/json.h"
+#include "base/crc32c.h"
+#include "base/host/mount_type.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "fs/protocol/event_post.h"
+#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/ha/ha_warnings.h"
+#include "hypervisor/manage/ha/host_facts.h"
+#include "hypervisor/manage/host/host_shutdown.h"
+#include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/manage/pacemaker/resources.h"
+#include "hypervisor/vm/events/vm_event.h"
+
+enum {
+    LOOK_EVERY_MS = 2000,
+    IDLE_MS = 10000,  // without Pacemaker
+    REST_FACTOR = 20, // a slow or busy host spends at most a twentieth of its time on looking
+    US_PER_MS = 1000,
+    FOLLOWER_MS = 10000,   // between two plans on a host that is not the coordinator
+    FACTS_MS = 30000,      // between two checks of all VMs
+    WARN_AFTER_MS = 20000, // a restart in progress is no warning
+    HANG_MS = 120000,
+    STAMP_BYTES = 100,
+};
+
+struct watcher {
+    char plan_stamp[STAMP_BYTES], facts_stamp[STAMP_BYTES]; // of what each has last seen
+    uint64_t plan_due_ms, checked_ms, begun_ms;
+    bool is_enabled, is_recording;
+    struct background facts;
+    struct json_object *checked;  // host_facts_record
+    struct json_object *warnings; // by kind and directory; with "since_ms" until they are posted
+};
+
+// --- the plan ------------------------------------------------------------------------------------
+
+static bool is_coordinator(const struct cib *cib)
+{
+    static struct nodes nodes;
+    TEXT(ignored, 1);
+    return nodes_read(&nodes, &ignored) && xml_has(cib_find_node(cib, nodes.each[nodes.own].name),
+                                                   "id", xml_get(cib->root, "dc-uuid"));
+}
+
+// Only this release records a host's pool there.
+static bool are_all_upgraded(const struct cib *cib)
+{
+    const struct xml *node = cib->nodes->first;
+    while (node != NULL && resources_get_number(node, RESOURCE_POOL) != 0)
+        node = node->next;
+    return node == NULL;
+}
+
+static void report(struct cib *cib, void *context)
+{
+    struct json_object *result = context;
+    bool coordinates = is_coordinator(cib);
+    cli_json_add_flag(result, "enabled", resources_are_enabled(cib));
+    cli_json_add_flag(result, "converts",
+                      coordinates && resources_are_enabled(cib) && !resources_are_planned(cib) &&
+                          are_all_upgraded(cib));
+    json_object_object_add(result, "warnings", coordinates ? ha_warnings_find(cib) : NULL);
+}
+
+static struct json_object *renew(const void *unused)
+{
+    struct json_object *result = json_object_new_object();
+    TEXT(ignored, 1);
+    (void)unused;
+    if (!ha_update(report, result, &ignored))
+        return NULL;
+    if (json_object_get_boolean(json_object_object_get(result, "converts")))
+        command_run((const char *[]){COMMAND_SELF, "ha", "enable", NULL}, NULL, NULL, &ignored);
+    return result;
+}
+
+static const char *text_of(struct json_object *object, const char *name)
+{
+    return json_object_get_string(json_object_object_get(object, name));
+}
+
+static void take_warnings(struct watcher *watcher, struct json_object *found)
+{
+    struct json_object *current = json_object_new_object();
+    for (size_t i = 0; found != NULL && i < json_object_array_length(found); i++) {
+        struct json_object *warning = json_object_array_get_idx(found, i), *old, *since;
+        TEXT(key, PATH_MAX + STAMP_BYTES);
+        text_add(&key, "%s %s", text_of(warning, "kind"), text_of(warning, "directory"));
+        if (!json_object_object_get_ex(watcher->warnings, key.bytes, &old))
+            cli_json_add_number(warning, "since_ms", local_now_ms());
+        else if (json_object_object_get_ex(old, "since_ms", &since))
+            json_object_object_add(warning, "since_ms", json_object_get(since));
+        json_object_object_add(current, key.bytes, json_object_get(warning));
+    }
+    json_object_put(watcher->warnings);
+    watcher->warnings = current;
+}
+
+static void post_warnings(const struct watcher *watcher)
+{
+    json_object_object_foreach(watcher->warnings, key, warning)
+    {
+        const char *directory = text_of(warning, "directory");
+        struct json_object *since;
+        (void)key;
+        if (!json_object_object_get_ex(warning, "since_ms", &since) ||
+            local_now_ms() - json_object_get_uint64(since) < WARN_AFTER_MS)
+            continue;
+        event_post(event_post_has_volume(directory) ? directory : NULL,
+                   &(struct event_post){.kind = "ha.warning",
+                                        .message = text_of(warning, "text"),
+                                        .vm = *directory != '\0' ? basename(directory) : NULL,
+                                        .user = "",
+                                        .origin = "",
+                                        .level = EVENT_WARNING});
+        json_object_object_del(warning, "since_ms");
+    }
+}
+
+static void plan_if_due(struct watcher *watcher, const struct xml *version)
+{
+    TEXT(stamp, STAMP_BYTES);
+    text_add(&stamp, "%s %s", xml_get(version, "epoch"), xml_get(version, "num_updates"));
+    if (strcmp(stamp.bytes, watcher->plan_stamp) == 0 || local_now_ms() < watcher->plan_due_ms)
+        return;
+    struct json_object *result = background_run(renew, NULL, HANG_MS);
+    struct json_object *warnings = json_object_object_get(result, "warnings");
+    take_warnings(watcher, warnings);
+    watcher->plan_due_ms =
+        local_now_ms() + (warnings == NULL && watcher->is_enabled ? FOLLOWER_MS : 0);
+    if (result != NULL) {
+        watcher->is_enabled = json_object_get_boolean(json_object_object_get(result, "enabled"));
+        text_copy(watcher->plan_stamp, STAMP_BYTES, stamp.bytes);
+    }
+    json_object_put(result);
+}
+
+// --- the facts -----------------------------------------------------------------------------------
+
+static uint32_t sum_paths(void (*list)(struct paths *paths))
+{
+    CLEANUP_PATHS struct paths paths = {.count = 0};
+    uint32_t sum = 0;
+    list(&paths);
+    for (size_t i = 0; i < paths.count; i++)
+        sum = crc32c(sum, paths.each[i], strlen(paths.each[i]) + 1);
+    return sum;
+}
+
+static struct json_object *record_facts(const void *context)
+{
+    const struct watcher *watcher = context;
+    return host_facts_record(watcher->checked);
+}
+
+static void end_facts(struct watcher *watcher)
+{
+    struct json_object *checked = background_end(&watcher->facts, 0);
+    watcher->is_recording = false;
+    if (checked == NULL) {
+        watcher->facts_stamp[0] = '\0';
+        return;
+    }
+    json_object_put(watcher->checked);
+    watcher->checked = checked;
+}
+
+static void record_if_due(struct watcher *watcher, const struct xml *version)
+{
+    uint64_t now_ms = local_now_ms();
+    TEXT(stamp, STAMP_BYTES);
+    text_add(&stamp, "%s %x %x %llu %d", xml_get(version, "epoch"), sum_paths(local_vms_list),
+             sum_paths(mount_type_list_volumes), (unsigned long long)memory_pool_bytes(),
+             host_shutdown_has_begun());
+    if (now_ms - watcher->checked_ms >= FACTS_MS) {
+        json_object_put(watcher->checked);
+        watcher->checked = NULL;
+        watcher->checked_ms = now_ms;
+    } else if (strcmp(stamp.bytes, watcher->facts_stamp) == 0) {
+        return;
+    }
+    text_copy(watcher->facts_stamp, STAMP_BYTES, stamp.bytes);
+    watcher->begun_ms = now_ms;
+    watcher->is_recording = true;
+    background_begin(&watcher->facts, record_facts, watcher);
+}
+
+void watcher_run(void)
+{
+    struct watcher watcher = {.warnings = json_object_new_object()};
+    vm_event_act_as_ha();
+    for (uint64_t rest_ms = 0;; usleep((useconds_t)(rest_ms * US_PER_MS))) {
+        if (watcher.is_recording &&
+            (background_wait(&watcher.facts, 0) || local_now_ms() - watcher.begun_ms >= HANG_MS))
+            end_facts(&watcher);
+        while (!watcher.is_recording && waitpid(-1, NULL, WNOHANG) > 0)
+            continue;
+        uint64_t begun_ms = local_now_ms();
+        struct xml *version = cib_read_version();
+        rest_ms = MIN(REST_FACTOR * (local_now_ms() - begun_ms), FACTS_MS);
+        rest_ms = MAX(rest_ms, version != NULL ? LOOK_EVERY_MS : IDLE_MS);
+        if (version == NULL)
+            continue;
+        plan_if_due(&watcher, version);
+        post_warnings(&watcher);
+        if (watcher.is_enabled && !watcher.is_recording)
+            record_if_due(&watcher, version);
+        xml_free(version);
+    }
+}

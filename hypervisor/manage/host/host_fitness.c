@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/host/host_fitness.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <net/if.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/engine/native/cpu/cpu_host.h"
+#include "hypervisor/engine/native/devices/net/bridge.h"
+#include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/vm/nvram/swtpm_process.h"
+
+static bool has_network(const struct card_options *card, struct text *why)
+{
+    struct bridge bridge;
+    if (card->tap != NULL) {
+        bool is_there = strcmp(card->tap, CARD_USER) == 0 || if_nametoindex(card->tap) != 0;
+        if (!is_there)
+            text_add(why, "%s: no such network device", card->tap);
+        return is_there;
+    }
+    if (!bridge_find(&bridge, card->bridge, card->vlan, why))
+        return false;
+    if (card->mtu > bridge.mtu)
+        text_add(why, "%s: the bridge has an MTU of %u, but the NIC has %u", card->bridge,
+                 bridge.mtu, card->mtu);
+    return card->mtu <= bridge.mtu;
+}
+
+static bool has_file(const char *path, bool is_thorough, struct text *why)
+{
+    char volume[PATH_MAX];
+    if (path == NULL || (!is_thorough && cpu_volume_of(path, volume)) || access(path, F_OK) == 0)
+        return true;
+    text_add(why, "%s: %s", path, strerror(errno));
+    return false;
+}
+
+static bool has_files(const struct vm *vm, bool is_thorough, struct text *why)
+{
+    const struct boot_options *boot = &vm->machine.boot;
+    const char *const others[] = {boot->kernel, boot->initrd, boot->firmware,
+                                  vm->machine.cdrom.file};
+    bool has_all = true;
+    for (unsigned i = 0; has_all && i < vm->disk_count; i++)
+        has_all = has_file(vm->disks[i], is_thorough, why);
+    for (size_t i = 0; has_all && i < sizeof(others) / sizeof(others[0]); i++)
+        has_all = has_file(others[i], is_thorough, why);
+    return has_all;
+}
+
+static bool has_cpu(const struct hardware *hardware, struct text *why)
+{
+    struct cpu_features offered;
+    return hardware->cpu_features.baseline <= HARDWARE_CPU_HOST ||
+           (cpu_host_features(&offered, why) &&
+            cpu_features_meet(&offered, &hardware->cpu_features, why));
+}
+
+static bool has_kvm(struct text *why)
+{
+    CLEANUP_CLOSE int kvm = open("/dev/kvm", O_RDWR | O_CLOEXEC);
+    if (kvm < 0)
+        text_add(why, "/dev/kvm: %s", strerror(errno));
+    return kvm >= 0;
+}
+
+bool host_fitness_check_hardware(const struct vm *vm, struct text *why)
+{
+    const struct hardware *hardware = &vm->machine.hardware;
+    return (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(hardware, why);
+}
+
+bool host_fitness_check(const struct vm *vm, bool is_thorough, struct text *why)
+{
+    for (unsigned i = 0; i < vm->machine.card_count; i++) {
+        if (!has_network(&vm->machine.cards[i], why))
+            return false;
+    }
+    return has_files(vm, is_thorough, why) && has_kvm(why) && host_fitness_check_hardware(vm, why);
+}

@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/host/host_shutdown.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/node_name.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "fs/protocol/command_event.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/manage/host/resume_list.h"
+#include "hypervisor/vm/vm.h"
+
+#define MARKER VM_RUN "/shutting-down"
+
+enum {
+    MIGRATE_PERCENT = 40,
+    SAVE_PERCENT = 70,
+    ALL_PERCENT = 100,
+    LOOK_EVERY_MS = 100,
+    MS_PER_S = 1000,
+    GRACE_S = 15, // after the time limit, for a process that hangs on the volume
+    WHY_BYTES = PATH_MAX + 500,
+};
+
+struct leaver {
+    const char *folder; // local_vms.h
+    const char *name;   // for the log
+    unsigned index;     // among the host's VMs
+    uint64_t begun_ms, limit_ms;
+    host_shutdown_filter *may_migrate;
+    struct vm vm;
+};
+
+static uint64_t deadline_of(const struct leaver *leaver, unsigned percent)
+{
+    return leaver->begun_ms + leaver->limit_ms * percent / ALL_PERCENT;
+}
+
+static void announce(const char *folder)
+{
+    local_vm_announce_stop(folder, RUN_BY_HOST, "its host was shutting down");
+}
+
+static bool is_gone(const struct leaver *leaver)
+{
+    return local_vm_wait_gone(leaver->folder, 0);
+}
+
+// Waits until the VM has started or arrived and no migration, save or snapshot is in progress,
+// which would make its supervisor refuse commands.
+static void settle(const struct leaver *leaver)
+{
+    uint64_t deadline_ms = deadline_of(leaver, ALL_PERCENT);
+    do {
+        TEXT(ignored, 1);
+        TEXT(status, NAME_MAX);
+        local_vm_find_status(leaver->folder, deadline_ms, &status);
+        if (status.length > 0 && strcmp(status.bytes, "prelaunch") != 0 &&
+            !local_vm_call(leaver->folder, "migrate_cancel", NULL, deadline_ms, &ignored))
+            return;
+    } while (local_now_ms() < deadline_ms &&
+             !local_vm_wait_gone(leaver->folder, local_now_ms() + LOOK_EVERY_MS));
+}
+
+// --- the steps: each returns true when the VM has left this host ---------------------------------
+
+// The VM's volume is not looked up, because it may hang: all volumes get the event.
+static void record_departure(const struct leaver *leaver, const char *node)
+{
+    TEXT(message, EVENT_MESSAGE_BYTES);
+    if (node != NULL)
+        text_add(&message, "migrated %s to %s", leaver->name, node);
+    else
+        text_add(&message, "saved %s", leaver->name);
+    command_event_step("", &(struct event_post){.kind = node != NULL ? "vm.migrate" : "vm.save",
+                                                .message = message.bytes,
+                                                .vm = leaver->name});
+}
+
+// `node` is NULL for a save.
+static bool depart(const struct leaver *leaver, const char *node, uint64_t deadline_ms)
+{
+    TEXT(why, WHY_BYTES);
+    struct json_object *arguments = json_object_new_object();
+    json_object_object_add(arguments, "name", json_object_new_string(node != NULL ? node : ""));
+    json_object_object_add(arguments, "if_busy", json_object_new_string("force"));
+    if (node == NULL)
+        announce(leaver->folder);
+    bool is_done = local_vm_call(leaver->folder, node != NULL ? "migrate" : "save", arguments,
+                                 deadline_ms, &why);
+    json_object_put(arguments);
+    if (is_done) {
+        record_departure(leaver, node);
+        return local_vm_wait_gone(leaver->folder, deadline_of(leaver, ALL_PERCENT));
+    }
+    vm_log("%s: cannot %s%s: %s", leaver->name, node != NULL ? "migrate to " : "save",
+           node != NULL ? node : "", local_now_ms() < deadline_ms ? why.bytes : "out of time");
+    settle(leaver);
+    return false;
+}
+
+// Each VM tries the other nodes in another order, which spreads the VMs over them.
+static bool migrate(const struct leaver *leaver)
+{
+    static struct nodes nodes;
+    TEXT(why, WHY_BYTES);
+    uint64_t deadline_ms = deadline_of(leaver, MIGRATE_PERCENT);
+    if (!nodes_read(&nodes, &why)) {
+        vm_log("%s: cannot migrate: %s", leaver->name, why.bytes);
+        return false;
+    }
+    for (unsigned i = 0; i + 1 < nodes.count && local_now_ms() < deadline_ms && !is_gone(leaver);
+         i++) {
+        unsigned distance = 1 + (leaver->index + i) % (nodes.count - 1);
+        const char *node = nodes.each[(nodes.own + distance) % nodes.count].name;
+        if (leaver->may_migrate(&leaver->vm, node) && depart(leaver, node, deadline_ms)) {
+            vm_log("%s: migrated to %s", leaver->name, node);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool save(const struct leaver *leaver)
+{
+    TEXT(why, WHY_BYTES);
+    if (!resume_list_add(&leaver->vm, &why))
+        vm_log("%s: will need `lunvm restore`: %s", leaver->name, why.bytes);
+    bool is_saved = depart(leaver, NULL, deadline_of(leaver, SAVE_PERCENT));
+    if (is_saved)
+        vm_log("%s: saved", leaver->name);
+    return is_saved;
+}
+
+// A paused guest has to run to shut down. False if it is paused because it has lost a disk.
+static bool press_button(const struct leaver *leaver, uint64_t deadline_ms)
+{
+    TEXT(ignored, 1);
+    TEXT(status, NAME_MAX);
+    local_vm_find_status(leaver->folder, deadline_ms, &status);
+    if (strcmp(status.bytes, "paused") == 0)
+        local_vm_call(leaver->folder, "cont", NULL, deadline_ms, &ignored);
+    announce(leaver->folder);
+    local_vm_call(leaver->folder, "system_powerdown", NULL, deadline_ms, &ignored);
+    return strcmp(status.bytes, "io-error") != 0;
+}
+
+// A disk gets one interval to return, as it does after a restart of lunfsd.
+static bool shut_down(const struct leaver *leaver)
+{
+    uint64_t deadline_ms = deadline_of(leaver, ALL_PERCENT);
+    for (unsigned misses = 0; local_now_ms() < deadline_ms;) {
+        uint64_t again_ms = local_now_ms() + CONTROL_PRESS_AGAIN_MS;
+        misses = press_button(leaver, deadline_ms) ? 0 : misses + 1;
+        if (misses > 1) {
+            vm_log("%s: cannot shut down: a disk is unavailable or out of space", leaver->name);
+            return false;
+        }
+        if (local_vm_wait_gone(leaver->folder, again_ms < deadline_ms ? again_ms : deadline_ms)) {
+            vm_log("%s: shut down", leaver->name);
+            return true;
+        }
+    }
+    vm_log("%s: the guest has not shut down in time", leaver->name);
+    return false;
+}
+
+static bool power_off(const char *folder, const char *name)
+{
+    TEXT(why, WHY_BYTES);
+    announce(folder);
+    bool is_off = local_vm_power_off(folder, &why);
+    vm_log("%s: %s%s", name, is_off ? "powered off" : "cannot power off: ", why.bytes);
+    return is_off;
+}
+
+// --- one VM --------------------------------------------------------------------------------------
+
+// Such an instance has outlived the fencing of this host, and will never get its disks back. A name
+// that is no other node's may be an earlier one of this host.
+static bool runs_elsewhere(const struct vm *vm)
+{
+    static struct nodes nodes;
+    struct vm_runner runner;
+    TEXT(ignored, 1);
+    vm_find_runner(vm, &runner);
+    if (!runner.is_running || node_name_is_own(runner.node) || !nodes_read(&nodes, &ignored))
+        return false;
+    unsigned node = nodes_find_host(&nodes, runner.node);
+    return node != NODES_MAX && node != nodes.own;
+}
+
+static enum vm_host_shutdown choose_policy(struct leaver *leaver)
+{
+    TEXT(why, WHY_BYTES);
+    if (!local_vm_load(leaver->folder, &leaver->vm, &why)) {
+        vm_log("%s: %s", leaver->name, why.bytes);
+        return VM_HOST_SHUTDOWN_SHUTDOWN;
+    }
+    leaver->name = leaver->vm.name;
+    if (!runs_elsewhere(&leaver->vm))
+        return leaver->vm.on_host_shutdown;
+    vm_log("%s: another host runs this VM now", leaver->name);
+    return VM_HOST_SHUTDOWN_POWER_OFF;
+}
+
+static bool leave(struct leaver *leaver)
+{
+    static bool (*const steps[])(const struct leaver *) = {
+        [VM_HOST_SHUTDOWN_MIGRATE] = migrate,
+        [VM_HOST_SHUTDOWN_SAVE] = save,
+        [VM_HOST_SHUTDOWN_SHUTDOWN] = shut_down,
+    };
+    settle(leaver);
+    if (is_gone(leaver))
+        return true;
+    enum vm_host_shutdown policy = choose_policy(leaver);
+    for (unsigned step = policy; step < VM_HOST_SHUTDOWN_POWER_OFF; step++) {
+        if (steps[step](leaver))
+            return true;
+        if (is_gone(leaver)) { // the step was cancelled too late, or the guest has powered off
+            vm_log("%s: no longer runs on this host", leaver->name);
+            return true;
+        }
+    }
+    return power_off(leaver->folder, leaver->name) && policy == VM_HOST_SHUTDOWN_POWER_OFF;
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+bool host_shutdown_begin(void)
+{
+    mkdir(VM_RUN, S_IRWXU);
+    CLEANUP_CLOSE int marker = open(MARKER, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (marker < 0)
+        vm_log(MARKER ": %s", errno == EACCES ? "permission denied: run as root" : strerror(errno));
+    return marker >= 0;
+}
+
+static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms,
+                              host_shutdown_filter *may_migrate)
+{
+    static struct leaver leaver;
+    bool is_done = true;
+    leaver.begun_ms = local_now_ms();
+    leaver.limit_ms = limit_ms;
+    leaver.may_migrate = may_migrate;
+    for (; leaver.index < folders->count; leaver.index++) {
+        leaver.folder = folders->each[leaver.index];
+        leaver.name = basename(leaver.folder);
+        pid_t child = fork();
+        if (child == 0) {
+            alarm((unsigned)(limit_ms / MS_PER_S) + GRACE_S);
+            _exit(leave(&leaver) ? EXIT_SUCCESS : EXIT_FAILURE);
+        }
+        if (child < 0)
+            is_done &= leave(&leaver);
+    }
+    for (int status; TEMP_FAILURE_RETRY(wait(&status)) > 0;)
+        is_done &= status == 0;
+    return is_done;
+}
+
+bool host_shutdown_run(uint64_t limit_ms, host_shutdown_filter *may_migrate)
+{
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    if (!host_shutdown_begin())
+        return false;
+    local_vms_list(&folders);
+    bool is_done = leave_in_parallel(&folders, limit_ms, may_migrate);
+    for (size_t i = 0; i < folders.count; i++) {
+        if (!local_vm_wait_gone(folders.each[i], 0)) {
+            power_off(folders.each[i], basename(folders.each[i]));
+            is_done = false;
+        }
+    }
+    return is_done;
+}
+
+bool host_shutdown_has_begun(void)
+{
+    return access(MARKER, F_OK) == 0;
+}
+
+void host_shutdown_forget(void)
+{
+    unlink(MARKER);
+}

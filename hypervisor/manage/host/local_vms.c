@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/host/local_vms.h"
+
+#include <fcntl.h>
+#include <glob.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/host/local_socket.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "hypervisor/engine/native/machine/host_clock.h"
+#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/vm.h"
+
+enum { NS_PER_MS = 1000000, LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000, ANNOUNCE_MS = 2000 };
+
+uint64_t local_now_ms(void)
+{
+    return host_clock_ns(CLOCK_MONOTONIC) / NS_PER_MS;
+}
+
+// --- finding them --------------------------------------------------------------------------------
+
+// Without the link the VM is searched for, as one that an earlier release has started.
+void local_vm_register(const struct vm *vm)
+{
+    unlinkat(vm->here, VM_RUN_LINK, 0);
+    (void)!symlinkat(vm->directory, vm->here, VM_RUN_LINK);
+}
+
+bool local_vm_read_directory(const char *folder, char directory[PATH_MAX])
+{
+    TEXT(link, PATH_MAX);
+    text_add(&link, "%s/" VM_RUN_LINK, folder);
+    ssize_t length = readlink(link.bytes, directory, PATH_MAX - 1);
+    directory[length > 0 ? length : 0] = '\0';
+    return length > 0;
+}
+
+// The supervisor and the VM process hold a lock on the folder (vm_settle_here).
+static bool is_running(const char *folder)
+{
+    CLEANUP_CLOSE int file = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return file >= 0 && flock(file, LOCK_SH | LOCK_NB) != 0;
+}
+
+void local_vms_list(struct paths *folders)
+{
+    glob_t found = {.gl_pathc = 0};
+    glob(VM_RUN "/*", 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        if (is_running(found.gl_pathv[i]))
+            paths_add(folders, found.gl_pathv[i]);
+    }
+    globfree(&found);
+}
+
+bool local_vm_is_named(const char *folder, const char *name)
+{
+    char directory[PATH_MAX];
+    if (local_vm_read_directory(folder, directory))
+        return strcmp(directory, name) == 0 || strcmp(basename(directory), name) == 0;
+    const char *own = basename(folder), *inode = strrchr(own, '-');
+    return inode != NULL && strlen(name) == (size_t)(inode - own) &&
+           strncmp(own, name, strlen(name)) == 0;
+}
+
+static bool belongs_to(const char *folder, const char *directory)
+{
+    static struct vm vm;
+    char path[VM_RUN_PATH_BYTES];
+    TEXT(ignored, 1);
+    if (!vm_find(&vm, directory, &ignored))
+        return false;
+    vm_run_path(&vm, "", path);
+    return strcmp(path, folder) == 0;
+}
+
+bool local_vm_load(const char *folder, struct vm *vm, struct text *why)
+{
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    char directory[PATH_MAX];
+    TEXT(ignored, 1);
+    if (local_vm_read_directory(folder, directory))
+        paths_add(&directories, directory);
+    else
+        vm_names_list(NULL, &directories, &ignored);
+    for (size_t i = 0; i < directories.count; i++) {
+        if (belongs_to(folder, directories.each[i]))
+            return vm_load(vm, directories.each[i], why);
+    }
+    text_add(why, "cannot find the VM's directory");
+    return false;
+}
+
+// --- controlling them ----------------------------------------------------------------------------
+
+bool local_vm_wait_gone(const char *folder, uint64_t deadline_ms)
+{
+    while (is_running(folder)) {
+        if (local_now_ms() >= deadline_ms)
+            return false;
+        usleep(LOOK_EVERY_US);
+    }
+    return true;
+}
+
+// Events arrive while a migration runs, so a timeout of the socket alone would never expire.
+struct call {
+    int socket;
+    uint64_t deadline_ms;
+};
+
+static void limit_call(void *context, struct json_object *event)
+{
+    const struct call *call = context;
+    uint64_t now_ms = local_now_ms();
+    (void)event;
+    control_limit_wait(call->socket, now_ms < call->deadline_ms ? call->deadline_ms - now_ms : 1);
+}
+
+static bool begin_call(struct call *call, const char *folder, struct text *why)
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, "%s/control", folder);
+    call->socket = local_socket_connect(path.bytes);
+    if (call->socket < 0)
+        text_add(why, "%s: %s", path.bytes, strerror(-call->socket));
+    else
+        limit_call(call, NULL);
+    return call->socket >= 0;
+}
+
+bool local_vm_call(const char *folder, const char *command, struct json_object *arguments,
+                   uint64_t deadline_ms, struct text *why)
+{
+    struct call call = {.deadline_ms = deadline_ms};
+    return begin_call(&call, folder, why) &&
+           control_follow(call.socket, command, arguments,
+                          &(struct control_listener){limit_call, &call}, why);
+}
+
+struct json_object *local_vm_ask(const char *folder, const char *command, uint64_t deadline_ms)
+{
+    struct call call = {.deadline_ms = deadline_ms};
+    struct json_object *answer = NULL;
+    TEXT(ignored, 1);
+    bool has_answered = begin_call(&call, folder, &ignored) &&
+                        control_call(call.socket, command, NULL, &answer, &ignored);
+    return has_answered ? answer : NULL;
+}
+
+void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status)
+{
+    struct json_object *answer = local_vm_ask(folder, "query-status", deadline_ms), *name;
+    if (json_object_object_get_ex(answer, "status", &name))
+        text_add(status, "%s", json_object_get_string(name));
+    json_object_put(answer);
+}
+
+void local_vm_announce_stop(const char *folder, enum run_actor by, const char *reason)
+{
+    struct json_object *arguments = json_object_new_object();
+    TEXT(ignored, 1);
+    cli_json_add_text(arguments, "by", run_actor_names[by]);
+    cli_json_add_text(arguments, "reason", reason);
+    local_vm_call(folder, "set-stop-cause", arguments, local_now_ms() + ANNOUNCE_MS, &ignored);
+    json_object_put(arguments);
+}
+
+bool local_vm_power_off(const char *folder, struct text *why)
+{
+    TEXT(problem, PATH_MAX);
+    uint64_t deadline_ms = local_now_ms() + POWER_OFF_MS;
+    local_vm_call(folder, "quit", NULL, deadline_ms, &problem);
+    if (local_vm_wait_gone(folder, deadline_ms))
+        return true;
+    text_add(why, "%s", problem.length > 0 ? problem.bytes : "its supervisor has not exited");
+    return false;
+}

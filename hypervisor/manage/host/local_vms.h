@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// The VMs that run on this host, by their folders in /run/lunvm. These functions reach the instance
+// here even if the volume is unavailable, or names another host because this one was fenced.
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "hypervisor/vm/status/run_record.h"
+
+struct json_object;
+struct paths;
+struct text;
+
+// Deadlines are times of this clock.
+uint64_t local_now_ms(void);
+
+// Records where the VM's directory is, once it has settled here.
+void local_vm_register(const struct vm *vm);
+// Adds the folder of each VM that runs here.
+void local_vms_list(struct paths *folders);
+// Where the VM was when it started. False if that was not recorded. Does not touch the volume.
+bool local_vm_read_directory(const char *folder, char directory[PATH_MAX]);
+// Whether the folder is that of the VM with this name or absolute path.
+bool local_vm_is_named(const char *folder, const char *name);
+// Loads its description from the volume. False with one sentence in `why`.
+bool local_vm_load(const char *folder, struct vm *vm, struct text *why);
+
+// False if the VM is still running at the deadline. A deadline of 0 only looks.
+bool local_vm_wait_gone(const char *folder, uint64_t deadline_ms);
+// control_call at its socket. It fails at the deadline, but the command may continue.
+bool local_vm_call(const char *folder, const char *command, struct json_object *arguments,
+                   uint64_t deadline_ms, struct text *why);
+// The answer to a command without arguments, which is the caller's; NULL if none by the deadline.
+struct json_object *local_vm_ask(const char *folder, const char *command, uint64_t deadline_ms);
+// Appends the status that query-status gives, or nothing if there is no answer by the deadline.
+void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status);
+// Before each command that stops or saves it and is not a user's: has the run record say so.
+void local_vm_announce_stop(const char *folder, enum run_actor by, const char *reason);
+// Returns when the VM is gone, or false after a few seconds.
+bool local_vm_power_off(const char *folder, struct text *why);

@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/pacemaker/cib.h"
+
+#include <limits.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "hypervisor/manage/cluster/command.h"
+
+#define OPTION_SET "cluster_property_set"
+
+enum { UNCHANGED, CHANGED, ADDED, DEPTH_MAX = 16, WHY_BYTES = 400 };
+
+static struct xml *read_output(const char *const *arguments, struct text *why)
+{
+    CLEANUP_FREE char *output = NULL;
+    TEXT(problem, WHY_BYTES);
+    if (command_run(arguments, NULL, &output, &problem))
+        return xml_parse(output, why);
+    if (geteuid() != 0)
+        text_add(why, "permission denied: run as root");
+    else if (strncmp(problem.bytes, "cannot run", strlen("cannot run")) == 0)
+        text_add(why, "Pacemaker is not installed on this host (packages pacemaker and "
+                      "pacemaker-cli-utils)");
+    else
+        text_add(why, "Pacemaker is not running on this host (systemctl start pacemaker)");
+    return NULL;
+}
+
+bool cib_read(struct cib *cib, struct text *why)
+{
+    return cib_adopt(cib, read_output((const char *[]){"cibadmin", "--query", NULL}, why), why);
+}
+
+struct xml *cib_read_version(void)
+{
+    TEXT(ignored, 1);
+    return read_output((const char *[]){"cibadmin", "--query", "--no-children", NULL}, &ignored);
+}
+
+bool cib_adopt(struct cib *cib, struct xml *root, struct text *why)
+{
+    *cib = (struct cib){.root = root};
+    const struct xml *configuration = xml_child(cib->root, "configuration");
+    cib->options = xml_child(configuration, "crm_config");
+    cib->nodes = xml_child(configuration, "nodes");
+    cib->resources = xml_child(configuration, "resources");
+    cib->constraints = xml_child(configuration, "constraints");
+    cib->status = xml_child(cib->root, "status");
+    if (cib->options != NULL && cib->nodes != NULL && cib->resources != NULL &&
+        cib->constraints != NULL)
+        return true;
+    if (cib->root != NULL)
+        text_add(why, "Pacemaker's configuration is incomplete");
+    cib_release(cib);
+    return false;
+}
+
+void cib_release(struct cib *cib)
+{
+    xml_free(cib->root);
+    xml_free(cib->patch);
+    *cib = (struct cib){.root = NULL};
+}
+
+struct xml *cib_read_monitor(struct text *why)
+{
+    return read_output((const char *[]){"crm_mon", "--output-as=xml", "--inactive",
+                                        "--exclude=fencing,operations", NULL},
+                       why);
+}
+
+// --- the patch -----------------------------------------------------------------------------------
+
+static void add_path(const struct xml *element, struct text *path)
+{
+    const struct xml *steps[DEPTH_MAX];
+    int count = 0;
+    for (; element != NULL; element = element->parent) {
+        CHECK(count < DEPTH_MAX);
+        steps[count++] = element;
+    }
+    while (count-- > 0) {
+        const char *id = xml_get(steps[count], "id");
+        text_add(path, *id != '\0' ? "/%s[@id='%s']" : "/%s", steps[count]->name, id);
+    }
+}
+
+static struct xml *add_change(struct cib *cib, const char *operation, const struct xml *element)
+{
+    TEXT(path, PATH_MAX);
+    add_path(element, &path);
+    if (cib->patch == NULL)
+        cib->patch = xml_add(NULL, "diff", XML_ATTRIBUTES("format", "2"));
+    return xml_add(cib->patch, "change",
+                   XML_ATTRIBUTES("operation", operation, "path", path.bytes));
+}
+
+// Pacemaker does all deletions of a patch first, and ignores one that finds nothing.
+// It takes the parts of the version that the patch lacks as matching.
+static bool print_patch(struct cib *cib, bool is_exact, FILE *out)
+{
+    bool has_changes = cib->patch != NULL;
+    (void)fputs("<diff format=\"2\">", out);
+    if (is_exact)
+        (void)fprintf(out, "<version><source epoch=\"%s\"/></version>",
+                      xml_get(cib->root, "epoch"));
+    for (const struct xml *change = xml_child(cib->patch, "change"); change != NULL;
+         change = change->next)
+        xml_print(change, out);
+    for (struct xml *element = cib->root; element != NULL;) {
+        if (element->mark == UNCHANGED) {
+            element = xml_walk(cib->root, element);
+            continue;
+        }
+        TEXT(parent, PATH_MAX);
+        add_path(element->parent, &parent);
+        has_changes = true;
+        if (element->mark == CHANGED)
+            xml_print(add_change(cib, "delete", element), out);
+        (void)fprintf(out, "<change operation=\"create\" path=\"%s\" position=\"%d\">",
+                      parent.bytes, element->parent->first == element ? 0 : INT_MAX);
+        xml_print(element, out);
+        (void)fputs("</change>", out);
+        element = xml_skip(cib->root, element);
+    }
+    (void)fputs("</diff>", out);
+    return has_changes;
+}
+
+static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
+{
+    CLEANUP_FREE char *patch = NULL;
+    size_t length = 0;
+    TEXT(problem, WHY_BYTES);
+    FILE *out = open_memstream(&patch, &length);
+    CHECK(out != NULL);
+    bool has_changes = print_patch(cib, is_exact, out);
+    CHECK(fclose(out) == 0);
+    bool is_done =
+        !has_changes || command_run((const char *[]){"cibadmin", "--patch", "--xml-pipe", NULL},
+                                    patch, NULL, &problem);
+    bool is_outdated = strstr(problem.bytes, "update diff failed") != NULL ||
+                       strstr(problem.bytes, "older than existing") != NULL;
+    if (!is_done)
+        text_add(why, "Pacemaker has refused the change: %s",
+                 is_outdated
+                     ? "another command has changed the same part of its configuration; try again"
+                     : problem.bytes);
+    xml_free(cib->patch);
+    cib->patch = NULL;
+    for (struct xml *element = cib->root; element != NULL; element = xml_walk(cib->root, element))
+        element->mark = UNCHANGED;
+    return is_done ? CIB_DONE : is_outdated ? CIB_OUTDATED : CIB_REFUSED;
+}
+
+bool cib_commit(struct cib *cib, struct text *why)
+{
+    return commit(cib, false, why) == CIB_DONE;
+}
+
+enum cib_outcome cib_commit_exactly(struct cib *cib, struct text *why)
+{
+    return commit(cib, true, why);
+}
+
+struct xml *cib_add(struct xml *parent, const char *name, const char *const *attributes)
+{
+    struct xml *element = xml_add(parent, name, attributes);
+    // Of two commands that add resources with one id, the second must fail and not replace.
+    element->mark = xml_is(element, "primitive") ? ADDED : CHANGED;
+    return element;
+}
+
+void cib_set_attribute(struct xml *element, const char *name, const char *value)
+{
+    xml_set(element, name, value);
+    element->mark = CHANGED;
+}
+
+void cib_remove(struct cib *cib, struct xml *element)
+{
+    if (element == NULL)
+        return;
+    add_change(cib, "delete", element);
+    xml_remove(element);
+}
+
+// --- names and values ----------------------------------------------------------------------------
+
+static struct xml *find_pair(const struct xml *owner, const char *kind, const char *name)
+{
+    for (struct xml *set = xml_child(owner, kind); set != NULL; set = set->next) {
+        struct xml *pair = xml_is(set, kind) ? xml_find(set, "nvpair", "name", name) : NULL;
+        if (pair != NULL)
+            return pair;
+    }
+    return NULL;
+}
+
+const char *cib_get(const struct xml *owner, const char *kind, const char *name)
+{
+    const struct xml *pair = find_pair(owner, kind, name);
+    return pair != NULL ? xml_get(pair, "value") : NULL;
+}
+
+// The ids are those that Pacemaker's tools would choose, so that two writers meet in one element.
+static struct xml *find_or_add_set(struct xml *owner, const char *kind)
+{
+    struct xml *set = xml_child(owner, kind);
+    TEXT(id, PATH_MAX);
+    if (set != NULL)
+        return set;
+    if (strcmp(kind, OPTION_SET) == 0)
+        text_add(&id, "cib-bootstrap-options");
+    else if (xml_is(owner, "node") && strcmp(kind, CIB_PARAMETERS) == 0)
+        text_add(&id, "nodes-%s", xml_get(owner, "id"));
+    else
+        text_add(&id, "%s%s-%s", xml_is(owner, "node") ? "nodes-" : "", xml_get(owner, "id"), kind);
+    return cib_add(owner, kind, XML_ATTRIBUTES("id", id.bytes));
+}
+
+void cib_set(struct cib *cib, struct xml *owner, const char *kind, const char *name,
+             const char *value)
+{
+    struct xml *pair = find_pair(owner, kind, name);
+    TEXT(id, PATH_MAX);
+    if (value == NULL) {
+        cib_remove(cib, pair);
+    } else if (pair == NULL) {
+        struct xml *set = find_or_add_set(owner, kind);
+        text_add(&id, "%s-%s", xml_get(set, "id"), name);
+        cib_add(set, "nvpair", XML_ATTRIBUTES("id", id.bytes, "name", name, "value", value));
+    } else if (!xml_has(pair, "value", value)) {
+        cib_set_attribute(pair, "value", value);
+    }
+}
+
+const char *cib_get_option(const struct cib *cib, const char *name)
+{
+    return cib_get(cib->options, OPTION_SET, name);
+}
+
+void cib_set_option(struct cib *cib, const char *name, const char *value)
+{
+    cib_set(cib, cib->options, OPTION_SET, name, value);
+}
+
+static bool is_one_of(const char *value, const char *const *words)
+{
+    while (value != NULL && *words != NULL && strcasecmp(value, *words) != 0)
+        words++;
+    return value != NULL && *words != NULL;
+}
+
+bool cib_is_true(const char *value)
+{
+    return is_one_of(value, (const char *[]){"true", "on", "yes", "y", "1", NULL});
+}
+
+bool cib_is_false(const char *value)
+{
+    return is_one_of(value, (const char *[]){"false", "off", "no", "n", "0", NULL});
+}
+
+// --- nodes ---------------------------------------------------------------------------------------
+
+struct xml *cib_find_node(const struct cib *cib, const char *host)
+{
+    return xml_find(cib->nodes, "node", "uname", host);
+}
+
+const struct xml *cib_find_state(const struct cib *cib, const char *host)
+{
+    const struct xml *state = xml_child(cib->status, "node_state");
+    while (state != NULL && !xml_has(state, "uname", host))
+        state = state->next;
+    return state;
+}
+
+// Since Pacemaker 2.1.7, in_ccm and crmd hold the time of the join, or 0.
+bool cib_node_is_up(const struct cib *cib, const char *host)
+{
+    const struct xml *state = cib_find_state(cib, host);
+    return state != NULL && !cib_is_false(xml_get(state, "in_ccm")) &&
+           !is_one_of(xml_get(state, "crmd"), (const char *[]){"", "offline", "0", NULL});
+}
+
+bool cib_node_is_online(const struct cib *cib, const char *host)
+{
+    return cib_node_is_up(cib, host) && xml_has(cib_find_state(cib, host), "join", "member");
+}
+
+const char *cib_get_transient(const struct cib *cib, const char *host, const char *name)
+{
+    return cib_get(xml_child(cib_find_state(cib, host), "transient_attributes"), CIB_PARAMETERS,
+                   name);
+}
+
+bool cib_node_is_standby(const struct cib *cib, const char *host)
+{
+    return cib_is_true(cib_get(cib_find_node(cib, host), CIB_PARAMETERS, "standby")) ||
+           cib_is_true(cib_get_transient(cib, host, "standby"));
+}
+
+bool cib_set_transient(const char *host, const char *name, const char *value, struct text *why)
+{
+    TEXT(change, NAME_MAX);
+    text_add(&change, value != NULL ? "--update=%s" : "--delete", value);
+    return command_run((const char *[]){"attrd_updater", "--name", name, change.bytes,
+                                        host != NULL ? "--node" : NULL, host, NULL},
+                       NULL, NULL, why);
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+// How volumes, fencing and VMs appear in Pacemaker's configuration. docs/admin/pacemaker.md lists
+// every element. These functions change only the copy in memory.
+#pragma once
+
+#include <stdint.h>
+
+#include "hypervisor/manage/pacemaker/cib.h"
+#include "hypervisor/manage/placement/model.h"
+
+struct paths;
+
+// Cluster properties: the host failures to admit for; lunvm and not Pacemaker places the VMs.
+#define RESOURCE_TOLERATE "lunvm-tolerate"
+#define RESOURCE_PLANNER  "lunvm-planner"
+// Attributes of a host: its pool, and the demand of its other VMs, in bytes; + id: what it lacks
+// for that VM; until it reboots: why it takes no VM, as in struct model_host.
+#define RESOURCE_POOL     "lunvm-pool"
+#define RESOURCE_OTHERS   "lunvm-unprotected"
+#define RESOURCE_LACKS    "lunvm-lacks-"
+#define RESOURCE_CLOSED   "lunvm-closed"
+// Meta attributes of a VM: its demand in bytes; its UUID; see resources_set_off.
+#define RESOURCE_DEMAND   "lunvm-demand"
+#define RESOURCE_UUID     "lunvm-uuid"
+#define RESOURCE_OFF      "lunvm-off"
+
+#define RESOURCE_AT       "lunvm-at-" // + id: a node attribute; the VM has been put there
+#define RESOURCE_AT_SCORE "200000"
+
+enum { RESOURCE_ID_BYTES = 128 };
+
+// --- the cluster: resources_cluster.c ------------------------------------------------------------
+
+bool resources_are_enabled(const struct cib *cib);
+// False for the configuration of release 8e960478, in which Pacemaker places the VMs.
+bool resources_are_planned(const struct cib *cib);
+// Sets the cluster's properties, the fence device and a clone for each volume, and converts that
+// earlier configuration. Can be repeated.
+void resources_enable(struct cib *cib, const struct paths *volumes);
+// Removes them and all VMs, and adds the ids of what it has removed.
+void resources_disable(struct cib *cib, struct paths *removed);
+// The id of a volume's resource, and the name of its node attribute.
+void resources_volume_id(const char *mount, char id[RESOURCE_ID_BYTES]);
+// The clone of that volume, or NULL.
+struct xml *resources_find_volume(const struct cib *cib, const char *mount);
+// The mount points of all volumes.
+void resources_list_volumes(const struct cib *cib, struct paths *mounts);
+void resources_remove_volume(struct cib *cib, const char *mount);
+// A number in an attribute of a host, or a meta attribute of a VM; 0 if there is none.
+void resources_set_number(struct cib *cib, struct xml *node_or_vm, const char *name,
+                          uint64_t number);
+uint64_t resources_get_number(const struct xml *node_or_vm, const char *name);
+int resources_get_tolerance(const struct cib *cib);
+// `prefix` and the name as an XML id. With `unique`, or if the name had to change, a checksum of
+// `path` follows.
+void resources_make_id(const char *prefix, const char *name, const char *path, bool is_unique,
+                       char id[RESOURCE_ID_BYTES]);
+
+// --- VMs: resources_vm.c -------------------------------------------------------------------------
+
+// The VM resource after `previous`, which may be NULL.
+struct xml *resources_next_vm(const struct cib *cib, const struct xml *previous);
+struct xml *resources_find_vm(const struct cib *cib, const char *directory);
+// Stopped. `volumes` are those with its files, all of which resources_find_volume must know.
+struct xml *resources_add_vm(struct cib *cib, const char *directory, const struct paths *volumes);
+// Makes it depend on these volumes and follow RESOURCE_AT, if it does not yet.
+void resources_attach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes);
+// Makes it depend on no other volume.
+void resources_detach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes);
+bool resources_uses_volume(const struct cib *cib, const struct xml *vm, const char *mount);
+// With all constraints that name it.
+void resources_remove(struct cib *cib, struct xml *resource);
+
+// Whether the administrator has excluded the VM. The record has its UUID, or "true".
+bool resources_is_excluded(const struct cib *cib, const char *directory);
+const char *resources_get_exclusion(const struct cib *cib, const char *directory);
+// NULL removes it.
+void resources_set_exclusion(struct cib *cib, const char *directory, const char *record);
+
+// A parameter of the agent for one action. Pacemaker may restart a VM when a parameter of the
+// resource changes, so these belong to the operation; the resource's value is the fallback. NULL if
+// there is none; false if the resource lacks that operation.
+const char *resources_get_policy(const struct xml *vm, const char *action, const char *name);
+bool resources_set_policy(struct cib *cib, struct xml *vm, const char *action, const char *name,
+                          const char *value);
+
+// The VM runs on that host, and is to keep running.
+void resources_set_running(struct cib *cib, struct xml *vm, const char *host);
+// The VM has ended and is to stay off, by the wish of "user" or "guest", or after a "crash". Since
+// it had ended, an instance that Pacemaker's stop finds has been started later. The mark stays
+// until resources_set_running, and tells a start that this end is no news.
+void resources_set_off(struct cib *cib, struct xml *vm, const char *cause);
+// Whether it, its group or all resources have been told to stop.
+bool resources_is_stopped(const struct cib *cib, const struct xml *vm);
+// Whether Pacemaker would start it now.
+bool resources_wants_running(const struct cib *cib, const struct xml *vm);
+// False if an administrator has told Pacemaker to leave the VM alone.
+bool resources_is_managed(const struct cib *cib, const struct xml *vm);
+
+// A VM that stays off after a start of the whole cluster depends on a ticket, which Pacemaker
+// forgets then. Returns its name, or NULL.
+const char *resources_get_ticket(const struct cib *cib, const struct xml *vm);
+void resources_set_ticket(struct cib *cib, const struct xml *vm, bool needs_ticket);
+
+// --- rules: resources_rules.c --------------------------------------------------------------------
+
+// False unless the constraint is an order or a colocation. Then "`*vm` KIND `*other`", as ids.
+bool resources_read_rule(const struct xml *constraint, enum model_rule_kind *kind, const char **vm,
+                         const char **other);
+// Removes the VM's rules of that kind. `of_others`: also each "with" or "apart" that names it.
+void resources_clear_rules(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
+                           bool of_others);
+void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_kind kind,
+                        const struct xml *other);
+// An empty list allows all hosts.
+void resources_set_hosts(struct cib *cib, const struct xml *vm, const struct paths *hosts);
+// Gives the model's VMs their priorities, banned hosts and objections, and the model its rules.
+// `resources` has one for each VM, or NULL. The objections point into `cib`.
+void resources_read_model(const struct cib *cib, struct xml *const *resources, struct model *model);
+// Makes Pacemaker ignore the rules between VMs that an earlier release has made.
+void resources_convert_rules(struct cib *cib);
+
+// --- the plan: resources_plan.c ------------------------------------------------------------------
+
+// Pacemaker may run the VM on these two hosts only. Each may be NULL. See struct restart.
+struct resource_plan {
+    const char *home, *next;
+    bool is_leaving;
+    bool is_binding; // otherwise they are only preferred
+};
+
+// The names point into `cib`.
+struct resource_plan resources_get_plan(const struct cib *cib, const struct xml *vm);
+// Changes only what differs. The names must not point into the VM's plan.
+void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_plan plan);
+bool resources_is_of_plan(const struct xml *constraint);

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// A plan is three location constraints: VM.home and VM.next with a score, and VM.only, which bans
+// all other hosts. Both scores are below the stickiness, so neither moves a VM that runs.
+#include <string.h>
+
+#include "base/text.h"
+#include "hypervisor/manage/pacemaker/resources.h"
+
+#define HOME_SCORE    "300"
+#define NEXT_SCORE    "100"
+#define LEAVING_SCORE "1"
+
+enum { ID_BYTES = 2 * RESOURCE_ID_BYTES };
+enum part { HOME, NEXT, ONLY, PARTS };
+
+static const char *const suffixes[PARTS] = {".home", ".next", ".only"};
+
+static enum part part_of(const struct xml *constraint)
+{
+    const char *id = xml_get(constraint, "id"), *resource = xml_get(constraint, "rsc");
+    enum part part = strncmp(id, resource, strlen(resource)) == 0 ? HOME : PARTS;
+    while (part < PARTS && strcmp(id + strlen(resource), suffixes[part]) != 0)
+        part++;
+    return part;
+}
+
+bool resources_is_of_plan(const struct xml *constraint)
+{
+    return part_of(constraint) != PARTS;
+}
+
+static void find_parts(const struct cib *cib, const struct xml *vm, struct xml *parts[PARTS + 1])
+{
+    const char *id = xml_get(vm, "id");
+    for (struct xml *constraint = cib->constraints->first; constraint != NULL;
+         constraint = constraint->next) {
+        if (xml_has(constraint, "rsc", id))
+            parts[part_of(constraint)] = constraint;
+    }
+}
+
+static struct resource_plan read_parts(struct xml *const parts[PARTS + 1])
+{
+    return (struct resource_plan){.home = parts[HOME] != NULL ? xml_get(parts[HOME], "node") : NULL,
+                                  .next = parts[NEXT] != NULL ? xml_get(parts[NEXT], "node") : NULL,
+                                  .is_leaving = !xml_has(parts[HOME], "score", HOME_SCORE),
+                                  .is_binding = parts[ONLY] != NULL};
+}
+
+struct resource_plan resources_get_plan(const struct cib *cib, const struct xml *vm)
+{
+    struct xml *parts[PARTS + 1] = {NULL};
+    find_parts(cib, vm, parts);
+    return read_parts(parts);
+}
+
+static struct xml *add_part(struct cib *cib, const struct xml *vm, enum part part, const char *host,
+                            const char *score)
+{
+    TEXT(id, ID_BYTES);
+    text_add(&id, "%s%s", xml_get(vm, "id"), suffixes[part]);
+    return cib_add(cib->constraints, "rsc_location",
+                   XML_ATTRIBUTES("id", id.bytes, "rsc", xml_get(vm, "id"),
+                                  host != NULL ? "node" : NULL, host, "score", score));
+}
+
+static void add_ban(struct cib *cib, const struct xml *vm, const struct resource_plan *plan)
+{
+    const char *const allowed[] = {plan->home, plan->next};
+    struct xml *location = add_part(cib, vm, ONLY, NULL, NULL);
+    TEXT(id, ID_BYTES);
+    text_add(&id, "%s.rule", xml_get(location, "id"));
+    struct xml *rule =
+        xml_add(location, "rule",
+                XML_ATTRIBUTES("id", id.bytes, "score", "-INFINITY", "boolean-op", "and"));
+    for (size_t i = 0; i < 2; i++) {
+        TEXT(expression_id, ID_BYTES);
+        text_add(&expression_id, "%s.%zu", id.bytes, i);
+        xml_add(rule, "expression",
+                XML_ATTRIBUTES("id", expression_id.bytes, "attribute", "#uname", "operation",
+                               allowed[i] != NULL ? "ne" : "defined",
+                               allowed[i] != NULL ? "value" : NULL, allowed[i]));
+    }
+}
+
+static bool is_same(const char *one, const char *other)
+{
+    return one == NULL || other == NULL ? one == other : strcmp(one, other) == 0;
+}
+
+void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_plan plan)
+{
+    struct xml *parts[PARTS + 1] = {NULL};
+    find_parts(cib, vm, parts);
+    struct resource_plan old = read_parts(parts);
+    if (is_same(old.home, plan.home) && is_same(old.next, plan.next) &&
+        old.is_binding == plan.is_binding &&
+        (plan.home == NULL || old.is_leaving == plan.is_leaving))
+        return;
+    for (enum part part = HOME; part < PARTS; part++)
+        cib_remove(cib, parts[part]);
+    if (plan.home != NULL)
+        add_part(cib, vm, HOME, plan.home, plan.is_leaving ? LEAVING_SCORE : HOME_SCORE);
+    if (plan.next != NULL)
+        add_part(cib, vm, NEXT, plan.next, NEXT_SCORE);
+    if (plan.is_binding)
+        add_ban(cib, vm, &plan);
+}

@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/pacemaker/xml.h"
+
+#include <expat.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/text.h"
+
+static char *copy(const char *text)
+{
+    char *copied = strdup(text);
+    CHECK(copied != NULL);
+    return copied;
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+static char **find_value(const struct xml *element, const char *name)
+{
+    for (size_t i = 0; element != NULL && i < element->attribute_count; i++) {
+        if (strcmp(element->attributes[2 * i], name) == 0)
+            return &element->attributes[2 * i + 1];
+    }
+    return NULL;
+}
+
+const char *xml_get(const struct xml *element, const char *name)
+{
+    char **value = find_value(element, name);
+    return value != NULL ? *value : "";
+}
+
+bool xml_has(const struct xml *element, const char *name, const char *value)
+{
+    return element != NULL && strcmp(xml_get(element, name), value) == 0;
+}
+
+bool xml_is(const struct xml *element, const char *name)
+{
+    return element != NULL && strcmp(element->name, name) == 0;
+}
+
+struct xml *xml_child(const struct xml *element, const char *name)
+{
+    struct xml *child = element != NULL ? element->first : NULL;
+    while (child != NULL && !xml_is(child, name))
+        child = child->next;
+    return child;
+}
+
+struct xml *xml_skip(const struct xml *root, const struct xml *element)
+{
+    while (element != root && element->next == NULL)
+        element = element->parent;
+    return element != root ? element->next : NULL;
+}
+
+struct xml *xml_walk(const struct xml *root, const struct xml *element)
+{
+    if (element == NULL)
+        return NULL;
+    return element->first != NULL ? element->first : xml_skip(root, element);
+}
+
+struct xml *xml_find(const struct xml *root, const char *name, const char *attribute,
+                     const char *value)
+{
+    struct xml *element = xml_walk(root, root);
+    while (element != NULL && !(xml_is(element, name) && xml_has(element, attribute, value)))
+        element = xml_walk(root, element);
+    return element;
+}
+
+// --- changing ------------------------------------------------------------------------------------
+
+void xml_set(struct xml *element, const char *name, const char *value)
+{
+    char **place = find_value(element, name), *copied = copy(value);
+    if (place == NULL) {
+        size_t at = 2 * element->attribute_count++;
+        element->attributes = memory_resize((void *)element->attributes, at + 2, sizeof(char *));
+        element->attributes[at] = copy(name);
+        place = &element->attributes[at + 1];
+    } else {
+        free(*place);
+    }
+    *place = copied;
+}
+
+struct xml *xml_add(struct xml *parent, const char *name, const char *const *attributes)
+{
+    struct xml *element = memory_new(sizeof(*element));
+    element->name = copy(name);
+    element->parent = parent;
+    for (; attributes != NULL && attributes[0] != NULL; attributes += 2)
+        xml_set(element, attributes[0], attributes[1]);
+    if (parent != NULL) {
+        *(parent->last != NULL ? &parent->last->next : &parent->first) = element;
+        parent->last = element;
+    }
+    return element;
+}
+
+void xml_free(struct xml *root)
+{
+    for (struct xml *element = root; element != NULL;) {
+        struct xml *child = element->first;
+        if (child != NULL) {
+            element->first = child->next;
+            element = child;
+            continue;
+        }
+        struct xml *parent = element != root ? element->parent : NULL;
+        for (size_t i = 0; i < 2 * element->attribute_count; i++)
+            free(element->attributes[i]);
+        free((void *)element->attributes);
+        free(element->name);
+        free(element);
+        element = parent;
+    }
+}
+
+void xml_remove(struct xml *element)
+{
+    struct xml *parent = element->parent, *before = NULL;
+    for (struct xml *child = parent->first; child != element; child = child->next)
+        before = child;
+    *(before != NULL ? &before->next : &parent->first) = element->next;
+    if (parent->last == element)
+        parent->last = before;
+    xml_free(element);
+}
+
+// --- parsing -------------------------------------------------------------------------------------
+
+struct parsing {
+    struct xml *root, *open;
+};
+
+static void on_start(void *context, const char *name, const char **attributes)
+{
+    struct parsing *parsing = context;
+    parsing->open = xml_add(parsing->open, name, attributes);
+    if (parsing->root == NULL)
+        parsing->root = parsing->open;
+}
+
+static void on_end(void *context, const char *name)
+{
+    struct parsing *parsing = context;
+    (void)name;
+    parsing->open = parsing->open->parent;
+}
+
+struct xml *xml_parse(const char *document, struct text *why)
+{
+    struct parsing parsing = {NULL, NULL};
+    XML_Parser parser = XML_ParserCreate("UTF-8");
+    CHECK(parser != NULL);
+    XML_SetUserData(parser, &parsing);
+    XML_SetElementHandler(parser, on_start, on_end);
+    if (XML_Parse(parser, document, (int)strlen(document), true) != XML_STATUS_OK) {
+        text_add(why, "invalid XML in line %lu: %s", XML_GetCurrentLineNumber(parser),
+                 XML_ErrorString(XML_GetErrorCode(parser)));
+        xml_free(parsing.root);
+        parsing.root = NULL;
+    }
+    XML_ParserFree(parser);
+    return parsing.root;
+}
+
+// --- printing ------------------------------------------------------------------------------------
+
+static void print_start(const struct xml *element, FILE *out)
+{
+    (void)fprintf(out, "<%s", element->name);
+    for (size_t i = 0; i < element->attribute_count; i++) {
+        (void)fprintf(out, " %s=\"", element->attributes[2 * i]);
+        for (const char *at = element->attributes[2 * i + 1]; *at != '\0'; at++)
+            (void)fprintf(out, strchr("<>&\"\t\n\r", *at) != NULL ? "&#%d;" : "%c", *at);
+        (void)fputc('"', out);
+    }
+    (void)fputs(element->first != NULL ? ">" : "/>", out);
+}
+
+void xml_print(const struct xml *root, FILE *out)
+{
+    for (const struct xml *element = root; element != NULL; element = xml_walk(root, element)) {
+        print_start(element, out);
+        for (const struct xml *ended = element;
+             element->first == NULL && ended != root && ended->next == NULL; ended = ended->parent)
+            (void)fprintf(out, "</%s>", ended->parent->name);
+    }
+}
+
+bool xml_can_hold(const char *value)
+{
+    CLEANUP_FREE char *document = NULL;
+    size_t length = 0;
+    TEXT(ignored, 1);
+    struct xml *element = xml_add(NULL, "a", XML_ATTRIBUTES("b", value));
+    FILE *out = open_memstream(&document, &length);
+    CHECK(out != NULL);
+    xml_print(element, out);
+    CHECK(fclose(out) == 0);
+    xml_free(element);
+    element = xml_parse(document, &ignored);
+    bool can = element != NULL && strpbrk(value, "\t\n\r") == NULL;
+    xml_free(element);
+    return can;
+}

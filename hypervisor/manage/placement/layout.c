@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/placement/layout.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/text.h"
+
+static void *array_new(size_t count, size_t item_bytes)
+{
+    void *items = calloc(count + 1, item_bytes);
+    CHECK(items != NULL);
+    return items;
+}
+
+// --- indexes -------------------------------------------------------------------------------------
+
+static void join_groups(struct layout *layout, size_t one, size_t other)
+{
+    size_t group = layout->group_of[other], after_one = layout->next_with[one];
+    if (layout->group_of[one] == group)
+        return;
+    for (size_t vm = one; layout->group_of[vm] != group; vm = layout->next_with[vm])
+        layout->group_of[vm] = group;
+    layout->next_with[one] = layout->next_with[other];
+    layout->next_with[other] = after_one;
+}
+
+static void index_rules(struct layout *layout)
+{
+    const struct model *model = layout->model;
+    size_t *start = layout->apart_start;
+    for (const struct model_rule *rule = model->rules; rule != model->rules + model->rule_count;
+         rule++) {
+        CHECK(rule->vm < model->vm_count && rule->other < model->vm_count);
+        if (rule->kind == MODEL_WITH)
+            join_groups(layout, rule->vm, rule->other);
+        start[rule->vm] += rule->kind == MODEL_APART;
+        start[rule->other] += rule->kind == MODEL_APART;
+    }
+    for (size_t vm = 1; vm <= model->vm_count; vm++)
+        start[vm] += start[vm - 1];
+    for (size_t i = 0; i < model->rule_count; i++) {
+        const struct model_rule *rule = &model->rules[i];
+        if (rule->kind == MODEL_APART) {
+            layout->apart[--start[rule->vm]] = rule->other;
+            layout->apart[--start[rule->other]] = rule->vm;
+        }
+    }
+}
+
+void layout_init(struct layout *layout, const struct model *model)
+{
+    size_t count = model->vm_count;
+    *layout = (struct layout){.model = model,
+                              .host_of = array_new(count, sizeof(int)),
+                              .next_with = array_new(count, sizeof(size_t)),
+                              .group_of = array_new(count, sizeof(size_t)),
+                              .apart_start = array_new(count, sizeof(size_t)),
+                              .apart = array_new(2 * model->rule_count, sizeof(size_t))};
+    for (int host = 0; host < model->host_count; host++) {
+        layout->hosts[host].load[MODEL_CPU] = model->hosts[host].other_cpu;
+        layout->hosts[host].demand_bytes = model->hosts[host].other_bytes;
+    }
+    for (size_t vm = 0; vm < count; vm++) {
+        layout->host_of[vm] = MODEL_NOWHERE;
+        layout->next_with[vm] = layout->group_of[vm] = vm;
+        layout_move(layout, vm, model->vms[vm].host);
+    }
+    if (model->rule_count > 0)
+        index_rules(layout);
+}
+
+void layout_deinit(struct layout *layout)
+{
+    free(layout->host_of);
+    free(layout->next_with);
+    free(layout->group_of);
+    free(layout->apart_start);
+    free(layout->apart);
+}
+
+// --- moves ---------------------------------------------------------------------------------------
+
+static uint64_t committed_bytes(const struct model_vm *vm)
+{
+    return vm->is_protected ? vm->demand_bytes : vm->reserved_bytes;
+}
+
+static uint64_t adjust(uint64_t sum, uint64_t part, bool adds)
+{
+    return adds ? sum + part : sum - part;
+}
+
+static void account(struct layout_host *host, const struct model_vm *vm, bool adds)
+{
+    for (int resource = 0; resource < MODEL_RESOURCES; resource++)
+        host->load[resource] = adjust(host->load[resource], vm->load[resource], adds);
+    host->demand_bytes = adjust(host->demand_bytes, vm->demand_bytes, adds);
+    host->committed_bytes = adjust(host->committed_bytes, committed_bytes(vm), adds);
+}
+
+void layout_move(struct layout *layout, size_t vm, int host)
+{
+    CHECK(host >= MODEL_NOWHERE && host < layout->model->host_count);
+    if (layout->host_of[vm] != MODEL_NOWHERE)
+        account(&layout->hosts[layout->host_of[vm]], &layout->model->vms[vm], false);
+    layout->host_of[vm] = host;
+    if (host != MODEL_NOWHERE)
+        account(&layout->hosts[host], &layout->model->vms[vm], true);
+}
+
+void layout_move_group(struct layout *layout, size_t vm, int host)
+{
+    for (size_t member = layout->next_with[vm]; member != vm; member = layout->next_with[member]) {
+        if (layout->host_of[member] != MODEL_NOWHERE)
+            layout_move(layout, member, host);
+    }
+    layout_move(layout, vm, host);
+}
+
+// --- questions -----------------------------------------------------------------------------------
+
+static bool object(const struct model_host *host, const char *phrase, const char *name,
+                   struct text *why)
+{
+    if (why != NULL)
+        text_add(why, "%s %s%s", host->name, phrase, name);
+    return false;
+}
+
+bool layout_keeps_rules(const struct layout *layout, size_t index, int host, struct text *why)
+{
+    const struct model *model = layout->model;
+    const struct model_vm *vm = &model->vms[index];
+    const struct model_host *target = &model->hosts[host];
+    if (vm->is_protected && target->lacks_pacemaker)
+        return object(target, "does not run Pacemaker", "", why);
+    if ((vm->banned_hosts & model_host_bit(host)) != 0 &&
+        model_objection(model, index, host) != NULL)
+        return object(target, "cannot run it: ", model_objection(model, index, host), why);
+    if ((vm->banned_hosts & model_host_bit(host)) != 0)
+        return object(target, "is not among the hosts allowed for ", vm->name, why);
+    for (size_t i = layout->apart_start[index]; i < layout->apart_start[index + 1]; i++) {
+        if (layout->host_of[layout->apart[i]] != host)
+            continue;
+        if (why != NULL)
+            text_add(why, "%s runs %s, which must be apart from %s", target->name,
+                     model->vms[layout->apart[i]].name, vm->name);
+        return false;
+    }
+    return true;
+}
+
+static bool object_for_memory(const struct model_host *host, uint64_t used, uint64_t more,
+                              struct text *why)
+{
+    uint64_t pool = host->capacity[MODEL_MEMORY];
+    if (why != NULL) {
+        text_add(why, "%s has ", host->name);
+        text_add_size(why, pool > used ? pool - used : 0);
+        text_add(why, " of memory left, and needs ");
+        text_add_size(why, more);
+    }
+    return false;
+}
+
+static bool is_equipped(const struct layout *layout, size_t vm, int host, struct text *why)
+{
+    const char *objection = model_objection(layout->model, vm, host);
+    return objection == NULL ||
+           object(&layout->model->hosts[host], "cannot run it: ", objection, why);
+}
+
+bool layout_can_restart(const struct layout *layout, size_t vm, int host, struct text *why)
+{
+    const struct model_host *target = &layout->model->hosts[host];
+    uint64_t used = layout->hosts[host].demand_bytes, more = layout->model->vms[vm].demand_bytes;
+    return layout_keeps_rules(layout, vm, host, why) && is_equipped(layout, vm, host, why) &&
+           (used + more <= target->capacity[MODEL_MEMORY] ||
+            object_for_memory(target, used, more, why));
+}
+
+bool layout_admits(const struct layout *layout, size_t vm, int host, struct text *why)
+{
+    const struct model_host *target = &layout->model->hosts[host];
+    uint64_t more = 0, used = layout->hosts[host].committed_bytes;
+    uint64_t pool = target->capacity[MODEL_MEMORY];
+    size_t member = vm;
+    if (target->unusable != NULL)
+        return object(target, target->unusable, "", why);
+    do {
+        bool moves = member == vm || layout->host_of[member] != MODEL_NOWHERE;
+        if (moves && !layout_keeps_rules(layout, member, host, why))
+            return false;
+        if (moves && layout->host_of[member] != host)
+            more += committed_bytes(&layout->model->vms[member]);
+        member = layout->next_with[member];
+    } while (member != vm);
+    return more == 0 || used + more <= pool || object_for_memory(target, used, more, why);
+}
+
+bool layout_suits(const struct layout *layout, size_t vm, int host, struct text *why)
+{
+    for (size_t member = layout->next_with[vm]; member != vm; member = layout->next_with[member]) {
+        if (layout->host_of[member] != MODEL_NOWHERE && layout->host_of[member] != host &&
+            !is_equipped(layout, member, host, why))
+            return false;
+    }
+    return layout_admits(layout, vm, host, why) && is_equipped(layout, vm, host, why);
+}
+
+static double share(uint64_t part, uint64_t whole)
+{
+    return whole > 0 ? (double)part / (double)whole : 0;
+}
+
+double layout_usage(const struct layout *layout, int host, enum model_resource resource)
+{
+    return share(layout->hosts[host].load[resource], layout->model->hosts[host].capacity[resource]);
+}
+
+// A VM that has just started uses little memory yet, so memory counts by demand. Otherwise many
+// starts in a row would all choose the same host.
+static double cost_of(const struct layout *layout, size_t index, int host)
+{
+    const struct model_vm *vm = &layout->model->vms[index];
+    double cpu = layout_usage(layout, host, MODEL_CPU);
+    double disk = layout_usage(layout, host, MODEL_DISK);
+    double memory = share(layout->hosts[host].demand_bytes + vm->demand_bytes,
+                          layout->model->hosts[host].capacity[MODEL_MEMORY]);
+    for (size_t other = layout->next_with[index]; other != index;
+         other = layout->next_with[other]) {
+        if (layout->host_of[other] == host)
+            return -1;
+    }
+    return cpu * cpu + disk * disk + memory * memory;
+}
+
+int layout_choose_host(const struct layout *layout, size_t vm, uint64_t excluded, struct text *why)
+{
+    int best = MODEL_NOWHERE, count = layout->model->host_count;
+    for (int host = 0; host < count; host++) {
+        if ((excluded & model_host_bit(host)) == 0 && layout_suits(layout, vm, host, NULL) &&
+            (best == MODEL_NOWHERE || cost_of(layout, vm, host) < cost_of(layout, vm, best)))
+            best = host;
+    }
+    const char *separator = "";
+    for (int host = 0; best == MODEL_NOWHERE && host < count; host++) {
+        if ((excluded & model_host_bit(host)) != 0)
+            continue;
+        text_add(why, "%s", separator);
+        layout_suits(layout, vm, host, why);
+        separator = "; ";
+    }
+    if (best == MODEL_NOWHERE && *separator == '\0')
+        text_add(why, "there is no other host");
+    return best;
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/placement/rules.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/text.h"
+#include "hypervisor/manage/placement/layout.h"
+
+enum { SEARCH_STEPS_MAX = 200000, NAMES_SHOWN = 8 };
+
+// The VMs that a search has reached, in order.
+struct reach {
+    size_t *vms;
+    bool *has;
+    size_t count;
+};
+
+static struct reach reach_new(const struct model *model)
+{
+    struct reach reach = {calloc(model->vm_count, sizeof(size_t)),
+                          calloc(model->vm_count, sizeof(bool)), 0};
+    CHECK(reach.vms != NULL && reach.has != NULL);
+    return reach;
+}
+
+static void reach_add(struct reach *reach, size_t vm)
+{
+    if (!reach->has[vm])
+        reach->vms[reach->count++] = vm;
+    reach->has[vm] = true;
+}
+
+static void reach_free(struct reach *reach)
+{
+    free(reach->vms);
+    free(reach->has);
+}
+
+static bool check_order(const struct model *model, size_t vm, struct text *why)
+{
+    struct reach earlier = reach_new(model);
+    bool is_acyclic = true;
+    reach_add(&earlier, vm);
+    for (size_t next = 0; next < earlier.count && is_acyclic; next++) {
+        for (size_t i = 0; i < model->rule_count && is_acyclic; i++) {
+            const struct model_rule *rule = &model->rules[i];
+            if (rule->kind != MODEL_AFTER || rule->vm != earlier.vms[next])
+                continue;
+            is_acyclic = rule->other != vm;
+            reach_add(&earlier, rule->other);
+            if (!is_acyclic)
+                text_add(why, "%s would start both before and after %s", model->vms[vm].name,
+                         model->vms[rule->vm].name);
+        }
+    }
+    reach_free(&earlier);
+    return is_acyclic;
+}
+
+// Adds one VM of each group that is tied to that of `vm` by "apart".
+static bool find_groups(const struct layout *layout, size_t vm, struct reach *groups,
+                        struct text *why)
+{
+    reach_add(groups, layout->group_of[vm]);
+    for (size_t next = 0; next < groups->count; next++) {
+        size_t first = groups->vms[next], member = first;
+        do {
+            for (size_t i = layout->apart_start[member]; i < layout->apart_start[member + 1]; i++) {
+                size_t other = layout->apart[i];
+                if (layout->group_of[other] == layout->group_of[first]) {
+                    text_add(why, "%s and %s would have to run both together and apart",
+                             layout->model->vms[member].name, layout->model->vms[other].name);
+                    return false;
+                }
+                reach_add(groups, layout->group_of[other]);
+            }
+            member = layout->next_with[member];
+        } while (member != first);
+    }
+    return true;
+}
+
+// Here host_of has the trial host of each group, at its number.
+static bool may_use(const struct layout *layout, size_t group, int host)
+{
+    size_t member = group;
+    do {
+        if ((layout->model->vms[member].banned_hosts & model_host_bit(host)) != 0)
+            return false;
+        for (size_t i = layout->apart_start[member]; i < layout->apart_start[member + 1]; i++) {
+            if (layout->host_of[layout->group_of[layout->apart[i]]] == host)
+                return false;
+        }
+        member = layout->next_with[member];
+    } while (member != group);
+    return true;
+}
+
+static bool can_assign(struct layout *layout, const struct reach *groups)
+{
+    size_t depth = 0;
+    for (size_t i = 0; i < groups->count; i++)
+        layout->host_of[groups->vms[i]] = MODEL_NOWHERE;
+    for (unsigned steps = 0; depth < groups->count && steps < SEARCH_STEPS_MAX; steps++) {
+        size_t group = groups->vms[depth];
+        int host = layout->host_of[group] + 1;
+        while (host < layout->model->host_count && !may_use(layout, group, host))
+            host++;
+        bool is_found = host < layout->model->host_count;
+        layout->host_of[group] = is_found ? host : MODEL_NOWHERE;
+        if (!is_found && depth == 0)
+            return false;
+        depth = is_found ? depth + 1 : depth - 1;
+    }
+    return true;
+}
+
+static void explain_hosts(const struct layout *layout, const struct reach *groups, struct text *why)
+{
+    unsigned shown = 0;
+    text_add(why,
+             groups->count == 1 ? "no host is allowed for" : "too few hosts are allowed to keep");
+    for (size_t vm = 0; vm < layout->model->vm_count && shown <= NAMES_SHOWN; vm++) {
+        if (groups->has[layout->group_of[vm]]) {
+            text_add(why, "%s %s", shown > 0 ? "," : "",
+                     shown < NAMES_SHOWN ? layout->model->vms[vm].name : "and others");
+            shown++;
+        }
+    }
+    text_add(why, "%s", groups->count > 1 ? " apart" : shown > 1 ? " together" : "");
+}
+
+bool rules_check(const struct model *model, size_t vm, struct text *why)
+{
+    struct layout layout;
+    struct reach groups = reach_new(model);
+    layout_init(&layout, model);
+    bool holds = check_order(model, vm, why) && find_groups(&layout, vm, &groups, why);
+    if (holds && !can_assign(&layout, &groups)) {
+        explain_hosts(&layout, &groups, why);
+        holds = false;
+    }
+    layout_deinit(&layout);
+    reach_free(&groups);
+    return holds;
+}

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds rules that contradict each other, whatever runs where and whichever hosts are up.
+#pragma once
+
+#include "hypervisor/manage/placement/model.h"
+
+struct text;
+
+// Checks the rules that `vm` takes part in, directly or through others. False with a sentence in
+// `why`: a cycle of "after", VMs that are both together and apart, or no assignment to the allowed
+// hosts. The search for one is bounded, and rules pass when it gives up.
+bool rules_check(const struct model *model, size_t vm, struct text *why);

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/plan/copies.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/text.h"
+#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm.h"
+
+enum { ARGUMENTS_MAX = 16, SIZE_BYTES = 32 };
+
+// `option` may be NULL.
+static struct json_object *replicate(const struct site *site, const struct plan_member *member,
+                                     const char *subcommand, const char *option, struct text *why)
+{
+    char path[PATH_MAX];
+    site_path(site, member, path);
+    return child_ask(CHILD_ARGUMENTS("lunfs", "replicate", subcommand, path, "--json", option),
+                     why);
+}
+
+// --- reports -------------------------------------------------------------------------------------
+
+static void add_node(struct json_object *copy, const char *directory)
+{
+    struct vm vm;
+    struct vm_runner runner = {.is_running = false};
+    TEXT(ignored, 1);
+    if (vm_load(&vm, directory, &ignored)) {
+        vm_find_runner(&vm, &runner);
+        vm_unload(&vm);
+    }
+    cli_json_add_text(copy, "node", runner.is_running ? runner.node : NULL);
+}
+
+static struct json_object *describe(const struct site *site, const struct plan_member *member,
+                                    struct text *why)
+{
+    char path[PATH_MAX];
+    site_path(site, member, path);
+    struct json_object *copy = replicate(site, member, "status", NULL, why);
+    if (copy == NULL)
+        return NULL;
+    // Its files are gone, but the other site may not have been promoted yet.
+    if (site_json_text(copy, "handover")[0] != '\0')
+        cli_json_add_text(copy, "role", "demoting");
+    cli_json_add_text(copy, "name", member->name);
+    cli_json_add_flag(copy, "vm", member->is_vm);
+    if (member->is_vm)
+        add_node(copy, path);
+    return copy;
+}
+
+struct json_object *copies_report(const struct site *site, struct text *why)
+{
+    const struct plan *plan = site->plan;
+    const struct plan_group *group = plan->groups;
+    CLEANUP_JSON_OBJECT struct json_object *report = json_object_new_array();
+    for (size_t i = 0; i < plan->member_count; i++) {
+        struct json_object *copy = describe(site, &plan->members[i], why);
+        if (copy == NULL)
+            return NULL;
+        group += i == group->end;
+        cli_json_add_text(copy, "group", group->name);
+        json_object_array_add(report, copy);
+    }
+    return json_object_get(report);
+}
+
+bool copy_has_role(struct json_object *copy, const char *role)
+{
+    return strcmp(site_json_text(copy, "role"), role) == 0;
+}
+
+bool copy_check_primary(const struct site *site, const struct plan_member *member, struct text *why)
+{
+    CLEANUP_JSON_OBJECT struct json_object *copy = replicate(site, member, "status", NULL, why);
+    if (copy != NULL && !copy_has_role(copy, "primary"))
+        text_add(why, "this site has no primary copy of it");
+    return copy_has_role(copy, "primary");
+}
+
+bool copy_find_state(const struct site *site, const struct plan_member *member,
+                     struct json_object *copy, char path[PATH_MAX], struct text *why)
+{
+    const char *state = site_json_text(copy, "state");
+    char directory[PATH_MAX];
+    struct text text;
+    if (state[0] == '\0') {
+        text_add(why, "%s has not been replicated to this site yet", member->name);
+        return false;
+    }
+    site_path(site, member, directory);
+    text_init(&text, path, PATH_MAX);
+    text_add(&text, "%s/" MACHINE_SNAPSHOTS "/%s", directory, state);
+    return true;
+}
+
+// --- changes -------------------------------------------------------------------------------------
+
+bool copy_add_job(const struct site *site, const struct plan_member *member, struct text *why)
+{
+    const struct plan *plan = site->plan;
+    const struct plan_address *other = &plan->sites[plan_other_side(site->side)];
+    const char *const options[][2] = {{"--interval", plan->interval},
+                                      {"--keep", plan->keep},
+                                      {"--bandwidth", plan->bandwidth},
+                                      {"--ssh-config", other->ssh_config}};
+    char path[PATH_MAX];
+    TEXT(target, 2 * PATH_MAX);
+    site_path(site, member, path);
+    if (other->user != NULL)
+        text_add(&target, "%s@", other->user);
+    for (size_t i = 0; i < other->host_count; i++)
+        text_add(&target, "%s%s", i > 0 ? "," : "", other->hosts[i]);
+    text_add(&target, ":%s/%s", other->volume, member->path);
+    const char *arguments[ARGUMENTS_MAX] = {"lunfs", "replicate", "add", path, target.bytes};
+    const char **next = arguments;
+    while (*next != NULL)
+        next++;
+    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+        if (options[i][1] != NULL) {
+            *next++ = options[i][0];
+            *next++ = options[i][1];
+        }
+    }
+    return child_run(arguments, why);
+}
+
+static bool transfer(const struct site *site, const struct plan_member *member, bool overwrites,
+                     struct text *why)
+{
+    TEXT(size, SIZE_BYTES);
+    CLEANUP_JSON_OBJECT struct json_object *result =
+        replicate(site, member, "run", overwrites ? "--overwrite" : NULL, why);
+    if (result == NULL)
+        return false;
+    text_add_size(&size, json_object_get_uint64(json_object_object_get(result, "sent_bytes")));
+    site_say(site, "%s: sent %s", member->name, size.bytes);
+    return true;
+}
+
+// A fail-over that was killed may have promoted a member without giving it its job.
+static bool ensure_job(const struct site *site, const struct plan_member *member,
+                       struct json_object *copy, struct text *why)
+{
+    return site_json_text(copy, "target")[0] != '\0' || copy_add_job(site, member, why);
+}
+
+bool copies_send(const struct site *site, bool overwrites, struct text *why)
+{
+    CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
+    bool is_done = report != NULL;
+    // A member that fails must not leave the others unprotected.
+    for (size_t i = 0; report != NULL && i < site->plan->member_count; i++) {
+        const struct plan_member *member = &site->plan->members[i];
+        struct json_object *copy = json_object_array_get_idx(report, i);
+        TEXT(problem, PLAN_WHY_BYTES);
+        if (!copy_has_role(copy, "primary") || (ensure_job(site, member, copy, &problem) &&
+                                                transfer(site, member, overwrites, &problem)))
+            continue;
+        text_add(why, "%s%s", is_done ? "" : "; ", problem.bytes);
+        is_done = false;
+    }
+    return is_done;
+}
+
+struct volume_of_plan {
+    const struct plan *plan;
+    const char *path; // real
+};
+
+static bool stays_behind(const void *context, const struct vm_use *use)
+{
+    const struct volume_of_plan *volume = context;
+    size_t length = strlen(volume->path);
+    CLEANUP_FREE char *vm = realpath(use->vm, NULL);
+    bool is_member = vm != NULL && strncmp(vm, volume->path, length) == 0 && vm[length] == '/' &&
+                     plan_has_member(volume->plan, vm + length + 1);
+    return !is_member && plan_has_member(volume->plan, use->below);
+}
+
+bool copies_check_users(const struct site *site, struct text *why)
+{
+    const char *named = site->plan->sites[site->side].volume;
+    CLEANUP_FREE char *real = realpath(named, NULL);
+    const struct volume_of_plan volume = {site->plan, real != NULL ? real : named};
+    const struct vm_uses_query query = {
+        .path = volume.path, .counts = stays_behind, .context = &volume};
+    return vm_uses_check_none(&query, why);
+}
+
+bool copies_hand_over(const struct site *site, struct text *why)
+{
+    CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
+    for (size_t i = 0; report != NULL && i < site->plan->member_count; i++) {
+        const struct plan_member *member = &site->plan->members[i];
+        struct json_object *copy = json_object_array_get_idx(report, i);
+        if (!copy_has_role(copy, "primary") && !copy_has_role(copy, "demoting"))
+            continue;
+        CLEANUP_JSON_OBJECT struct json_object *result =
+            replicate(site, member, "handover", "--ignore-vms", why);
+        if (result == NULL)
+            return false;
+        site_say(site, "%s: handed over to the %s site", member->name,
+                 plan_side_names[plan_other_side(site->side)]);
+    }
+    return report != NULL;
+}
+
+bool copy_promote(const struct site *site, const struct plan_member *member, struct text *why)
+{
+    CLEANUP_JSON_OBJECT struct json_object *result =
+        replicate(site, member, "promote", "--force", why);
+    return result != NULL;
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/plan/power.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "base/text.h"
+#include "hypervisor/manage/ha/protection.h"
+#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/manage/plan/copies.h"
+#include "hypervisor/manage/plan/networks.h"
+#include "hypervisor/vm/vm.h"
+
+enum { MS_PER_S = 1000, NS_PER_MS = 1000000, STOPS_AT_ONCE = 64 };
+
+static bool is_running(const struct vm *vm)
+{
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    return runner.is_running;
+}
+
+// --- start ---------------------------------------------------------------------------------------
+
+bool power_prepare(const struct site *site, const struct plan_member *member, struct text *why)
+{
+    struct vm vm;
+    char path[PATH_MAX];
+    site_path(site, member, path);
+    if (!vm_load(&vm, path, why))
+        return false;
+    bool is_done = networks_apply(site, &vm, why);
+    vm_unload(&vm);
+    return is_done;
+}
+
+bool power_start(const struct site *site, const struct plan_member *member, struct text *why)
+{
+    struct vm vm;
+    struct vm_runner runner;
+    char path[PATH_MAX];
+    site_path(site, member, path);
+    // Without a replica, this site may have an unrelated VM of that name.
+    if (!copy_check_primary(site, member, why) || !power_prepare(site, member, why) ||
+        !vm_load(&vm, path, why))
+        return false;
+    bool is_started =
+        is_running(&vm) || child_run(CHILD_ARGUMENTS("lunvm", "start", path, "--any"), why);
+    vm_find_runner(&vm, &runner);
+    vm_unload(&vm);
+    if (is_started)
+        site_say(site, "%s: started on %s", member->name, runner.node);
+    return is_started;
+}
+
+static void wait_after(const struct site *site, const struct plan_group *group)
+{
+    struct timespec rest = {.tv_sec = (time_t)(group->delay_ms / MS_PER_S),
+                            .tv_nsec = (long)(group->delay_ms % MS_PER_S) * NS_PER_MS};
+    if (group->delay_ms == 0)
+        return;
+    site_say(site, "waiting %g s after the group %s", (double)group->delay_ms / MS_PER_S,
+             group->name);
+    nanosleep(&rest, NULL);
+}
+
+static void report_failure(const struct plan_member *member, const char *problem, struct text *why)
+{
+    TEXT(cause, PLAN_WHY_BYTES);
+    text_add(&cause, "%s: %s", member->name, problem);
+    bool is_known = strstr(why->bytes, cause.bytes) != NULL;
+    text_add(why, "%s%s did not start", why->length > 0 ? ". " : "", member->name);
+    if (!is_known)
+        text_add(why, ": %s", problem);
+}
+
+bool power_start_in_order(const struct site *site, power_starter *start, struct text *why)
+{
+    const struct plan *plan = site->plan;
+    bool is_done = true;
+    for (const struct plan_group *group = plan->groups; group < plan->groups + plan->group_count;
+         group++) {
+        for (size_t i = group->first; group->starts && i < group->end; i++) {
+            TEXT(problem, PLAN_WHY_BYTES);
+            if (plan->members[i].is_vm && !start(site, &plan->members[i], &problem)) {
+                report_failure(&plan->members[i], problem.bytes, why);
+                is_done = false;
+            }
+        }
+        if (group->starts)
+            wait_after(site, group);
+    }
+    return is_done;
+}
+
+// --- stop ----------------------------------------------------------------------------------------
+
+// A VM that is off counts too while Pacemaker wants to restart it, or cannot be asked.
+static bool needs_stop(const char *directory)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    struct vm vm;
+    TEXT(ignored, 1);
+    if (!vm_load(&vm, directory, &ignored))
+        return false;
+    bool is_needed = is_running(&vm) || !protection_open(&protection, &vm, &ignored) ||
+                     (protection.resource != NULL &&
+                      resources_wants_running(&protection.cib, protection.resource));
+    vm_unload(&vm);
+    return is_needed;
+}
+
+static void begin_stop(const struct site *site, const char *path, bool is_forced,
+                       struct child *child)
+{
+    const char *timeout = is_forced ? NULL : site->plan->shutdown_timeout;
+    const char *option = is_forced ? "--force" : timeout != NULL ? "--timeout" : NULL;
+    child_begin(child, CHILD_ARGUMENTS("lunvm", "stop", path, option, timeout), -1, -1);
+}
+
+static bool stop_together(const struct site *site, size_t first, size_t end, bool is_forced,
+                          struct text *why)
+{
+    struct child children[STOPS_AT_ONCE] = {0};
+    char path[PATH_MAX];
+    size_t failures = 0;
+    for (size_t i = first; i < end; i++) {
+        site_path(site, &site->plan->members[i], path);
+        if (site->plan->members[i].is_vm && needs_stop(path))
+            begin_stop(site, path, is_forced, &children[i - first]);
+    }
+    for (size_t i = first; i < end; i++) {
+        const struct plan_member *member = &site->plan->members[i];
+        TEXT(problem, PLAN_WHY_BYTES);
+        if (children[i - first].name == NULL)
+            continue;
+        site_path(site, member, path);
+        if (child_end(&children[i - first], &problem) == 0 || !needs_stop(path)) {
+            site_say(site, "%s: %s", member->name, is_forced ? "powered off" : "shut down");
+        } else {
+            text_add(why, "%s%s", why->length > 0 ? ". " : "", problem.bytes);
+            failures++;
+        }
+    }
+    return failures == 0;
+}
+
+bool power_stop_in_order(const struct site *site, bool is_forced, struct text *why)
+{
+    bool is_done = true;
+    for (size_t i = site->plan->group_count; i > 0 && (is_done || is_forced); i--) {
+        const struct plan_group *group = &site->plan->groups[i - 1];
+        for (size_t first = group->first; first < group->end; first += STOPS_AT_ONCE) {
+            size_t end = group->end - first > STOPS_AT_ONCE ? first + STOPS_AT_ONCE : group->end;
+            is_done = stop_together(site, first, end, is_forced, why) && is_done;
+        }
+    }
+    return is_done;
+}

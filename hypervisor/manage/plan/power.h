@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// Starts and stops a plan's VMs in its order, with `lunvm start` and `lunvm stop`.
+#pragma once
+
+#include "hypervisor/manage/plan/site.h"
+
+// Starts one VM. Returning false does not keep the others from starting.
+typedef bool power_starter(const struct site *site, const struct plan_member *member,
+                           struct text *why);
+
+// Calls `start` for the VMs, group by group, and waits for the delays between the groups. Reports
+// each failure, without a cause that `why` has already, and returns false if there was one.
+bool power_start_in_order(const struct site *site, power_starter *start, struct text *why);
+// Maps the networks of the site's own VM, and starts it on the least busy host unless it runs.
+power_starter power_start;
+// Only maps the networks.
+power_starter power_prepare;
+
+// Shuts the VMs of this site down, the last group first and those of one group together. Pacemaker
+// then keeps them off. With `is_forced` they are powered off.
+bool power_stop_in_order(const struct site *site, bool is_forced, struct text *why);

@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/plan/remote.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/text.h"
+#include "fs/protocol/mount_health.h"
+#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/manage/plan/copies.h"
+#include "hypervisor/manage/plan/divergence.h"
+#include "hypervisor/manage/plan/power.h"
+#include "hypervisor/manage/plan/rehearsal.h"
+
+enum { VERSION = 1, ARGUMENTS_MAX = 24, STALL_S = 120, LOOK_EVERY_S = 5 };
+
+static const struct step {
+    const char *name;
+    const char *limit_s; // for timeout(1): a site whose volume hangs still answers ssh.
+    // 0: the transfers and shutdowns have their own limits, and watch_volume covers the rest.
+} steps[REMOTE_STEPS] = {
+    [REMOTE_DEFINE] = {"define", "300"}, [REMOTE_DELETE] = {"delete", "300"},
+    [REMOTE_REPORT] = {"report", "120"}, [REMOTE_SEND] = {"send", "0"},
+    [REMOTE_RELEASE] = {"release", "0"}, [REMOTE_POWER_OFF] = {"power-off", "30"},
+    [REMOTE_CHECK] = {"check", "300"},
+};
+
+// --- the calling site ----------------------------------------------------------------------------
+
+static void begin_ssh(struct child *child, const struct plan_address *address, const char *host,
+                      enum remote_step step, int input, int output)
+{
+    const char *arguments[ARGUMENTS_MAX] = {"timeout",
+                                            "--foreground",
+                                            steps[step].limit_s,
+                                            "ssh",
+                                            "-T",
+                                            "-oBatchMode=yes",
+                                            "-oConnectTimeout=10",
+                                            "-oServerAliveInterval=5",
+                                            "-oServerAliveCountMax=6"};
+    const char **next = arguments;
+    while (*next != NULL)
+        next++;
+    if (address->ssh_config != NULL) {
+        *next++ = "-F";
+        *next++ = address->ssh_config;
+    }
+    if (address->user != NULL) {
+        *next++ = "-l";
+        *next++ = address->user;
+    }
+    *next++ = host;
+    *next = "lunvm plan serve";
+    child_begin(child, arguments, input, output);
+    child->name = "ssh";
+}
+
+// Passes the notes on, and returns the final line, or NULL. Ignores what a login script prints.
+static struct json_object *read_answer(const struct site *site, const char *host, FILE *stream)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t capacity = 0;
+    struct json_object *answer = NULL;
+    while (answer == NULL && getline(&line, &capacity, stream) > 0) {
+        CLEANUP_JSON_OBJECT struct json_object *message = json_tokener_parse(line);
+        if (json_object_object_get(message, "note") != NULL)
+            site_say(site, "[%s] %s", host, site_json_text(message, "note"));
+        else if (json_object_is_type(message, json_type_object))
+            answer = json_object_get(message);
+    }
+    return answer;
+}
+
+// NULL if the next host should be asked.
+static struct json_object *ask_host(const struct site *site, const char *host,
+                                    enum remote_step step, int request, struct text *why)
+{
+    struct child child;
+    int ends[2];
+    TEXT(problem, PLAN_WHY_BYTES);
+    CHECK(lseek(request, 0, SEEK_SET) == 0 && pipe2(ends, O_CLOEXEC) == 0);
+    begin_ssh(&child, &site->plan->sites[plan_other_side(site->side)], host, step, request,
+              ends[1]);
+    close(ends[1]);
+    FILE *stream = fdopen(ends[0], "r");
+    CHECK(stream != NULL);
+    CLEANUP_JSON_OBJECT struct json_object *answer = read_answer(site, host, stream);
+    // The process that hangs on the volume keeps the session open.
+    bool is_given_up = json_object_object_get(answer, "unavailable") != NULL && child.pid > 0;
+    if (is_given_up)
+        kill(child.pid, SIGTERM);
+    child_end(&child, &problem);
+    (void)fclose(stream);
+    if (json_object_object_get(answer, "result") != NULL ||
+        json_object_object_get(answer, "error") != NULL)
+        return json_object_get(answer);
+    text_add(why, "%s%s: %s%s", why->length > 0 ? "; " : "", host,
+             site_json_text(answer, "unavailable"), is_given_up ? "" : problem.bytes);
+    return NULL;
+}
+
+static struct json_object *call(const struct site *site, enum remote_step step,
+                                struct json_object *report, struct text *why)
+{
+    enum plan_side side = plan_other_side(site->side);
+    const struct plan_address *address = &site->plan->sites[side];
+    CLEANUP_JSON_OBJECT struct json_object *request = json_object_new_object();
+    CLEANUP_JSON_OBJECT struct json_object *answer = NULL;
+    CLEANUP_CLOSE int file = memfd_create("request", MFD_CLOEXEC);
+    TEXT(problems, PLAN_WHY_BYTES);
+    cli_json_add_number(request, "version", VERSION);
+    cli_json_add_text(request, "name", site->name);
+    cli_json_add_text(request, "site", plan_side_names[side]);
+    cli_json_add_text(request, "step", steps[step].name);
+    json_object_object_add(request, "plan", json_object_get(site->plan->json));
+    json_object_object_add(request, "report", json_object_get(report));
+    CHECK(json_object_to_fd(file, request, JSON_C_TO_STRING_PLAIN) == 0);
+    for (size_t i = 0; i < address->host_count && answer == NULL; i++)
+        answer = ask_host(site, address->hosts[i], step, file, &problems);
+    struct json_object *result = json_object_object_get(answer, "result");
+    if (answer == NULL)
+        text_add(why, "the %s site does not answer (%s)", plan_side_names[side], problems.bytes);
+    else if (result == NULL)
+        text_add(why, "at the %s site: %s", plan_side_names[side], site_json_text(answer, "error"));
+    return json_object_get(result);
+}
+
+bool remote_call(const struct site *site, enum remote_step step, struct text *why)
+{
+    CLEANUP_JSON_OBJECT struct json_object *result = call(site, step, NULL, why);
+    return result != NULL;
+}
+
+static bool check_report(const struct site *site, struct json_object *report, struct text *why)
+{
+    if (json_object_is_type(report, json_type_array) &&
+        json_object_array_length(report) == site->plan->member_count)
+        return true;
+    text_add(why, "the other site has sent an invalid report");
+    return false;
+}
+
+struct json_object *remote_report(const struct site *site, struct json_object *own,
+                                  struct text *why)
+{
+    CLEANUP_JSON_OBJECT struct json_object *other = call(site, REMOTE_REPORT, own, why);
+    if (other == NULL || !check_report(site, other, why))
+        return NULL;
+    divergence_measure(site, own, other);
+    return json_object_get(other);
+}
+
+// --- the site that is called ---------------------------------------------------------------------
+
+// Takes `value` over.
+static void reply(const char *kind, struct json_object *value)
+{
+    CLEANUP_JSON_OBJECT struct json_object *message = json_object_new_object();
+    json_object_object_add(message, kind, value);
+    (void)puts(json_object_to_json_string_ext(message, JSON_C_TO_STRING_PLAIN));
+    (void)fflush(stdout);
+}
+
+static void send_note(const char *sentence)
+{
+    reply("note", json_object_new_string(sentence));
+}
+
+static bool check_side(const struct site *site, enum plan_side side, struct text *why)
+{
+    if (site->side != side)
+        text_add(why,
+                 "this is the %s site of a plan named %s; check the hosts, or use another name",
+                 plan_side_names[site->side], site->name);
+    return site->side == side;
+}
+
+// Takes `plan` over.
+static bool serve_define(struct site *site, struct plan *plan, enum plan_side side,
+                         struct text *why)
+{
+    if (!site_exists(site->name) ||
+        (site_take(site, why) && check_side(site, side, why) && rehearsal_clean(site, why)))
+        return site_store(site, plan, side, why);
+    plan_free(plan);
+    return false;
+}
+
+static bool serve_delete(struct site *site, enum plan_side side, struct text *why)
+{
+    return !site_exists(site->name) || (site_take(site, why) && check_side(site, side, why) &&
+                                        rehearsal_clean(site, why) && site_remove(site, why));
+}
+
+static bool open_same_plan(struct site *site, struct json_object *request, enum plan_side side,
+                           bool locks, struct text *why)
+{
+    if (!(locks ? site_take(site, why) : site_load(site, why)) || !check_side(site, side, why))
+        return false;
+    if (json_object_equal(site->plan->json, json_object_object_get(request, "plan")))
+        return true;
+    text_add(why, "the two sites have different versions of the plan; run `lunvm plan define`");
+    return false;
+}
+
+static struct json_object *serve_report(const struct site *site, struct json_object *other,
+                                        struct text *why)
+{
+    struct json_object *own = check_report(site, other, why) ? copies_report(site, why) : NULL;
+    if (own != NULL)
+        divergence_measure(site, own, other);
+    return own;
+}
+
+// Takes `plan` over.
+static struct json_object *serve_step(struct json_object *request, enum remote_step step,
+                                      struct plan *plan, enum plan_side side, struct text *why)
+{
+    CLEANUP_SITE struct site site;
+    bool is_done;
+    site_init(&site, site_json_text(request, "name"), send_note);
+    if (step != REMOTE_DEFINE)
+        plan_free(plan);
+    switch (step) {
+    case REMOTE_DEFINE:
+        is_done = serve_define(&site, plan, side, why);
+        break;
+    case REMOTE_DELETE:
+        is_done = serve_delete(&site, side, why);
+        break;
+    case REMOTE_REPORT:
+        return open_same_plan(&site, request, side, false, why)
+                   ? serve_report(&site, json_object_object_get(request, "report"), why)
+                   : NULL;
+    case REMOTE_SEND:
+        is_done = open_same_plan(&site, request, side, true, why) && copies_send(&site, false, why);
+        break;
+    case REMOTE_RELEASE:
+        is_done = open_same_plan(&site, request, side, true, why) &&
+                  copies_check_users(&site, why) && power_stop_in_order(&site, false, why) &&
+                  copies_hand_over(&site, why);
+        break;
+    case REMOTE_CHECK:
+        is_done =
+            open_same_plan(&site, request, side, false, why) && copies_check_users(&site, why);
+        break;
+    default: // It must work while a step hangs, and with a plan that was changed in the emergency.
+        is_done = site_load(&site, why) && check_side(&site, side, why) &&
+                  power_stop_in_order(&site, true, why);
+    }
+    return is_done ? json_object_new_boolean(true) : NULL;
+}
+
+// Gives the step up if the volume hangs meanwhile, so that the caller tries the next host.
+static void watch_volume(const char *volume)
+{
+    pid_t parent = getpid();
+    if (fork() != 0)
+        return;
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
+        _exit(EXIT_FAILURE);
+    for (unsigned stalled_s = 0;; sleep(LOOK_EVERY_S)) {
+        TEXT(why, PLAN_WHY_BYTES);
+        stalled_s = mount_health_check_path(volume, &why) ? 0 : stalled_s + LOOK_EVERY_S;
+        if (stalled_s <= STALL_S)
+            continue;
+        reply("unavailable", json_object_new_string(why.bytes));
+        kill(parent, SIGKILL);
+        _exit(EXIT_FAILURE);
+    }
+}
+
+void remote_serve(void)
+{
+    CLEANUP_JSON_OBJECT struct json_object *request = json_object_from_fd(STDIN_FILENO);
+    bool is_recovery = strcmp(site_json_text(request, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
+    enum plan_side side = is_recovery ? PLAN_RECOVERY : PLAN_PROTECTED;
+    enum remote_step step = 0;
+    struct plan *plan = NULL;
+    TEXT(why, PLAN_WHY_BYTES);
+    while (step < REMOTE_STEPS && strcmp(steps[step].name, site_json_text(request, "step")) != 0)
+        step++;
+    if (step == REMOTE_STEPS ||
+        json_object_get_int(json_object_object_get(request, "version")) != VERSION)
+        text_add(&why, "the request is not understood; install the same release at both sites");
+    else
+        plan = plan_parse(site_json_text(request, "plan"), &why);
+    if (plan == NULL || !mount_health_check_path(plan->sites[side].volume, &why) ||
+        !site_check_volume(plan, side, &why)) {
+        plan_free(plan);
+        reply("unavailable", json_object_new_string(why.bytes));
+        return;
+    }
+    if (step == REMOTE_SEND || step == REMOTE_RELEASE)
+        watch_volume(plan->sites[side].volume);
+    struct json_object *result = serve_step(request, step, plan, side, &why);
+    reply(result != NULL ? "result" : "error",
+          result != NULL ? result : json_object_new_string(why.bytes));
+}

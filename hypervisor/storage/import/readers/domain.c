@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+// A libvirt domain, as `virsh dumpxml` prints it (libvirt's docs/formatdomain.rst).
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/text.h"
+#include "hypervisor/storage/import/readers/xml.h"
+
+enum { LETTERS = 26, RANK_SHIFT = 32, BOOT_ORDER_MAX = 0xffff, VLAN_MAX = 4094 };
+
+// libvirt counts "KB" in powers of 1000, and "K" and "KiB" in powers of 1024.
+static bool parse_unit(const char *name, uint64_t *unit, struct text *why)
+{
+    static const char prefixes[] = "kmgt";
+    const char *prefix = *name != '\0' ? strchr(prefixes, tolower((unsigned char)*name)) : prefixes;
+    const char *rest = *name != '\0' ? name + 1 : name;
+    *unit = 1;
+    if (strcasecmp(name, "b") == 0 || strcasecmp(name, "byte") == 0 ||
+        strcasecmp(name, "bytes") == 0)
+        return true;
+    bool is_decimal = strcasecmp(rest, "b") == 0;
+    if (prefix == NULL || (*rest != '\0' && !is_decimal && strcasecmp(rest, "ib") != 0)) {
+        text_add(why, "unknown memory unit '%.60s' (example: MiB)", name);
+        return false;
+    }
+    for (const char *at = prefixes; at <= prefix; at++)
+        *unit *= is_decimal ? 1000 : 1024;
+    return true;
+}
+
+static bool read_sizes(const xmlNode *root, struct source_vm *vm, struct text *why)
+{
+    const xmlNode *memory = xml_child(root, "memory"), *vcpu = xml_child(root, "vcpu");
+    const xmlNode *topology = xml_child(xml_child(root, "cpu"), "topology");
+    uint64_t unit;
+    vm->vcpu_count = vm->cores = 1;
+    if (*xml_text(memory) == '\0')
+        source_omit(vm, "the memory size, which the source does not give");
+    return parse_unit(xml_attribute(memory, "unit"), &unit, why) &&
+           source_parse_number("memory", xml_text(memory), unit, SOURCE_MEMORY_BYTES_MAX,
+                               &vm->memory_bytes, why) &&
+           source_parse_count("vcpu", xml_text(vcpu), &vm->vcpu_count, why) &&
+           source_parse_count("vcpu", xml_attribute(vcpu, "current"), &vm->vcpu_count, why) &&
+           source_parse_count("cores", xml_attribute(topology, "cores"), &vm->cores, why) &&
+           source_parse_count("threads", xml_attribute(topology, "threads"), &vm->threads, why);
+}
+
+// A loader that is able to do Secure Boot enforces it only with enrolled keys.
+static void read_firmware(const xmlNode *os, struct source_vm *vm)
+{
+    const xmlNode *loader = xml_child(os, "loader");
+    const char *template = xml_attribute(xml_child(os, "nvram"), "template");
+    bool has_keys = strstr(template, ".ms.") != NULL || strstr(template, "secboot") != NULL;
+    XML_FOR_EACH (feature, xml_child(os, "firmware"), "feature") {
+        if (xml_has(feature, "name", "enrolled-keys"))
+            has_keys = xml_has(feature, "enabled", "yes");
+    }
+    bool is_uefi = xml_has(os, "firmware", "efi") || xml_has(loader, "type", "pflash") ||
+                   strcasestr(xml_text(loader), "ovmf") != NULL;
+    vm->firmware = !is_uefi ? SOURCE_BIOS : has_keys ? SOURCE_SECURE_BOOT : SOURCE_UEFI;
+    if (xml_child(os, "kernel") != NULL)
+        source_omit(vm, "direct boot of the kernel %s", xml_child_text(os, "kernel"));
+}
+
+// --- devices -------------------------------------------------------------------------------------
+
+// libvirt sorts the disks of a bus by their target, and buses by their first appearance.
+static uint64_t find_order(const xmlNode *element)
+{
+    const xmlNode *target = xml_child(element, "target");
+    const char *name = xml_attribute(target, "dev"), *letters = strchr(name, 'd');
+    uint64_t boot = strtoull(xml_attribute(xml_child(element, "boot"), "order"), NULL, 10);
+    uint64_t rank = 1;
+    uint32_t index = 0;
+    if (boot > 0 && boot <= BOOT_ORDER_MAX)
+        return boot;
+    XML_FOR_EACH (other, element->parent, "disk") {
+        if (xml_has(other, "device", "cdrom") || xml_has(other, "device", "floppy"))
+            continue;
+        if (xml_has(xml_child(other, "target"), "bus", xml_attribute(target, "bus")))
+            break;
+        rank++;
+    }
+    while (letters != NULL && islower((unsigned char)*++letters))
+        index = index * LETTERS + (uint32_t)(*letters - 'a' + 1);
+    return rank << RANK_SHIFT | index;
+}
+
+static bool read_disk(const xmlNode *element, struct source_vm *vm, struct text *why)
+{
+    const xmlNode *source = xml_child(element, "source"), *target = xml_child(element, "target");
+    const char *name = xml_attribute(target, "dev"), *file = xml_attribute(source, "file");
+    const char *format = xml_attribute(xml_child(element, "driver"), "type");
+    if (xml_has(element, "device", "cdrom") || xml_has(element, "device", "floppy")) {
+        source_omit(vm, "%s drive %s%s%s",
+                    xml_has(element, "device", "cdrom") ? "CD-ROM" : "floppy", name,
+                    *file != '\0' ? " with " : "", file);
+        return true;
+    }
+    struct source_disk *disk = source_add_disk(vm, why);
+    if (disk == NULL)
+        return false;
+    text_copy(disk->label, sizeof(disk->label), name);
+    text_copy(disk->format, sizeof(disk->format), strcmp(format, "vpc") == 0 ? "vhd" : format);
+    source_set_file(disk, *file != '\0' ? file : xml_attribute(source, "volume"));
+    disk->order = find_order(element);
+    disk->is_virtio = xml_has(target, "bus", "virtio") ||
+                      (xml_has(target, "bus", "") && strncmp(name, "vd", 2) == 0);
+    struct text obstacle;
+    if (disk->file[0] == '\0') {
+        text_init(&obstacle, disk->obstacle, sizeof(disk->obstacle));
+        text_add(&obstacle, "it is not a file (type '%.40s')", xml_attribute(element, "type"));
+        text_copy(disk->file, sizeof(disk->file), xml_attribute(source, "dev"));
+    } else if (xml_find(element, "encryption") != NULL) {
+        text_copy(disk->obstacle, sizeof(disk->obstacle), "it is encrypted");
+    }
+    static const char *const settings[] = {"readonly", "shareable", "transient", "iotune",
+                                           "serial"};
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        if (xml_child(element, settings[i]) != NULL)
+            source_omit(vm, "<%s> of the disk %s", settings[i], name);
+    }
+    return true;
+}
+
+static bool read_nic(const xmlNode *element, struct source_vm *vm, struct text *why)
+{
+    static const char *const names[] = {"network", "bridge", "dev", "portgroupid"};
+    const xmlNode *source = xml_child(element, "source");
+    const xmlNode *tag = xml_child(xml_child(element, "vlan"), "tag");
+    const char *network = "";
+    uint64_t vlan = 0;
+    struct text label;
+    struct source_nic *nic = source_add_nic(vm, why);
+    if (nic == NULL ||
+        !source_parse_number("VLAN", xml_attribute(tag, "id"), 1, VLAN_MAX, &vlan, why))
+        return false;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && *network == '\0'; i++)
+        network = xml_attribute(source, names[i]);
+    text_init(&label, nic->label, sizeof(nic->label));
+    text_add(&label, "net%u", vm->nic_count - 1);
+    text_copy(nic->network, sizeof(nic->network),
+              *network != '\0' ? network : xml_attribute(element, "type"));
+    text_copy(nic->model, sizeof(nic->model), xml_attribute(xml_child(element, "model"), "type"));
+    source_set_mac(vm, nic, xml_attribute(xml_child(element, "mac"), "address"));
+    nic->vlan = (uint16_t)vlan;
+    nic->is_nat = xml_has(element, "type", "user");
+    nic->is_disconnected = xml_has(xml_child(element, "link"), "state", "down");
+    if (xml_next(tag, "tag") != NULL)
+        source_omit(vm, "all VLANs of %s but the first", nic->label);
+    if (xml_child(element, "filterref") != NULL || xml_child(element, "bandwidth") != NULL)
+        source_omit(vm, "the packet filter or bandwidth limit of %s", nic->label);
+    return true;
+}
+
+static bool is_among(const xmlNode *element, const char *const *names)
+{
+    while (*names != NULL && !xml_is(element, *names))
+        names++;
+    return *names != NULL;
+}
+
+static bool read_devices(const xmlNode *devices, struct source_vm *vm, struct text *why)
+{
+    // The new VM has its own of these.
+    static const char *const replaced[] = {"emulator", "controller", "console", "serial",
+                                           "input",    "graphics",   "video",   "memballoon",
+                                           "rng",      "audio",      NULL};
+    XML_FOR_EACH (device, devices, NULL) {
+        if (xml_is(device, "disk") && !read_disk(device, vm, why))
+            return false;
+        if (xml_is(device, "interface") && !read_nic(device, vm, why))
+            return false;
+        if (xml_is(device, "tpm"))
+            vm->has_tpm = true;
+        else if (!xml_is(device, "disk") && !xml_is(device, "interface") &&
+                 !is_among(device, replaced))
+            source_omit(vm, "the device <%s>", xml_name(device));
+    }
+    return true;
+}
+
+// --- the domain ----------------------------------------------------------------------------------
+
+static void omit_settings(const xmlNode *root, struct source_vm *vm)
+{
+    static const char *const settings[] = {
+        "cputune", "numatune",  "memtune",     "memoryBacking",  "blkiotune", "genid",
+        "sysinfo", "maxMemory", "commandline", "launchSecurity", NULL};
+    XML_FOR_EACH (child, root, NULL) {
+        if (is_among(child, settings))
+            source_omit(vm, "the settings in <%s>", xml_name(child));
+    }
+    if (xml_child(xml_child(root, "cpu"), "model") != NULL)
+        source_omit(vm, "the CPU model %s", xml_child_text(xml_child(root, "cpu"), "model"));
+}
+
+bool xml_read_domain(const xmlNode *root, struct source_vm *vm, struct text *why)
+{
+    const xmlNode *os = xml_child(root, "os"), *type = xml_child(os, "type");
+    const char *arch = xml_attribute(type, "arch");
+    if (*arch != '\0' && strcasecmp(arch, "x86_64") != 0 && strcasecmp(arch, "i686") != 0) {
+        text_add(why, "the guest is for %.40s processors, not x86", arch);
+        return false;
+    }
+    if (*xml_text(type) != '\0' && strcasecmp(xml_text(type), "hvm") != 0) {
+        text_add(why, "it is a container or a paravirtualized guest (OS type '%.40s', not hvm)",
+                 xml_text(type));
+        return false;
+    }
+    text_copy(vm->name, sizeof(vm->name), xml_child_text(root, "name"));
+    text_copy(vm->notes, sizeof(vm->notes), xml_child_text(root, "description"));
+    text_copy(vm->guest, sizeof(vm->guest),
+              xml_attribute(xml_find(xml_child(root, "metadata"), "os"), "id"));
+    source_set_uuid(vm, xml_child_text(root, "uuid"));
+    source_set_uuid(vm, xml_child_text(root, "hwuuid"));
+    vm->has_local_clock = xml_has(xml_child(root, "clock"), "offset", "localtime");
+    vm->has_hyperv = xml_child(xml_child(root, "features"), "hyperv") != NULL;
+    read_firmware(os, vm);
+    omit_settings(root, vm);
+    return read_sizes(root, vm, why) && read_devices(xml_child(root, "devices"), vm, why);
+}

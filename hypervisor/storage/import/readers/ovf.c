@@ -1,0 +1,412 @@
+// SPDX-License-Identifier: Apache-2.0
+// An OVF descriptor (DMTF DSP0243, versions 1 and 2) with the extensions of VMware and VirtualBox.
+//
+//   Item of type 17 ── HostResource ──► Disk ── fileRef ──► File ── href ──► the file
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/text.h"
+#include "hypervisor/storage/import/readers/xml.h"
+
+// ResourceType of CIM_ResourceAllocationSettingData.
+enum {
+    TYPE_PROCESSOR = 3,
+    TYPE_MEMORY = 4,
+    TYPE_IDE = 5,
+    TYPE_SCSI = 6,
+    TYPE_ETHERNET = 10,
+    TYPE_FLOPPY = 14,
+    TYPE_CD = 15,
+    TYPE_DVD = 16,
+    TYPE_DISK = 17,
+    TYPE_OTHER_STORAGE = 20,
+    TYPE_USB = 23,
+    TYPE_GRAPHICS = 24,
+    TYPE_LOGICAL_DISK = 31,
+};
+enum { MIB = 1 << 20, NUMBER_MAX = 0xffff, NUMBER_BITS = 16 };
+#define DISK_BYTES_MAX (UINT64_C(1) << 56)
+
+struct reader {
+    const xmlNode *root, *system, *hardware;
+    const char *configuration; // the default deployment option, or ""
+    struct source_vm *vm;
+    struct text *why;
+};
+
+// Older descriptors write <Section xsi:type="ovf:DiskSection_Type">.
+static const xmlNode *find_section(const xmlNode *parent, const char *name)
+{
+    XML_FOR_EACH (child, parent, NULL) {
+        const char *type = strstr(xml_attribute(child, "type"), name);
+        if (xml_is(child, name) || (type != NULL && strcmp(type + strlen(name), "_Type") == 0))
+            return child;
+    }
+    return NULL;
+}
+
+static const xmlNode *find_by(const xmlNode *parent, const char *name, const char *attribute,
+                              const char *value)
+{
+    XML_FOR_EACH (child, parent, name) {
+        if (strcmp(xml_attribute(child, attribute), value) == 0)
+            return child;
+    }
+    return NULL;
+}
+
+static const char *first_of(const char *one, const char *other)
+{
+    return *one != '\0' ? one : other;
+}
+
+static uint64_t small_number(const xmlNode *item, const char *name)
+{
+    uint64_t number = strtoull(xml_child_text(item, name), NULL, 10);
+    return number < NUMBER_MAX ? number : NUMBER_MAX;
+}
+
+static const char *item_name(const xmlNode *item)
+{
+    return first_of(xml_child_text(item, "ElementName"),
+                    first_of(xml_child_text(item, "Caption"), xml_child_text(item, "InstanceID")));
+}
+
+// "byte * 2^20" (DSP0004), or a word such as "MegaBytes". `unit` keeps its value if there is none.
+static bool parse_unit(const char *units, uint64_t *unit, struct text *why)
+{
+    static const struct {
+        const char *spelling;
+        unsigned shift;
+    } known[] = {
+        {"byte", 0},      {"b", 0},         {"kilobyte", 10}, {"kb", 10},       {"kib", 10},
+        {"megabyte", 20}, {"mb", 20},       {"mib", 20},      {"gigabyte", 30}, {"gb", 30},
+        {"gib", 30},      {"terabyte", 40}, {"tb", 40},       {"tib", 40},      {"byte*1024", 10},
+    };
+    TEXT(word, SOURCE_WORD_BYTES);
+    for (const char *at = units; *at != '\0'; at++) {
+        if (!isspace((unsigned char)*at) && tolower((unsigned char)*at) != 's')
+            text_add(&word, "%c", tolower((unsigned char)*at));
+    }
+    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+        if (strcmp(word.bytes, known[i].spelling) == 0) {
+            *unit = UINT64_C(1) << known[i].shift;
+            return true;
+        }
+    }
+    for (unsigned base = 2; base <= 10; base += 8) {
+        for (uint64_t power = 0, value = 1; value <= UINT64_C(1) << 40; power++, value *= base) {
+            TEXT(spelling, SOURCE_WORD_BYTES);
+            text_add(&spelling, "byte*%u^%u", base, (unsigned)power);
+            if (strcmp(word.bytes, spelling.bytes) == 0) {
+                *unit = value;
+                return true;
+            }
+        }
+    }
+    if (*units != '\0')
+        text_add(why, "unknown allocation unit '%.60s' (example: byte * 2^20)", units);
+    return *units == '\0';
+}
+
+// --- disks ---------------------------------------------------------------------------------------
+
+// As for a .vmx file: SCSI, SATA and NVMe, IDE; then by controller and unit.
+static void place_disk(const struct reader *reader, const xmlNode *item, struct source_disk *disk)
+{
+    const char *parent = xml_child_text(item, "Parent");
+    const xmlNode *controller = xml_child(reader->hardware, NULL);
+    while (controller != NULL &&
+           (*parent == '\0' || strcmp(xml_child_text(controller, "InstanceID"), parent) != 0))
+        controller = xml_next(controller, NULL);
+    uint64_t type = small_number(controller, "ResourceType");
+    const char *subtype = xml_child_text(controller, "ResourceSubType");
+    uint64_t rank = type == TYPE_SCSI                     ? 1
+                    : strcasestr(subtype, "nvme") != NULL ? 4
+                    : type == TYPE_OTHER_STORAGE          ? 2
+                                                          : 3;
+    disk->order = rank << 3 * NUMBER_BITS | small_number(controller, "Address") << 2 * NUMBER_BITS |
+                  small_number(controller, "InstanceID") << NUMBER_BITS |
+                  small_number(item, "AddressOnParent");
+}
+
+static bool read_file(struct reader *reader, const char *id, struct source_disk *disk)
+{
+    const xmlNode *file = find_by(xml_child(reader->root, "References"), "File", "id", id);
+    const char *href = xml_attribute(file, "href"), *packing = xml_attribute(file, "compression");
+    if (*href == '\0') {
+        text_add(reader->why, "the file '%.60s' of the disk '%.60s' is not in References", id,
+                 disk->label);
+        return false;
+    }
+    source_set_file(disk, href);
+    disk->is_compressed = *packing != '\0' && strcasecmp(packing, "identity") != 0;
+    disk->is_chunked = *xml_attribute(file, "chunkSize") != '\0';
+    disk->file_bytes = strtoull(xml_attribute(file, "size"), NULL, 10);
+    if (strstr(href, "://") != NULL && strncasecmp(href, "file:", strlen("file:")) != 0)
+        text_copy(disk->obstacle, sizeof(disk->obstacle), "it is a URL, which is not downloaded");
+    return true;
+}
+
+// The capacity may be a property that is asked for at deployment: "${size}".
+static bool read_capacity(const struct reader *reader, const xmlNode *element,
+                          struct source_disk *disk)
+{
+    const char *capacity = xml_attribute(element, "capacity");
+    uint64_t unit = 1;
+    if (strncmp(capacity, "${", 2) == 0) {
+        TEXT(key, SOURCE_NAME_BYTES);
+        text_add(&key, "%.*s", (int)strcspn(capacity + 2, "}"), capacity + 2);
+        const xmlNode *product = find_section(reader->system, "ProductSection");
+        capacity = xml_attribute(find_by(product, "Property", "key", key.bytes), "value");
+    }
+    return parse_unit(xml_attribute(element, "capacityAllocationUnits"), &unit, reader->why) &&
+           source_parse_number("disk capacity", capacity, unit, DISK_BYTES_MAX, &disk->bytes,
+                               reader->why);
+}
+
+static bool read_disk(struct reader *reader, const xmlNode *item)
+{
+    const char *resource = xml_child_text(item, "HostResource"), *slash = strrchr(resource, '/');
+    const char *id = slash != NULL ? slash + 1 : resource;
+    const xmlNode *element =
+        find_by(find_section(reader->root, "DiskSection"), "Disk", "diskId", id);
+    struct source_disk *disk = source_add_disk(reader->vm, reader->why);
+    if (disk == NULL)
+        return false;
+    text_copy(disk->label, sizeof(disk->label), first_of(id, item_name(item)));
+    place_disk(reader, item, disk);
+    if (strstr(resource, "/file/") != NULL)
+        return read_file(reader, id, disk);
+    if (element == NULL) {
+        text_add(reader->why, "the disk '%.60s' is not in the DiskSection", disk->label);
+        return false;
+    }
+    const char *file = xml_attribute(element, "fileRef");
+    if (!read_capacity(reader, element, disk) || (*file != '\0' && !read_file(reader, file, disk)))
+        return false;
+    if (*xml_attribute(element, "parentRef") != '\0')
+        text_copy(disk->obstacle, sizeof(disk->obstacle),
+                  "it holds only the changes to another disk of the package (parentRef)");
+    else if (*file == '\0' && disk->bytes == 0)
+        text_copy(disk->obstacle, sizeof(disk->obstacle), "it has neither a file nor a capacity");
+    return true;
+}
+
+// --- other items ---------------------------------------------------------------------------------
+
+static bool read_nic(struct reader *reader, const xmlNode *item)
+{
+    struct source_nic *nic = source_add_nic(reader->vm, reader->why);
+    if (nic == NULL)
+        return false;
+    const char *connects = xml_child_text(item, "AutomaticAllocation");
+    text_copy(nic->label, sizeof(nic->label), item_name(item));
+    text_copy(nic->network, sizeof(nic->network), xml_child_text(item, "Connection"));
+    text_copy(nic->model, sizeof(nic->model), xml_child_text(item, "ResourceSubType"));
+    source_set_mac(reader->vm, nic,
+                   first_of(xml_child_text(item, "Address"), xml_child_text(item, "MACAddress")));
+    nic->is_nat = strcasecmp(nic->network, "nat") == 0;
+    nic->is_disconnected = *connects != '\0' && !source_is_true(connects);
+    return true;
+}
+
+static void omit_allocation(struct source_vm *vm, const xmlNode *item, const char *resource)
+{
+    if (strtoll(xml_child_text(item, "Reservation"), NULL, 10) > 0)
+        source_omit(vm, "%s reservation", resource);
+    if (strtoll(xml_child_text(item, "Limit"), NULL, 10) > 0)
+        source_omit(vm, "%s limit", resource);
+}
+
+static bool read_processors(struct reader *reader, const xmlNode *item)
+{
+    struct source_vm *vm = reader->vm;
+    omit_allocation(vm, item, "CPU");
+    vm->cores = 1;
+    return source_parse_count("number of vCPUs", xml_child_text(item, "VirtualQuantity"),
+                              &vm->vcpu_count, reader->why) &&
+           source_parse_count("CoresPerSocket", xml_child_text(item, "CoresPerSocket"), &vm->cores,
+                              reader->why);
+}
+
+static bool read_memory(struct reader *reader, const xmlNode *item)
+{
+    uint64_t unit = MIB;
+    omit_allocation(reader->vm, item, "memory");
+    return parse_unit(xml_child_text(item, "AllocationUnits"), &unit, reader->why) &&
+           source_parse_number("memory size", xml_child_text(item, "VirtualQuantity"), unit,
+                               SOURCE_MEMORY_BYTES_MAX, &reader->vm->memory_bytes, reader->why);
+}
+
+static bool read_item(struct reader *reader, const xmlNode *item)
+{
+    struct source_vm *vm = reader->vm;
+    const char *subtype = xml_child_text(item, "ResourceSubType");
+    switch (small_number(item, "ResourceType")) {
+    case TYPE_PROCESSOR:
+        return read_processors(reader, item);
+    case TYPE_MEMORY:
+        return read_memory(reader, item);
+    case TYPE_ETHERNET:
+        return read_nic(reader, item);
+    case TYPE_DISK:
+    case TYPE_LOGICAL_DISK:
+        return read_disk(reader, item);
+    case TYPE_IDE:
+    case TYPE_SCSI:
+    case TYPE_OTHER_STORAGE:
+    case TYPE_GRAPHICS:
+        return true;
+    case TYPE_CD:
+    case TYPE_DVD:
+        source_omit(vm, "CD-ROM drive '%s'", item_name(item));
+        return true;
+    case TYPE_FLOPPY:
+        source_omit(vm, "floppy drive '%s'", item_name(item));
+        return true;
+    case TYPE_USB:
+        source_omit(vm, "USB controllers and devices");
+        return true;
+    default:
+        if (strcasecmp(subtype, "vmware.vtpm") == 0)
+            vm->has_tpm = true;
+        else if (strcasecmp(subtype, "vmware.vmci") != 0)
+            source_omit(vm, "device '%s'", item_name(item));
+        return true;
+    }
+}
+
+// An item may give a bound of a range, or belong to some deployment options only.
+static bool is_in_effect(const struct reader *reader, const xmlNode *item)
+{
+    const char *list = xml_attribute(item, "configuration");
+    if (xml_has(item, "bound", "min") || xml_has(item, "bound", "max"))
+        return false;
+    bool is_listed = *list == '\0';
+    for (size_t length; !is_listed && *list != '\0'; list += length + strspn(list + length, " ")) {
+        length = strcspn(list, " ");
+        is_listed = length == strlen(reader->configuration) &&
+                    strncmp(list, reader->configuration, length) == 0;
+    }
+    return is_listed;
+}
+
+// --- extensions ----------------------------------------------------------------------------------
+
+static const char *vmware_setting(const struct reader *reader, const char *key)
+{
+    XML_FOR_EACH (child, reader->hardware, NULL) {
+        if (xml_has(child, "key", key))
+            return xml_attribute(child, "value");
+    }
+    return "";
+}
+
+static void read_vmware(const struct reader *reader)
+{
+    struct source_vm *vm = reader->vm;
+    const char *firmware = vmware_setting(reader, "firmware");
+    bool is_secure = source_is_true(vmware_setting(reader, "bootOptions.efiSecureBootEnabled")) ||
+                     source_is_true(vmware_setting(reader, "uefi.secureBoot.enabled"));
+    if (strcasestr(firmware, "efi") != NULL)
+        vm->firmware = is_secure ? SOURCE_SECURE_BOOT : SOURCE_UEFI;
+    else if (*firmware != '\0')
+        vm->firmware = SOURCE_BIOS;
+    source_set_uuid(vm,
+                    first_of(vmware_setting(reader, "uuid"), vmware_setting(reader, "uuid.bios")));
+    if (source_is_true(vmware_setting(reader, "nestedHVEnabled")))
+        source_omit(vm, "nested virtualization");
+}
+
+// Its NIC items lack the addresses. They are in the order of the enabled adapters.
+static void read_virtualbox(const struct reader *reader)
+{
+    struct source_vm *vm = reader->vm;
+    const xmlNode *machine = xml_child(reader->system, "Machine");
+    const xmlNode *hardware = xml_child(machine, "Hardware");
+    if (hardware == NULL)
+        return;
+    source_set_uuid(vm, first_of(xml_attribute(hardware, "uuid"), xml_attribute(machine, "uuid")));
+    bool is_uefi =
+        strcasestr(xml_attribute(xml_child(hardware, "Firmware"), "type"), "efi") != NULL;
+    vm->firmware = is_uefi ? SOURCE_UEFI : SOURCE_BIOS;
+    vm->has_tpm = xml_has(xml_child(hardware, "TrustedPlatformModule"), "type", "v2_0");
+    vm->cores = vm->vcpu_count;
+    struct source_nic *nic = vm->nics;
+    XML_FOR_EACH (adapter, xml_child(hardware, "Network"), "Adapter") {
+        if (!xml_has(adapter, "enabled", "true") || nic == vm->nics + vm->nic_count)
+            continue;
+        source_set_mac(vm, nic, xml_attribute(adapter, "MACAddress"));
+        if (xml_has(adapter, "type", "virtio"))
+            text_copy(nic->model, sizeof(nic->model), "virtio");
+        nic++;
+    }
+}
+
+// --- the envelope --------------------------------------------------------------------------------
+
+static bool find_system(struct reader *reader)
+{
+    const xmlNode *parent = xml_child(reader->root, "VirtualSystemCollection");
+    reader->system = find_section(parent != NULL ? parent : reader->root, "VirtualSystem");
+    reader->hardware = find_section(reader->system, "VirtualHardwareSection");
+    if (xml_next(reader->system, "VirtualSystem") != NULL ||
+        xml_child(parent, "VirtualSystemCollection") != NULL)
+        text_add(reader->why, "it describes several VMs (a vApp); export each VM by itself");
+    else if (reader->hardware == NULL)
+        text_add(reader->why, "it has no VirtualSystem with a VirtualHardwareSection");
+    else
+        return true;
+    return false;
+}
+
+static void choose_configuration(struct reader *reader)
+{
+    const xmlNode *section = find_section(reader->root, "DeploymentOptionSection");
+    reader->configuration = xml_attribute(xml_child(section, "Configuration"), "id");
+    XML_FOR_EACH (option, section, "Configuration") {
+        if (source_is_true(xml_attribute(option, "default")))
+            reader->configuration = xml_attribute(option, "id");
+    }
+    if (xml_next(xml_child(section, "Configuration"), "Configuration") != NULL)
+        source_omit(reader->vm, "deployment options other than '%s'", reader->configuration);
+}
+
+static void read_names(const struct reader *reader)
+{
+    struct source_vm *vm = reader->vm;
+    const xmlNode *guest = find_section(reader->system, "OperatingSystemSection");
+    text_copy(
+        vm->name, sizeof(vm->name),
+        first_of(xml_child_text(reader->system, "Name"), xml_attribute(reader->system, "id")));
+    text_copy(
+        vm->guest, sizeof(vm->guest),
+        first_of(xml_attribute(guest, "osType"),
+                 first_of(xml_child_text(guest, "OSType"), xml_child_text(guest, "Description"))));
+    text_copy(vm->notes, sizeof(vm->notes),
+              xml_child_text(find_section(reader->system, "AnnotationSection"), "Annotation"));
+    if (xml_find(reader->system, "Property") != NULL)
+        source_omit(vm, "OVF properties, with which the guest may expect to configure itself");
+}
+
+bool xml_read_ovf(const xmlNode *root, struct source_vm *vm, struct text *why)
+{
+    struct reader reader = {.root = root, .vm = vm, .why = why};
+    if (!find_system(&reader))
+        return false;
+    choose_configuration(&reader);
+    read_names(&reader);
+    XML_FOR_EACH (item, reader.hardware, NULL) {
+        if (xml_child(item, "ResourceType") != NULL && is_in_effect(&reader, item) &&
+            !read_item(&reader, item))
+            return false;
+    }
+    if (vm->memory_bytes == 0)
+        source_omit(vm, "the memory size, which the source does not give");
+    read_vmware(&reader);
+    read_virtualbox(&reader);
+    return true;
+}

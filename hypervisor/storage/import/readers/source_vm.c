@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/import/readers/source_vm.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/cli/value.h"
+#include "base/text.h"
+#include "hypervisor/storage/import/readers/charset.h"
+
+struct source_disk *source_add_disk(struct source_vm *vm, struct text *why)
+{
+    if (vm->disk_count < SOURCE_DISKS_MAX)
+        return &vm->disks[vm->disk_count++];
+    text_add(why, "it has more than %d disks", SOURCE_DISKS_MAX);
+    return NULL;
+}
+
+struct source_nic *source_add_nic(struct source_vm *vm, struct text *why)
+{
+    if (vm->nic_count < SOURCE_NICS_MAX)
+        return &vm->nics[vm->nic_count++];
+    text_add(why, "it has more than %d NICs", SOURCE_NICS_MAX);
+    return NULL;
+}
+
+void source_omit(struct source_vm *vm, const char *format, ...)
+{
+    TEXT(phrase, SOURCE_NAME_BYTES);
+    va_list arguments;
+    va_start(arguments, format);
+    text_add_arguments(&phrase, format, arguments);
+    va_end(arguments);
+    for (uint32_t i = 0; i < vm->omission_count; i++) {
+        if (strcmp(vm->omissions[i], phrase.bytes) == 0)
+            return;
+    }
+    bool is_full = vm->omission_count == SOURCE_OMISSIONS_MAX;
+    vm->omission_count += !is_full;
+    text_copy(vm->omissions[vm->omission_count - 1], SOURCE_NAME_BYTES,
+              is_full ? "further devices and settings" : phrase.bytes);
+}
+
+void source_set_file(struct source_disk *disk, const char *file)
+{
+    text_copy(disk->file, sizeof(disk->file), file);
+    if (strlen(file) >= sizeof(disk->file))
+        text_copy(disk->obstacle, sizeof(disk->obstacle), "its file name is too long");
+}
+
+void source_set_uuid(struct source_vm *vm, const char *value)
+{
+    uint8_t uuid[sizeof(vm->uuid)] = {0};
+    size_t count = 0;
+    const char *at = value;
+    for (; *at != '\0'; at++) {
+        if (strchr(" -{}", *at) != NULL)
+            continue;
+        if (!isxdigit((unsigned char)*at) || count == 2 * sizeof(uuid))
+            break;
+        unsigned digit = (unsigned)strtoul((const char[]){*at, '\0'}, NULL, 16);
+        uuid[count / 2] = (uint8_t)(uuid[count / 2] << 4 | digit);
+        count++;
+    }
+    if (*at == '\0' && count == 2 * sizeof(uuid))
+        memcpy(vm->uuid, uuid, sizeof(uuid));
+    else if (*value != '\0')
+        source_omit(vm, "the invalid UUID '%.60s'", value);
+}
+
+void source_set_mac(struct source_vm *vm, struct source_nic *nic, const char *value)
+{
+    if (*value != '\0' && !value_parse_mac(value, nic->mac, NULL))
+        source_omit(vm, "the invalid MAC address '%.60s' of %.60s", value, nic->label);
+}
+
+bool source_parse_number(const char *name, const char *value, uint64_t unit, uint64_t max,
+                         uint64_t *number, struct text *why)
+{
+    const struct value_rule rule = {.name = name, .max = max / unit > 0 ? max / unit : 1};
+    uint64_t count;
+    if (*value == '\0')
+        return true;
+    if (!value_parse_number(value, &rule, &count, why))
+        return false;
+    *number = count * unit;
+    return true;
+}
+
+bool source_parse_count(const char *name, const char *value, uint32_t *count, struct text *why)
+{
+    uint64_t number = *count;
+    bool is_valid = source_parse_number(name, value, 1, SOURCE_VCPUS_MAX, &number, why);
+    *count = (uint32_t)number;
+    return is_valid;
+}
+
+bool source_is_true(const char *value)
+{
+    return strcasecmp(value, "true") == 0 || strcasecmp(value, "yes") == 0 ||
+           strcasecmp(value, "on") == 0 || strcmp(value, "1") == 0;
+}
+
+// --- normalizing ---------------------------------------------------------------------------------
+
+#define CLEAN(string) charset_clean((string), sizeof(string), "")
+
+static uint32_t at_most(uint32_t number, uint32_t max)
+{
+    return number < max ? number : max;
+}
+
+// Stable, so that disks of the same rank stay in the order of the file.
+static void sort_disks(struct source_vm *vm)
+{
+    for (uint32_t i = 1; i < vm->disk_count; i++) {
+        struct source_disk disk = vm->disks[i];
+        uint32_t place = i;
+        for (; place > 0 && vm->disks[place - 1].order > disk.order; place--)
+            vm->disks[place] = vm->disks[place - 1];
+        vm->disks[place] = disk;
+    }
+}
+
+void source_vm_normalize(struct source_vm *vm)
+{
+    vm->disk_count = at_most(vm->disk_count, SOURCE_DISKS_MAX);
+    vm->nic_count = at_most(vm->nic_count, SOURCE_NICS_MAX);
+    vm->omission_count = at_most(vm->omission_count, SOURCE_OMISSIONS_MAX);
+    vm->vcpu_count = at_most(vm->vcpu_count, SOURCE_VCPUS_MAX);
+    vm->cores = at_most(vm->cores, SOURCE_VCPUS_MAX);
+    vm->threads = at_most(vm->threads, SOURCE_VCPUS_MAX);
+    vm->firmware = at_most(vm->firmware, SOURCE_SECURE_BOOT);
+    if (vm->memory_bytes > SOURCE_MEMORY_BYTES_MAX)
+        vm->memory_bytes = SOURCE_MEMORY_BYTES_MAX;
+    CLEAN(vm->name);
+    CLEAN(vm->guest);
+    charset_clean(vm->notes, sizeof(vm->notes), "\t\n");
+    for (struct source_disk *disk = vm->disks; disk < vm->disks + vm->disk_count; disk++) {
+        CLEAN(disk->label);
+        CLEAN(disk->file);
+        CLEAN(disk->format);
+        CLEAN(disk->obstacle);
+    }
+    for (struct source_nic *nic = vm->nics; nic < vm->nics + vm->nic_count; nic++) {
+        CLEAN(nic->label);
+        CLEAN(nic->network);
+        CLEAN(nic->model);
+    }
+    for (uint32_t i = 0; i < vm->omission_count; i++)
+        CLEAN(vm->omissions[i]);
+    sort_disks(vm);
+}

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+// The meaning of a .vmx file, as ESXi, Workstation and Fusion write it. VMware does not document
+// the keys; tests/import/test-samples compares this reader with libvirt's.
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/text.h"
+#include "hypervisor/storage/import/readers/source_vm.h"
+#include "hypervisor/storage/import/readers/vmx_file.h"
+
+enum { MIB = 1 << 20, DEFAULT_MEMORY_MIB = 32, NUMBER_DIGITS_MAX = 3, NUMBERS = 1000 };
+
+struct reader {
+    struct vmx_file file;
+    struct source_vm *vm;
+    struct text *why;
+};
+
+static const char *get(const struct reader *reader, const char *prefix, const char *name)
+{
+    return vmx_file_get(&reader->file, prefix, name);
+}
+
+static bool is_on(const struct reader *reader, const char *prefix, const char *name)
+{
+    return source_is_true(get(reader, prefix, name));
+}
+
+static bool is_off(const struct reader *reader, const char *prefix, const char *name)
+{
+    return *get(reader, prefix, name) != '\0' && !is_on(reader, prefix, name);
+}
+
+static bool ends_with(const char *string, const char *ending)
+{
+    size_t length = strlen(string);
+    return length >= strlen(ending) && strcasecmp(string + length - strlen(ending), ending) == 0;
+}
+
+// What follows PREFIX and a number in `string`; NULL if it does not begin so.
+static const char *skip_numbered(const char *string, const char *prefix, unsigned *number)
+{
+    if (string == NULL || strncmp(string, prefix, strlen(prefix)) != 0)
+        return NULL;
+    string += strlen(prefix);
+    size_t digits = strspn(string, "0123456789");
+    *number = (unsigned)strtoul(string, NULL, 10);
+    return digits > 0 && digits <= NUMBER_DIGITS_MAX ? string + digits : NULL;
+}
+
+// --- drives --------------------------------------------------------------------------------------
+
+// bios.hddOrder lists the disks to boot from, the first one first.
+static bool is_boot_disk(const struct reader *reader, const char *device)
+{
+    const char *order = get(reader, "bios", "hddorder");
+    size_t length = strcspn(order, ", ");
+    return length == strlen(device) && strncasecmp(order, device, length) == 0;
+}
+
+static bool add_drive(struct reader *reader, const char *device, uint64_t order)
+{
+    struct source_vm *vm = reader->vm;
+    const char *type = get(reader, device, "devicetype"), *file = get(reader, device, "filename");
+    if (strcasestr(type, "cdrom") != NULL || ends_with(file, ".iso")) {
+        source_omit(vm, "CD-ROM drive %s%s%s", device, ends_with(file, ".iso") ? " with " : "",
+                    ends_with(file, ".iso") ? file : "");
+        return true;
+    }
+    if (strcasestr(type, "passthru") != NULL && !ends_with(file, ".vmdk")) {
+        source_omit(vm, "SCSI passthrough device %s", device);
+        return true;
+    }
+    struct source_disk *disk = source_add_disk(vm, reader->why);
+    if (disk == NULL)
+        return false;
+    text_copy(disk->label, sizeof(disk->label), device);
+    text_copy(disk->format, sizeof(disk->format), "vmdk");
+    source_set_file(disk, file);
+    disk->order = is_boot_disk(reader, device) ? 0 : order;
+    if (!ends_with(file, ".vmdk"))
+        text_copy(disk->obstacle, sizeof(disk->obstacle), "it names no .vmdk file");
+    if (strcasestr(get(reader, device, "mode"), "nonpersistent") != NULL)
+        source_omit(vm, "the nonpersistent mode of %s: the guest's changes will be kept", device);
+    if (strcasecmp(get(reader, device, "sharing"), "multi-writer") == 0)
+        source_omit(vm, "the sharing of %s with other VMs: this VM gets its own copy", device);
+    return true;
+}
+
+// Without bios.hddOrder, the first SCSI disk is the system disk of nearly every VM that has one.
+static bool read_drive(struct reader *reader, const char *device)
+{
+    static const char *const buses[] = {"scsi", "sata", "ide", "nvme"};
+    for (unsigned bus = 0; bus < sizeof(buses) / sizeof(buses[0]); bus++) {
+        unsigned number = 0, unit = 0;
+        const char *rest = skip_numbered(skip_numbered(device, buses[bus], &number), ":", &unit);
+        if (rest == NULL || *rest != '\0')
+            continue;
+        TEXT(controller, SOURCE_WORD_BYTES);
+        text_add(&controller, "%s%u", buses[bus], number);
+        if (!is_off(reader, controller.bytes, "present"))
+            return add_drive(reader, device, 1 + (bus * NUMBERS + number) * NUMBERS + unit);
+        source_omit(reader->vm, "%s, whose controller is not present", device);
+    }
+    return true;
+}
+
+// --- NICs ----------------------------------------------------------------------------------------
+
+static const char *first_of(const char *one, const char *other)
+{
+    return *one != '\0' ? one : other;
+}
+
+static const char *find_network(const struct reader *reader, const char *device)
+{
+    const char *type = get(reader, device, "connectiontype");
+    const char *name = first_of(
+        get(reader, device, "networkname"),
+        first_of(get(reader, device, "dvs.portgroupid"), get(reader, device, "opaquenetwork.id")));
+    if (strcasecmp(type, "custom") == 0)
+        name = first_of(name, get(reader, device, "vnet"));
+    return first_of(name, first_of(type, "bridged"));
+}
+
+static bool add_nic(struct reader *reader, const char *device)
+{
+    struct source_nic *nic = source_add_nic(reader->vm, reader->why);
+    if (nic == NULL)
+        return false;
+    // A NIC keeps its old address of the other kind when its type is changed.
+    const char *type = get(reader, device, "addresstype"), *fixed = get(reader, device, "address"),
+               *generated = get(reader, device, "generatedaddress");
+    bool is_static = *type == '\0' || strcasecmp(type, "static") == 0;
+    text_copy(nic->label, sizeof(nic->label), device);
+    text_copy(nic->network, sizeof(nic->network), find_network(reader, device));
+    text_copy(nic->model, sizeof(nic->model), get(reader, device, "virtualdev"));
+    source_set_mac(reader->vm, nic,
+                   is_static ? first_of(fixed, generated) : first_of(generated, fixed));
+    nic->is_nat = strcasecmp(get(reader, device, "connectiontype"), "nat") == 0;
+    nic->is_disconnected = is_off(reader, device, "startconnected");
+    return true;
+}
+
+static bool read_nics(struct reader *reader)
+{
+    for (unsigned number = 0; number < NUMBERS; number++) {
+        TEXT(device, SOURCE_WORD_BYTES);
+        text_add(&device, "ethernet%u", number);
+        if (is_on(reader, device.bytes, "present") && !add_nic(reader, device.bytes))
+            return false;
+    }
+    return true;
+}
+
+// --- everything else -----------------------------------------------------------------------------
+
+static void omit_device(struct source_vm *vm, const char *device)
+{
+    static const struct {
+        const char *prefix, *phrase;
+    } kinds[] = {
+        {"floppy", "floppy drive"},        {"serial", "serial port"},
+        {"parallel", "parallel port"},     {"pcipassthru", "PCI passthrough device"},
+        {"sharedfolder", "shared folder"}, {"nvdimm", "persistent memory"},
+    };
+    unsigned number;
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        if (skip_numbered(device, kinds[i].prefix, &number) != NULL)
+            source_omit(vm, "%s %s", kinds[i].phrase, device);
+    }
+    if (strncmp(device, "usb", strlen("usb")) == 0 || strcmp(device, "ehci") == 0)
+        source_omit(vm, "USB controllers and devices");
+    if (strcmp(device, "sound") == 0)
+        source_omit(vm, "sound device");
+}
+
+static bool read_devices(struct reader *reader)
+{
+    static const char ending[] = ".present";
+    for (size_t i = 0; i < reader->file.count; i++) {
+        const struct vmx_entry *entry = &reader->file.entries[i];
+        TEXT(device, SOURCE_WORD_BYTES);
+        if (!ends_with(entry->key, ending))
+            continue;
+        text_add(&device, "%.*s", (int)(strlen(entry->key) - strlen(ending)), entry->key);
+        // A misspelt value must not make a disk disappear.
+        if (!source_is_true(entry->value) && strcasecmp(entry->value, "false") != 0 &&
+            strcasecmp(entry->value, "no") != 0 && strcmp(entry->value, "0") != 0) {
+            text_add(reader->why, "line %u: %.60s is '%.60s', not TRUE or FALSE", entry->line,
+                     entry->key, entry->value);
+            return false;
+        }
+        if (!source_is_true(entry->value))
+            continue;
+        omit_device(reader->vm, device.bytes);
+        if (!read_drive(reader, device.bytes))
+            return false;
+    }
+    return read_nics(reader);
+}
+
+static void omit_settings(const struct reader *reader)
+{
+    static const struct {
+        const char *key, *phrase;
+    } settings[] = {
+        {"checkpoint.vmstate", "the suspended state: the guest boots as after a power failure"},
+        {"sched.mem.min", "memory reservation"},
+        {"sched.mem.minsize", "memory reservation"},
+        {"sched.mem.max", "memory limit"},
+        {"sched.mem.shares", "memory shares"},
+        {"sched.cpu.min", "CPU reservation"},
+        {"sched.cpu.max", "CPU limit"},
+        {"sched.cpu.shares", "CPU shares"},
+        {"sched.cpu.affinity", "CPU affinity"},
+        {"vhv.enable", "nested virtualization"},
+        {"vcpu.hotadd", "CPU hot-add"},
+        {"mem.hotadd", "memory hot-add"},
+        {"mks.enable3d", "3D graphics"},
+        {"remotedisplay.vnc.enabled", "VNC settings"},
+        {"vm.genid", "VM generation ID"},
+        {"disk.enableuuid", "the serial numbers of the disks"},
+        {"smbios.reflecthost", "the host's SMBIOS data"},
+        {"bios.bootorder", "the boot order: the VM boots from its first disk"},
+    };
+    static const char *const defaults[] = {"", "0", "-1", "false", "normal", "all", "unlimited"};
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        const char *value = get(reader, NULL, settings[i].key);
+        bool is_default = false;
+        for (size_t k = 0; k < sizeof(defaults) / sizeof(defaults[0]); k++)
+            is_default = is_default || strcasecmp(value, defaults[k]) == 0;
+        if (!is_default)
+            source_omit(reader->vm, "%s", settings[i].phrase);
+    }
+}
+
+// vSphere writes some characters of a name as %XX.
+static void copy_name(char name[SOURCE_NAME_BYTES], const char *value)
+{
+    struct text text;
+    text_init(&text, name, SOURCE_NAME_BYTES);
+    for (const char *at = value; *at != '\0'; at++) {
+        bool is_escape =
+            *at == '%' && at[1] >= '2' && at[1] <= '7' && isxdigit((unsigned char)at[2]);
+        text_add(&text, "%c",
+                 is_escape ? (char)strtoul((const char[]){at[1], at[2], '\0'}, NULL, 16) : *at);
+        at += is_escape ? 2 : 0;
+    }
+}
+
+static bool read_firmware(const struct reader *reader)
+{
+    const char *firmware = get(reader, NULL, "firmware");
+    bool is_bios = *firmware == '\0' || strcasecmp(firmware, "bios") == 0;
+    reader->vm->firmware = is_bios                                       ? SOURCE_BIOS
+                           : is_on(reader, "uefi.secureboot", "enabled") ? SOURCE_SECURE_BOOT
+                                                                         : SOURCE_UEFI;
+    if (is_bios || strcasestr(firmware, "efi") != NULL)
+        return true;
+    text_add(reader->why, "the firmware is '%.60s', not bios or efi", firmware);
+    return false;
+}
+
+static bool check_kind(const struct reader *reader)
+{
+    if (*get(reader, "encryption", "data") != '\0' && *get(reader, NULL, "memsize") == '\0')
+        text_add(reader->why, "the VM is encrypted; remove the encryption in VMware first");
+    else if (*get(reader, "config", "version") == '\0' && *get(reader, NULL, "memsize") == '\0' &&
+             *get(reader, "virtualhw", "version") == '\0')
+        text_add(reader->why, "it is not a .vmx file: it has no config.version and no memSize");
+    else if (strncasecmp(get(reader, NULL, "guestos"), "arm-", strlen("arm-")) == 0)
+        text_add(reader->why, "the guest is for Arm processors, not x86");
+    else
+        return true;
+    return false;
+}
+
+static bool read_vm(struct reader *reader)
+{
+    struct source_vm *vm = reader->vm;
+    struct text *why = reader->why;
+    copy_name(vm->name, get(reader, NULL, "displayname"));
+    text_copy(vm->guest, sizeof(vm->guest), get(reader, NULL, "guestos"));
+    text_copy(vm->notes, sizeof(vm->notes), get(reader, NULL, "annotation"));
+    source_set_uuid(vm, get(reader, "uuid", "bios"));
+    vm->has_tpm = is_on(reader, "vtpm", "present");
+    vm->memory_bytes = (uint64_t)DEFAULT_MEMORY_MIB * MIB;
+    vm->vcpu_count = vm->cores = 1;
+    bool is_valid =
+        check_kind(reader) && read_firmware(reader) &&
+        source_parse_number("memSize", get(reader, NULL, "memsize"), MIB, SOURCE_MEMORY_BYTES_MAX,
+                            &vm->memory_bytes, why) &&
+        source_parse_count("numvcpus", get(reader, NULL, "numvcpus"), &vm->vcpu_count, why) &&
+        source_parse_count("cpuid.coresPerSocket", get(reader, "cpuid", "corespersocket"),
+                           &vm->cores, why) &&
+        read_devices(reader);
+    omit_settings(reader);
+    return is_valid;
+}
+
+bool source_read_vmx(const char *bytes, size_t length, struct source_vm *vm, struct text *why)
+{
+    struct reader reader = {.vm = vm, .why = why};
+    bool is_valid = vmx_file_parse(&reader.file, bytes, length, why) && read_vm(&reader);
+    vmx_file_deinit(&reader.file);
+    return is_valid;
+}

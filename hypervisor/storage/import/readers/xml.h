@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// Untrusted XML, through libxml2. A document type is refused, so there are no entities. Elements
+// and attributes are found by their local name in any letter case: exporters differ in prefixes and
+// name spaces, and some use prefixes that they never declare.
+#pragma once
+
+#include <libxml/tree.h>
+
+#include "hypervisor/storage/import/readers/source_vm.h"
+
+typedef bool xml_reader(const xmlNode *root, struct source_vm *vm, struct text *why);
+xml_reader xml_read_ovf, xml_read_domain, xml_read_hyperv;
+
+// All of these take NULL for `node`, and strings are "" if there are none. Strings last as long as
+// the document, and have no blanks around them.
+const char *xml_name(const xmlNode *node);
+bool xml_is(const xmlNode *node, const char *name);
+// The first child with this name, and the next one after `node`. A NULL `name` matches all.
+const xmlNode *xml_child(const xmlNode *node, const char *name);
+const xmlNode *xml_next(const xmlNode *node, const char *name);
+// The first element with this name anywhere below `node`.
+const xmlNode *xml_find(const xmlNode *node, const char *name);
+const char *xml_text(const xmlNode *node);
+const char *xml_child_text(const xmlNode *node, const char *name);
+const char *xml_attribute(const xmlNode *node, const char *name);
+// Whether the attribute has this value, in any letter case.
+bool xml_has(const xmlNode *node, const char *name, const char *value);
+
+#define XML_FOR_EACH(child, parent, name)                                                          \
+    for (const xmlNode *child = xml_child((parent), (name)); (child) != NULL;                      \
+         (child) = xml_next((child), (name)))

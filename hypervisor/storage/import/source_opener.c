@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/import/source_opener.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/storage/import/readers/charset.h"
+
+const char *source_last_name(const char *path)
+{
+    const char *name = path + strlen(path);
+    while (name > path && name[-1] != '/' && name[-1] != '\\')
+        name--;
+    return name;
+}
+
+bool source_has_ending(const char *path, const char *ending)
+{
+    size_t length = strlen(path);
+    return length >= strlen(ending) && strcasecmp(path + length - strlen(ending), ending) == 0;
+}
+
+// As this host would write it: in UTF-8, with slashes, without "[datastore] " and a URL's escapes.
+static void respell(const char *path, struct text *spelling)
+{
+    TEXT(ignored, 1);
+    CLEANUP_FREE char *decoded = charset_decode(path, strlen(path), "", &ignored);
+    const char *at = decoded != NULL ? decoded : path;
+    if (*at == '[' && strstr(at, "] ") != NULL)
+        at = strstr(at, "] ") + strlen("] ");
+    for (; *at != '\0'; at++) {
+        bool is_escape =
+            *at == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2]);
+        int byte = is_escape ? (int)strtoul((const char[]){at[1], at[2], '\0'}, NULL, 16) : *at;
+        text_add(spelling, "%c", byte == '\\' ? '/' : byte);
+        at += is_escape ? 2 : 0;
+    }
+}
+
+bool source_names_match(const char *path, const char *name)
+{
+    TEXT(spelling, PATH_MAX);
+    respell(path, &spelling);
+    return strcasecmp(source_last_name(path), name) == 0 ||
+           strcasecmp(source_last_name(spelling.bytes), name) == 0;
+}
+
+// --- searching -----------------------------------------------------------------------------------
+
+struct search {
+    struct source_opener *opener;
+    const struct vhd_file *from;
+    struct vhd_file **file;
+    unsigned flags;
+};
+
+static bool is_elsewhere(int result)
+{
+    return result == -ENOENT || result == -ENOTDIR || result == -EPERM || result == -ENAMETOOLONG;
+}
+
+static int try_path(const struct search *search, const char *path)
+{
+    struct vhd_posix_opener confined;
+    vhd_posix_opener_init(&confined, VHD_POSIX_CONFINED | search->flags);
+    confined.allowed = search->opener->allowed.descriptor;
+    if (*source_last_name(path) == '.')
+        return -EPERM;
+    int result = confined.opener.open(&confined.opener, search->from, path, false, search->file);
+    if (result != -EPERM || (search->opener->top_formats >> vhd_content_of_name(path) & 1) == 0)
+        return result;
+    confined.allowed = search->opener->top.descriptor;
+    return confined.opener.open(&confined.opener, search->from, path, false, search->file);
+}
+
+// The longest tail of the path that exists wins, so that copies of two datastores stay apart.
+static int try_tails(const struct search *search, const char *path)
+{
+    const struct source_folder *folders[] = {&search->opener->top, &search->opener->allowed};
+    int result = -ENOENT;
+    for (const char *tail = path; tail != NULL && is_elsewhere(result); tail = strchr(tail, '/')) {
+        tail += strspn(tail, "/");
+        result = *tail != '\0' ? try_path(search, tail) : -ENOENT;
+        for (size_t i = 0; i < 2 && is_elsewhere(result) && *tail != '\0'; i++) {
+            TEXT(whole, 2 * PATH_MAX);
+            text_add(&whole, "%s/%s", folders[i]->path, tail);
+            if (folders[i]->descriptor >= 0)
+                result = try_path(search, whole.bytes);
+        }
+    }
+    return result;
+}
+
+static int find(struct search *search, const char *path)
+{
+    TEXT(spelling, PATH_MAX);
+    respell(path, &spelling);
+    search->flags = VHD_POSIX_EXACT_CASE;
+    int first = try_path(search, path);
+    if (!is_elsewhere(first))
+        return first;
+    int result = try_tails(search, path);
+    if (is_elsewhere(result))
+        result = try_tails(search, spelling.bytes);
+    search->flags = 0;
+    if (is_elsewhere(result))
+        result = try_tails(search, spelling.bytes);
+    struct text *notes = search->opener->notes;
+    if (result == 0 && notes != NULL && strcmp(spelling.bytes, (*search->file)->name) != 0)
+        text_add(notes, "Using %s for %s.\n", (*search->file)->name, path);
+    return is_elsewhere(result) ? first : result;
+}
+
+static int open_file(struct vhd_opener *base, const struct vhd_file *from, const char *path,
+                     bool is_writable, struct vhd_file **file)
+{
+    struct source_opener *opener = (struct source_opener *)base;
+    struct vhd_posix_opener plain;
+    struct search search = {.opener = opener, .from = from, .file = file};
+    vhd_posix_opener_init(&plain, 0);
+    if (is_writable)
+        return -EROFS;
+    if (from == NULL)
+        return plain.opener.open(&plain.opener, NULL, path, false, file);
+    int result = find(&search, path);
+    if (result < 0)
+        return result;
+    opener->opened =
+        memory_resize(opener->opened, opener->opened_count + 1, sizeof(*opener->opened));
+    memcpy(opener->opened[opener->opened_count++], (*file)->identity, sizeof(*opener->opened));
+    return 0;
+}
+
+int source_opener_open(struct source_opener *opener, const struct vhd_file *from, const char *path,
+                       struct vhd_file **file, struct text *why)
+{
+    int result = open_file(&opener->posix.opener, from, path, false, file);
+    if (result < 0 && why != NULL)
+        text_add(why, "%s: %s", path,
+                 result == -EBUSY    ? "the disk is in use; stop the VM that runs on it"
+                 : result == -EINVAL ? "not a regular file"
+                 : result == -EPERM
+                     ? "it is outside the source's directory; use --allow-dir to permit that"
+                     : vhd_opener_error_text(result));
+    return result;
+}
+
+// --- setup ---------------------------------------------------------------------------------------
+
+void source_opener_init(struct source_opener *opener)
+{
+    *opener = (struct source_opener){.top = {.descriptor = -1}, .allowed = {.descriptor = -1}};
+    vhd_posix_opener_init(&opener->posix, VHD_POSIX_CONFINED);
+    opener->posix.opener.open = open_file;
+}
+
+void source_opener_deinit(struct source_opener *opener)
+{
+    cleanup_close_descriptor(&opener->top.descriptor);
+    cleanup_close_descriptor(&opener->allowed.descriptor);
+    free(opener->opened);
+}
+
+bool source_folder_set(struct source_folder *folder, const char *path, struct text *why)
+{
+    cleanup_close_descriptor(&folder->descriptor);
+    int result = path_named_resolve(path, R_OK, folder->path);
+    folder->descriptor =
+        result < 0 ? result : path_named_open(folder->path, O_RDONLY | O_DIRECTORY, 0);
+    if (folder->descriptor >= 0)
+        return true;
+    text_add(why, "%s: %s", path, path_beneath_error_text(folder->descriptor));
+    folder->descriptor = -1;
+    return false;
+}

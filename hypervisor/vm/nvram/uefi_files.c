@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/nvram/uefi_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/nvram/variable_store.h"
+
+#define HOST_CODE     "/usr/share/OVMF/OVMF_CODE_4M.fd"
+#define HOST_KEYS     "/usr/share/OVMF/OVMF_VARS_4M.ms.fd"
+// Debian stopped building these 2 MB images before it took Secure Boot out of HOST_CODE.
+#define HOST_OLD_CODE "/usr/share/OVMF/OVMF_CODE.fd"
+
+enum { VARIABLES_BYTES = 528 << 10, CODE_BYTES = (4 << 20) - VARIABLES_BYTES };
+
+// --- the code ------------------------------------------------------------------------------------
+
+// Not every build can enforce Secure Boot, and its compressed code does not tell. So one that was
+// chosen for it has a name of its own.
+const char *uefi_code_name(enum hardware_uefi uefi)
+{
+    return uefi == HARDWARE_UEFI_SECURE ? VM_UEFI_SECURE_CODE : VM_UEFI_CODE;
+}
+
+static bool is_installed(const char *path, struct text *why)
+{
+    if (access(path, F_OK) == 0)
+        return true;
+    text_add(why, "the VM boots with UEFI, but %s is missing; install the package ovmf", path);
+    return false;
+}
+
+static bool is_firmware_volume(const char *path)
+{
+    enum { SIGNATURE_AT = 40 };
+    char signature[4];
+    CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
+    return file >= 0 &&
+           pread(file, signature, sizeof(signature), SIGNATURE_AT) == sizeof(signature) &&
+           memcmp(signature, "_FVH", sizeof(signature)) == 0;
+}
+
+// Other builds of OVMF would look for their variables elsewhere, and silently keep none.
+static bool check_code(const char *path, struct text *why)
+{
+    CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
+    if (file < 0) {
+        text_add(why, "%s: %s", path, path_beneath_error_text(-errno));
+        return false;
+    }
+    if (!is_firmware_volume(path) || lseek(file, 0, SEEK_END) == CODE_BYTES)
+        return true;
+    text_add(why, "%s: --uefi needs a 4 MB build of OVMF without its variables, such as " HOST_CODE,
+             path);
+    return false;
+}
+
+// Such a build would hang without a word. Only its name tells; Debian's other names are links to
+// it.
+static bool check_needs_no_smm(const char *path, struct text *why)
+{
+    char real[PATH_MAX];
+    if (path_named_resolve(path, R_OK, real) != 0 || strstr(basename(real), ".secboot.") == NULL)
+        return true;
+    text_add(why,
+             "%s: this build of OVMF needs SMM, which lunvm does not emulate; for Secure Boot use "
+             "`--uefi secure` with Debian 12's OVMF_CODE_4M.fd, the default",
+             path);
+    return false;
+}
+
+const char *uefi_choose_code(enum hardware_uefi uefi, const char *named, struct text *why)
+{
+    if (named != NULL)
+        return check_code(named, why) && check_needs_no_smm(named, why) ? named : NULL;
+    if (!is_installed(HOST_CODE, why))
+        return NULL;
+    if (uefi != HARDWARE_UEFI_SECURE || access(HOST_OLD_CODE, F_OK) == 0)
+        return HOST_CODE;
+    text_add(why, "this host's OVMF has Secure Boot only with SMM, which lunvm does not emulate; "
+                  "give --firmware with OVMF_CODE_4M.fd from Debian 12's package ovmf");
+    return NULL;
+}
+
+// --- the VM's copies -----------------------------------------------------------------------------
+
+static bool is_missing(const char *directory, const char *name)
+{
+    TEXT(path, VM_PATH_BYTES);
+    struct stat found;
+    text_add(&path, "%s/%s", directory, name);
+    return lstat(path.bytes, &found) != 0 && errno == ENOENT;
+}
+
+bool uefi_files_reset(const char *directory, struct text *why)
+{
+    return is_installed(UEFI_HOST_VARIABLES, why) &&
+           machine_file_take_in(directory, UEFI_HOST_VARIABLES, VM_UEFI_VARIABLES, why);
+}
+
+// A VM may be created with firmware of any kind, but a wrong file must not replace its OVMF.
+static bool check_replacement(const char *directory, const char *name, const char *code,
+                              struct text *why)
+{
+    TEXT(present, VM_PATH_BYTES);
+    text_add(&present, "%s/%s", directory, name);
+    if (!is_firmware_volume(present.bytes) || is_firmware_volume(code))
+        return true;
+    text_add(why, "%s: not UEFI firmware; to boot with it, add `--uefi off`", code);
+    return false;
+}
+
+bool uefi_files_provide(const char *directory, enum hardware_uefi uefi, const char *code,
+                        struct text *why)
+{
+    const char *name = uefi_code_name(uefi);
+    if (code != NULL || is_missing(directory, name)) {
+        code = uefi_choose_code(uefi, code, why);
+        if (code == NULL || !check_replacement(directory, name, code, why) ||
+            !machine_file_take_in(directory, code, name, why))
+            return false;
+    }
+    return !is_missing(directory, VM_UEFI_VARIABLES) || uefi_files_reset(directory, why);
+}
+
+// --- the variables -------------------------------------------------------------------------------
+
+bool uefi_check_variables(struct nvram *variables, const char *path, struct text *why)
+{
+    uint32_t length;
+    nvram_bytes(variables, &length);
+    if (length != VARIABLES_BYTES)
+        text_add(why,
+                 "%s: has %u bytes, but UEFI variables have %d; restore it from a backup, or "
+                 "discard it with `lunvm set --reset-uefi`",
+                 path, length, VARIABLES_BYTES);
+    return length == VARIABLES_BYTES;
+}
+
+static bool enroll(struct variable_store *store, struct text *why)
+{
+    struct variable_store keys;
+    if (!is_installed(HOST_KEYS, why))
+        return false;
+    CLEANUP_FREE uint8_t *bytes = memory_new(VARIABLES_BYTES);
+    CLEANUP_CLOSE int file = open(HOST_KEYS, O_RDONLY | O_CLOEXEC);
+    if (file < 0 || read(file, bytes, VARIABLES_BYTES) != VARIABLES_BYTES ||
+        !variable_store_open(&keys, bytes, VARIABLES_BYTES) ||
+        !variable_store_has_platform_key(&keys)) {
+        text_add(why, "cannot read the Secure Boot keys from " HOST_KEYS);
+        return false;
+    }
+    if (variable_store_enroll(store, &keys))
+        return true;
+    text_add(why,
+             "the UEFI variables have no free space for the Secure Boot keys; discard them with "
+             "`lunvm set --reset-uefi`");
+    return false;
+}
+
+bool uefi_apply_secure_boot(struct nvram *variables, enum hardware_uefi uefi, struct text *why)
+{
+    struct variable_store store;
+    uint32_t length;
+    uint8_t *bytes = nvram_bytes(variables, &length);
+    if (!variable_store_open(&store, bytes, length)) {
+        vm_log("the UEFI variables are incomplete and left to the firmware to repair; the Secure "
+               "Boot setting is applied at the next start");
+        return true;
+    }
+    bool is_secure = uefi == HARDWARE_UEFI_SECURE;
+    bool needs_keys = is_secure && !variable_store_has_platform_key(&store);
+    if (needs_keys && !enroll(&store, why))
+        return false;
+    if (variable_store_switch_secure_boot(&store, is_secure) || needs_keys)
+        variables->version++;
+    return true;
+}

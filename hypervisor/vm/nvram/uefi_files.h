@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// The firmware of a VM with UEFI: copies of Debian's OVMF in its directory, so that every node has
+// the same. What returns false or NULL has put one sentence into `why`.
+#pragma once
+
+#include "hypervisor/engine/native/devices/nvram/nvram.h"
+#include "hypervisor/vm/vm.h"
+
+#define UEFI_HOST_VARIABLES "/usr/share/OVMF/OVMF_VARS_4M.fd"
+
+// The name of the code in the VM's directory.
+const char *uefi_code_name(enum hardware_uefi uefi);
+// The file to take the code from: `named` by the user, if it fits, or for NULL the host's.
+const char *uefi_choose_code(enum hardware_uefi uefi, const char *named, struct text *why);
+
+// Copies the code and the variables into `directory` where they are missing. `code`: NULL, or a
+// file that replaces the code in any case.
+bool uefi_files_provide(const char *directory, enum hardware_uefi uefi, const char *code,
+                        struct text *why);
+// Replaces the variables by those of a new VM.
+bool uefi_files_reset(const char *directory, struct text *why);
+
+// Whether `variables`, which messages call `path`, have the size that the firmware expects.
+bool uefi_check_variables(struct nvram *variables, const char *path, struct text *why);
+// Before a boot: enables or disables Secure Boot in `variables`, and enrolls the host's default
+// keys if it needs them.
+bool uefi_apply_secure_boot(struct nvram *variables, enum hardware_uefi uefi, struct text *why);

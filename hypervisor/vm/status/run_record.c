@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/status/run_record.h"
+
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/text.h"
+#include "hypervisor/vm/vm_glance.h"
+
+#define RUN       VM_RUN_ATTRIBUTE
+#define CRASHES   "user.lunvm.crashes"
+#define PROTECTED VM_PROTECTED_ATTRIBUTE
+
+enum { VALUE_BYTES = 1024, LOCK_MODE = S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH };
+
+static const char *const end_names[] = {[RUN_STOPPED] = "stopped",
+                                        [RUN_OPEN] = "open",
+                                        [RUN_CRASHED] = "crashed",
+                                        [RUN_PANICKED] = "panicked",
+                                        [RUN_WATCHDOG] = "watchdog"};
+
+const char *const run_actor_names[RUN_ACTORS] = {"", "guest", "user", "ha", "host"};
+
+enum run_actor run_actor_parse(const char *name)
+{
+    for (enum run_actor actor = 0; name != NULL && actor < RUN_ACTORS; actor++) {
+        if (strcmp(name, run_actor_names[actor]) == 0)
+            return actor;
+    }
+    return RUN_BY_UNKNOWN;
+}
+
+// `value` is zeroed.
+static bool read_value(const struct vm *vm, const char *name, char value[VALUE_BYTES])
+{
+    const struct peek_answer *seen = vm_glance_find(vm, PEEK_ATTRIBUTE, VM_LOCK, name);
+    if (seen != NULL) {
+        vm_glance_copy(seen, value, VALUE_BYTES);
+        return seen->length > 0;
+    }
+    CLEANUP_CLOSE int file = vm_open(vm, VM_LOCK, O_RDONLY, 0);
+    return file >= 0 && fgetxattr(file, name, value, VALUE_BYTES - 1) > 0;
+}
+
+// Each value names the VM's directory, so a copy made with `cp -a` does not inherit it.
+static struct json_object *load(const struct vm *vm, const char *name)
+{
+    char value[VALUE_BYTES] = "";
+    if (!read_value(vm, name, value))
+        return NULL;
+    struct json_object *object = json_tokener_parse(value);
+    if (json_object_get_uint64(json_object_object_get(object, "inode")) == vm->inode)
+        return object;
+    json_object_put(object);
+    return NULL;
+}
+
+// Releases `object`. NULL removes the attribute.
+static void store(const struct vm *vm, const char *name, struct json_object *object)
+{
+    CLEANUP_CLOSE int file = vm_open(vm, VM_LOCK, O_RDWR | (object != NULL ? O_CREAT : 0),
+                                     object != NULL ? LOCK_MODE : 0);
+    if (file >= 0 && object != NULL) {
+        cli_json_add_number(object, "inode", vm->inode);
+        const char *value = json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN);
+        if (fsetxattr(file, name, value, strlen(value), 0) == 0)
+            fsync(file);
+    } else if (file >= 0 && fremovexattr(file, name) == 0) {
+        fsync(file);
+    }
+    json_object_put(object);
+}
+
+static const char *text_of(struct json_object *object, const char *name)
+{
+    const char *text = json_object_get_string(json_object_object_get(object, name));
+    return text != NULL ? text : "";
+}
+
+// --- the last run --------------------------------------------------------------------------------
+
+void run_record_read(const struct vm *vm, struct run_record *record)
+{
+    struct json_object *object = load(vm, RUN);
+    *record = (struct run_record){.end = RUN_STOPPED};
+    for (size_t i = 0; i < sizeof(end_names) / sizeof(end_names[0]); i++) {
+        if (strcmp(text_of(object, "end"), end_names[i]) == 0)
+            record->end = (enum run_end)i;
+    }
+    record->by = run_actor_parse(text_of(object, "by"));
+    record->since_s = json_object_get_int64(json_object_object_get(object, "since"));
+    text_copy(record->node, sizeof(record->node), text_of(object, "node"));
+    text_copy(record->group, sizeof(record->group), text_of(object, "group"));
+    text_copy(record->reason, sizeof(record->reason), text_of(object, "reason"));
+    json_object_put(object);
+}
+
+static void write_run(const struct vm *vm, const struct vm_runner *runner, enum run_end end,
+                      enum run_actor by, const char *reason)
+{
+    struct json_object *object = json_object_new_object();
+    cli_json_add_text(object, "end", end_names[end]);
+    cli_json_add_text(object, "by", run_actor_names[by]);
+    cli_json_add_number(object, "since", (uint64_t)time(NULL));
+    cli_json_add_text(object, "node", runner->node);
+    cli_json_add_text(object, "group", runner->group);
+    cli_json_add_text(object, "reason", reason);
+    store(vm, RUN, object);
+}
+
+void run_record_begin(const struct vm *vm, const struct vm_runner *runner)
+{
+    write_run(vm, runner, RUN_OPEN, RUN_BY_UNKNOWN, "");
+}
+
+void run_record_end(const struct vm *vm, const struct vm_runner *runner, enum run_end end,
+                    enum run_actor by, const char *reason)
+{
+    struct run_record record;
+    run_record_read(vm, &record);
+    if (strcmp(record.group, runner->group) == 0)
+        write_run(vm, runner, end, by, reason);
+}
+
+void run_record_acknowledge(const struct vm *vm)
+{
+    store(vm, RUN, NULL);
+}
+
+// --- crashes -------------------------------------------------------------------------------------
+
+unsigned run_record_count_crash(const struct vm *vm, int64_t period_s)
+{
+    struct json_object *before = load(vm, CRASHES), *after = json_object_new_object();
+    struct json_object *old = json_object_object_get(before, "times");
+    struct json_object *times = json_object_new_array();
+    int64_t now_s = time(NULL);
+    size_t count = json_object_is_type(old, json_type_array) ? json_object_array_length(old) : 0;
+    for (size_t i = count >= RUN_CRASHES_MAX ? count - RUN_CRASHES_MAX + 1 : 0; i < count; i++) {
+        int64_t time_s = json_object_get_int64(json_object_array_get_idx(old, i));
+        if (time_s > now_s - period_s)
+            json_object_array_add(times, json_object_new_int64(time_s));
+    }
+    json_object_array_add(times, json_object_new_int64(now_s));
+    unsigned recent = (unsigned)json_object_array_length(times);
+    json_object_object_add(after, "times", times);
+    json_object_put(before);
+    store(vm, CRASHES, after);
+    return recent;
+}
+
+void run_record_forget_crashes(const struct vm *vm)
+{
+    store(vm, CRASHES, NULL);
+}
+
+// --- protection ----------------------------------------------------------------------------------
+
+bool run_record_is_protected(const struct vm *vm)
+{
+    struct json_object *object = load(vm, PROTECTED);
+    bool is_protected = object != NULL;
+    json_object_put(object);
+    return is_protected;
+}
+
+void run_record_set_protected(const struct vm *vm, bool is_protected)
+{
+    if (run_record_is_protected(vm) != is_protected)
+        store(vm, PROTECTED, is_protected ? json_object_new_object() : NULL);
+}

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 PURE += $(addprefix hypervisor/engine/native/boot/,acpi.c acpi_devices.c acpi_pc.c aml.c fw_cfg.c)
-PURE += $(addprefix hypervisor/engine/native/devices/,device_state.c power.c range_bus.c topology.c)
+PURE += $(addprefix hypervisor/engine/native/devices/,device_state.c power.c range_bus.c)
+PURE += hypervisor/vm/hardware/topology.c hypervisor/link/screen/vga_registers.c
 PURE += $(addprefix hypervisor/engine/native/devices/legacy/,pc_power.c pvpanic.c serial.c)
 PURE += $(addprefix hypervisor/engine/native/devices/pci/,pc_bridges.c pci.c pci_slots.c watchdog.c)
 PURE += $(wildcard hypervisor/engine/native/devices/net/e1000*.c)
@@ -10,7 +11,7 @@ PURE += $(wildcard hypervisor/engine/native/devices/display/*.c hypervisor/engin
 PURE += hypervisor/link/screen/screen_render.c hypervisor/link/screen/screen_frame.c
 PURE += hypervisor/engine/native/devices/nvram/tpm_crb.c hypervisor/vm/nvram/variable_store.c
 PURE += hypervisor/manage/memory/shares.c $(wildcard hypervisor/manage/placement/*.c)
-PURE += $(addprefix hypervisor/engine/native/moving/,convergence.c hand_over_rule.c)
+PURE += hypervisor/engine/native/moving/convergence.c hypervisor/link/moving/hand_over_rule.c
 
 # lunvm emulates a PC, and uses the x86 interface of KVM.
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm)
@@ -23,7 +24,7 @@ lunvm-plan_LIBRARIES := hypervisor fs/protocol vhd base
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-vnc)
 lunvm-vnc_SOURCES   := hypervisor/link/vnc/lunvm_vnc.c
-lunvm-vnc_LIBRARIES := hypervisor/link/vnc hypervisor/link/screen hypervisor/engine/native/devices/display base
+lunvm-vnc_LIBRARIES := hypervisor/link/vnc hypervisor/link/screen base
 lunvm-vnc_LDLIBS    := -lvncserver -lpng
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-import)

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// A machine's control socket: QMP (hypervisor/keeper/qmp.h) for processes of root's on its node.
+// A machine's control socket: QMP (hypervisor/link/qmp.h) for processes of root's on its node.
 // Requests of one client are carried out one after another. A client that does not read what it is
 // told has to go, so that nobody waits for it.
 #pragma once
 
 #include <stdbool.h>
 
-#include "hypervisor/keeper/qmp.h"
+#include "hypervisor/link/qmp.h"
 
 struct event_base;
 

@@ -14,17 +14,14 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/engine/native/machine/life.h"
-#include "hypervisor/engine/native/machine/orders.h"
-#include "hypervisor/engine/native/moving/arrival.h"
-#include "hypervisor/engine/native/parts/parts.h"
-#include "hypervisor/keeper/far_line.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/far_line.h"
+#include "hypervisor/link/moving/arrival.h"
 #include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 static struct event *watch(struct keeper *keeper, int file, event_callback_fn call)
 {
@@ -63,8 +60,8 @@ static int take_signals(void)
 void keeper_cut(struct keeper *keeper)
 {
     keeper->is_cut = true;
-    if (keeper->life > 0)
-        kill(keeper->life, SIGKILL);
+    if (keeper->life.process > 0)
+        kill(keeper->life.process, SIGKILL);
 }
 
 static void on_signal(int signals, short what, void *context)
@@ -77,11 +74,12 @@ static void on_signal(int signals, short what, void *context)
         return;
     if (signal.ssi_signo == SIGTERM)
         keeper_outcome_crash(keeper, RUN_CRASHED, "its supervisor was terminated");
-    if (keeper->life > 0 && waitpid(keeper->life, &waited, WNOHANG) == keeper->life) {
-        keeper->status = life_status(waited);
+    if (keeper->life.process > 0 &&
+        waitpid(keeper->life.process, &waited, WNOHANG) == keeper->life.process) {
+        keeper->status = keeper->life.engine->status(waited);
         if (WIFSIGNALED(waited) && !keeper->is_cut)
             vm_log("the VM process was killed by a signal: %s", strsignal(WTERMSIG(waited)));
-        keeper->life = -1;
+        keeper->life.process = -1;
         event_base_loopbreak(keeper->base);
     }
     keeper_move_hear_child(keeper);
@@ -92,7 +90,7 @@ static void on_signal(int signals, short what, void *context)
 
 bool keeper_order(const struct keeper *keeper, enum order order, uint64_t number)
 {
-    return message_send(keeper->channel, &(struct message){(uint8_t)order, 0, number});
+    return engine_order(&keeper->life, order, 0, number);
 }
 
 // What happens to the guest then.
@@ -171,8 +169,8 @@ static void on_report(int channel, short what, void *context)
 {
     struct keeper *keeper = context;
     struct message report;
-    (void)what;
-    while (message_receive(channel, &report)) {
+    (void)channel, (void)what;
+    while (keeper->life.engine->hear(&keeper->life, &report)) {
         if (report.what == REPORT_PANICKED)
             on_panic(keeper, report.number != 0);
         else if (report.what == REPORT_WATCHDOG)
@@ -199,35 +197,32 @@ static void on_report(int channel, short what, void *context)
 
 static void live(struct keeper *keeper)
 {
-    int pair[2];
-    CHECK(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == 0);
+    struct machine_options *machine = &keeper->vm->machine;
     const struct life_files files = {
-        keeper->line.its_end, pair[1], {keeper->vm->lock, keeper->vm->here}};
+        keeper->line.its_end, {keeper->vm->lock, keeper->vm->here}, true};
     keeper->state = KEEPER_STARTS;
     keeper->is_held = keeper->is_cut = keeper->begins = false;
     keeper->status = EXIT_FAILURE;
     memset(keeper->memory, 0, sizeof(keeper->memory));
-    keeper->channel = pair[0];
     keeper_devices_begin(keeper);
     keeper_nvram_hear_change(keeper);
     keeper_clock_begin(keeper);
     keeper_tpm_renew(keeper);
-    keeper->life = life_begin(&keeper->vm->machine, &files);
-    close(pair[1]);
-    keeper->vm->machine.arrives = NULL; // the next one boots
+    engine_begin(engine_of(machine), &keeper->life, machine, &files);
+    machine->arrives = NULL; // the next one boots
     if (keeper->move.arrival != NULL)
         keeper_move_receive(keeper);
-    struct event *reports = watch(keeper, keeper->channel, on_report);
-    while (keeper->life > 0)
+    struct event *reports = watch(keeper, keeper->life.channel, on_report);
+    while (keeper->life.process > 0)
         event_base_loop(keeper->base, EVLOOP_ONCE);
-    on_report(keeper->channel, EV_READ, keeper); // what it said last
+    on_report(keeper->life.channel, EV_READ, keeper); // what it said last
     keeper_clock_end(keeper);
     keeper_cdrom_end_boot(keeper);
     keeper_move_end(keeper);
     keeper_devices_end(keeper);
     keeper_tpm_end(keeper);
     event_free(reports);
-    close(keeper->channel);
+    engine_end(&keeper->life, keeper->vm);
 }
 
 // True: another one follows.
@@ -272,7 +267,8 @@ static bool prepare(struct keeper *keeper, struct text *why)
     if (arrival == NULL)
         return disk_exports_begin(&keeper->exports, vm, why);
     vm->machine.arrives = &arrival->manifest.slots;
-    vm->machine.is_lazy = arrival->may_be_lazy;
+    vm->machine.is_lazy =
+        arrival->may_be_lazy && engine_can(engine_of(&vm->machine), ENGINE_LAZY_RESTORE, NULL);
     disk_exports_expect(&keeper->exports, vm, vm->machine.arrives);
     return true;
 }
@@ -312,14 +308,13 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     keeper = (struct keeper){.vm = vm,
                              .base = event_base_new(),
                              .started = started,
-                             .move = {.arrival = arrival, .base = -1},
+                             .move = {.arrival = arrival},
                              .status = EXIT_FAILURE,
                              .guest_patience_s = KEEPER_GUEST_PATIENCE_S};
     CHECK(keeper.base != NULL);
     vm_run_path(vm, "console", console);
     vm_run_path(vm, "control", control);
     vm_run_path(vm, "agent", agent);
-    vm->machine.parts = parts_all;
     vm->machine.ports[0] = (struct virtio_console_options){KEEPER_AGENT_PORT, agent};
     const struct control_socket_config config = {keeper.base, control, keeper_command, &keeper};
     watch(&keeper, take_signals(), on_signal);

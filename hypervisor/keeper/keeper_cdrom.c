@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -183,9 +183,9 @@ static int change(struct keeper *keeper, const char *file, const char **why)
         return -EIO;
     }
     *why = "the VM process does not respond; the change takes effect when the VM is reset";
-    const struct message order = {ORDER_MEDIUM, (uint8_t)drive->socket, drive->medium};
     keeper->cdrom.is_changing = true;
-    return message_send(keeper->channel, &order) ? REPORT_MEDIUM : -EIO;
+    return engine_order(&keeper->life, ORDER_MEDIUM, drive->socket, drive->medium) ? REPORT_MEDIUM
+                                                                                   : -EIO;
 }
 
 int keeper_cdrom_eject(struct keeper *keeper, struct json_object *arguments, const char **why)

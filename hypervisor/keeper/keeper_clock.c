@@ -5,10 +5,9 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/legacy/rtc.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/engine/native/machine/machine_clock.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/hardware/machine_clock.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm_clock.h"
 
 // The zone is that of this moment, so a guest that follows a change to summer time has no offset,

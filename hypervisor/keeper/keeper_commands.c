@@ -9,13 +9,12 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
-#include "hypervisor/engine/native/machine/orders.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_shares.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/storage/disk_switch.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/vm_parts.h"
 
 static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
@@ -62,7 +61,7 @@ static int64_t resident_bytes(pid_t process)
 static int query_usage(struct keeper *keeper, struct json_object **result, const char **why)
 {
     clockid_t clock;
-    if (clock_getcpuclockid(keeper->life, &clock) != 0) {
+    if (clock_getcpuclockid(keeper->life.process, &clock) != 0) {
         *why = "the VM process has exited";
         return -ESRCH;
     }
@@ -71,7 +70,7 @@ static int query_usage(struct keeper *keeper, struct json_object **result, const
                            json_object_new_uint64(host_clock_ns(CLOCK_MONOTONIC)));
     json_object_object_add(*result, "cpu_ns", json_object_new_uint64(host_clock_ns(clock)));
     json_object_object_add(*result, "memory_bytes",
-                           json_object_new_int64(resident_bytes(keeper->life)));
+                           json_object_new_int64(resident_bytes(keeper->life.process)));
     json_object_object_add(*result, "disks", disk_exports_count(&keeper->exports));
     return 0;
 }
@@ -82,13 +81,13 @@ static int query_resources(struct keeper *keeper, struct json_object **result, c
     const struct machine_options *machine = &keeper->vm->machine;
     clockid_t clock;
     *why = "the VM process has exited";
-    if (keeper->life <= 0 || clock_getcpuclockid(keeper->life, &clock) != 0)
+    if (keeper->life.process <= 0 || clock_getcpuclockid(keeper->life.process, &clock) != 0)
         return -ESRCH;
     *result = json_object_new_object();
     json_object_object_add(*result, "cpu_ns", json_object_new_uint64(host_clock_ns(clock)));
     json_object_object_add(*result, "vcpus", json_object_new_uint64(machine->vcpu_count));
     json_object_object_add(*result, "memory_bytes",
-                           json_object_new_int64(resident_bytes(keeper->life)));
+                           json_object_new_int64(resident_bytes(keeper->life.process)));
     json_object_object_add(*result, "memory_size_bytes",
                            json_object_new_uint64(machine->memory_bytes));
     return 0;

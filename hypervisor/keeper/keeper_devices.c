@@ -11,7 +11,6 @@
 #include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/nic_orders.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm_check.h"
@@ -82,8 +81,7 @@ void keeper_devices_tell_lost(struct keeper *keeper, uint32_t slots)
     for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
         if ((slots >> (MACHINE_CARD_SLOT + i) & 1) == 0)
             continue;
-        message_send(keeper->channel,
-                     &(struct message){ORDER_PULL, (uint8_t)(MACHINE_CARD_SLOT + i), 0});
+        engine_order(&keeper->life, ORDER_PULL, MACHINE_CARD_SLOT + i, 0);
         keeper->last_card = i;
     }
 }
@@ -156,9 +154,9 @@ static const char *text_of(struct json_object *arguments, const char *name)
 static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_options *card,
                       const struct card_files *files, struct text *why)
 {
-    const struct message order = {ORDER_PLUG, (uint8_t)slot, 0};
-    bool is_sent = card != NULL ? nic_order_send(keeper->channel, slot, card, files)
-                                : message_send(keeper->channel, &order);
+    const struct life *life = &keeper->life;
+    bool is_sent = card != NULL ? life->engine->plug_card(life, slot, card, files)
+                                : engine_order(life, ORDER_PLUG, slot, 0);
     if (!is_sent)
         text_add(why, "the VM process does not respond");
     return is_sent;
@@ -296,8 +294,7 @@ int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const 
     if (index < 0)
         return -EINVAL;
     *why = "the VM process does not respond";
-    const struct message order = {ORDER_NIC_LINK, keeper->card_slots[index], is_up};
-    return message_send(keeper->channel, &order) ? 0 : -EIO;
+    return engine_order(&keeper->life, ORDER_NIC_LINK, keeper->card_slots[index], is_up) ? 0 : -EIO;
 }
 
 // --- going ---------------------------------------------------------------------------------------
@@ -317,7 +314,7 @@ static void on_no_answer(int none, short what, void *context)
     struct keeper *keeper = context;
     (void)none;
     (void)what;
-    message_send(keeper->channel, &(struct message){ORDER_KEEP, (uint8_t)keeper->change.slot, 0});
+    engine_order(&keeper->life, ORDER_KEEP, keeper->change.slot, 0);
     end_change(keeper,
                "the guest did not release the device within 30 seconds, so it is still attached; "
                "try again when the guest has booted, or use `lunvm detach --force`");
@@ -361,9 +358,13 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
            "`lunvm detach --force`";
     if (keeper->state == KEEPER_PAUSED && !is_forced)
         return -EBUSY;
+    struct text text;
+    text_init(&text, keeper->why, sizeof(keeper->why));
+    *why = keeper->why;
+    if (is_forced && !engine_can(keeper->life.engine, ENGINE_FORCED_DETACH, &text))
+        return -EOPNOTSUPP;
     *why = "the VM process does not respond";
-    const struct message order = {is_forced ? ORDER_PULL : ORDER_EJECT, (uint8_t)slot, 0};
-    if (!message_send(keeper->channel, &order))
+    if (!engine_order(&keeper->life, is_forced ? ORDER_PULL : ORDER_EJECT, slot, 0))
         return -EIO;
     keeper->change.slot = slot;
     keeper->change.is_leaving = true;

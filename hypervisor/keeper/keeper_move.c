@@ -7,24 +7,19 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/random.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/cleanup.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
-#include "hypervisor/engine/native/moving/arrival.h"
-#include "hypervisor/engine/native/moving/hand_over.h"
-#include "hypervisor/engine/native/moving/shared_base.h"
-#include "hypervisor/engine/native/moving/step.h"
-#include "hypervisor/engine/native/moving/streams.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/moving/arrival.h"
+#include "hypervisor/link/moving/hand_over.h"
+#include "hypervisor/link/moving/step.h"
 #include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/hardware/host_clock.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/metrics/host_counters.h"
 
 enum { TICK_US = 250000, DOWNTIME_MS_MAX = 3600000, BYTES_PER_S_MIN = 1 << 20 };
@@ -105,8 +100,9 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
 }
 
 // `trouble`: NULL, or what is said if nothing else was.
-static void end_arrival(struct keeper_move *move, const char *trouble)
+static void end_arrival(struct keeper *keeper, const char *trouble)
 {
+    struct keeper_move *move = &keeper->move;
     if (trouble != NULL) {
         section_stream_fail(&move->arrival->from, "%s", trouble);
         vm_log("%s", move->arrival->why.bytes);
@@ -114,6 +110,7 @@ static void end_arrival(struct keeper_move *move, const char *trouble)
     stop_timer(move);
     hand_over_deinit(&move->hand_over);
     arrival_end(move->arrival);
+    keeper->life.engine->end_receiving(&keeper->life);
     move->arrival = NULL;
 }
 
@@ -137,7 +134,7 @@ static void end_here(struct keeper *keeper)
             keeper,
             "the other node has nevertheless taken the VM over; check its state with `lunvm show`");
     else
-        end_arrival(&keeper->move,
+        end_arrival(keeper,
                     "the VM's disks have been used since this state was captured, so it cannot be "
                     "resumed; if the VM is off or saved, boot it with `lunvm start --force`");
 }
@@ -200,7 +197,7 @@ void keeper_move_hear_child(struct keeper *keeper)
     if (move->mover == 0 || waitpid(move->mover, NULL, WNOHANG) != move->mover)
         return;
     move->mover = 0;
-    if (keeper->is_cut || keeper->life < 0)
+    if (keeper->is_cut || keeper->life.process < 0)
         return;
     if (!move->departure->may_be_offered)
         run_here(keeper);
@@ -227,42 +224,14 @@ void keeper_move_end(struct keeper *keeper)
     if (move->departure != NULL)
         end_departure(keeper, "the VM was stopped or reset");
     if (move->arrival != NULL)
-        end_arrival(move, "the VM stopped while its state was being loaded");
-    lazy_load_free(move->load);
-    move->load = NULL;
-    shared_base_put(keeper->vm, move->base);
-    move->base = -1;
-}
-
-// The mover's socket to the machine's process; -1 and errno. `file` goes with ORDER_MOVE, unless
-// -1.
-static int call_machine(const struct keeper *keeper, int file)
-{
-    int pair[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
-        return -1;
-    const int files[] = {pair[1], file};
-    message_send_files(keeper->channel, &(struct message){ORDER_MOVE, 0, 0}, files,
-                       file >= 0 ? 2 : 1);
-    close(pair[1]);
-    return pair[0];
+        end_arrival(keeper, "the VM stopped while its state was being loaded");
 }
 
 // --- arriving ------------------------------------------------------------------------------------
 
 static bool receive(struct keeper *keeper, struct arrival *arrival)
 {
-    struct keeper_move *move = &keeper->move;
-    if (arrival->manifest.is_linked) {
-        move->base =
-            shared_base_get(keeper->vm, arrival->manifest.id, arrival->name, &arrival->why);
-        if (move->base < 0)
-            return false;
-    }
-    struct arrival_target target = {keeper->life, call_machine(keeper, move->base), keeper->channel,
-                                    NULL};
-    bool is_there = arrival_receive(arrival, keeper->vm, &target);
-    move->load = target.load;
+    bool is_there = keeper->life.engine->receive(&keeper->life, arrival, keeper->vm);
     if (is_there && (arrival->is_of_snapshot || arrival->manifest.is_linked)) {
         keeper_order(keeper, ORDER_GENERATION, 0);
         keeper_devices_tell_lost(keeper, arrival->manifest.lost_slots);
@@ -302,7 +271,7 @@ void keeper_move_hear_state(struct keeper *keeper)
     arrival_say(arrival, "runs");
     vm_lock_again(keeper->vm, &keeper->runner);
     arrival_say(arrival, "settled");
-    end_arrival(&keeper->move, NULL);
+    end_arrival(keeper, NULL);
 }
 
 // --- leaving -------------------------------------------------------------------------------------
@@ -314,20 +283,6 @@ static void describe(const struct keeper *keeper, struct manifest *manifest)
     keeper_devices_get_slots(keeper, &manifest->slots);
     manifest->lent_bytes = keeper->memory[VIRTIO_BALLOON_LENT];
     manifest->plugged_bytes = keeper->memory[VIRTIO_MEM_PLUGGED];
-}
-
-static pid_t start_mover(const struct keeper *keeper, struct departure *departure)
-{
-    CLEANUP_CLOSE int dirty_pages = dirty_pages_make(machine_all_memory(&keeper->vm->machine));
-    CLEANUP_CLOSE int machine = dirty_pages >= 0 ? call_machine(keeper, dirty_pages) : -1;
-    pid_t parent = getpid(), child = machine >= 0 ? fork() : -1;
-    if (child != 0)
-        return child;
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent) {
-        lazy_load_wait(keeper->move.load);
-        departure_run(departure, &keeper->exports, machine, dirty_pages);
-    }
-    _exit(0);
 }
 
 static int depart(struct keeper *keeper, const struct departure_wish *wish, const char **why)
@@ -342,9 +297,8 @@ static int depart(struct keeper *keeper, const struct departure_wish *wish, cons
     if (departure == MAP_FAILED)
         return -ENOMEM;
     departure->wish = *wish;
-    departure->process = keeper->life;
     describe(keeper, &departure->manifest);
-    pid_t mover = start_mover(keeper, departure);
+    pid_t mover = keeper->life.engine->depart(&keeper->life, departure, &keeper->exports);
     if (mover < 0) {
         keeper_order(keeper, ORDER_STAY, 0);
         munmap(departure, sizeof(*departure));

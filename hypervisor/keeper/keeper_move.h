@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A keeper's part in a move: it starts the mover or receives the machine, and then finds out whose
-// the machine is (hypervisor/engine/native/moving/hand_over.h). Until it knows, the guest stays
+// the machine is (hypervisor/link/moving/hand_over.h). Until it knows, the guest stays
 // frozen.
 //
 //   leaves    copies ─ the mover is done ───────────────────────────► the machine ends here
@@ -11,8 +11,8 @@
 // Events MIGRATION tell how far it is, and with a "status" other than "active" how it has ended.
 #pragma once
 
-#include "hypervisor/engine/native/moving/departure.h"
-#include "hypervisor/engine/native/moving/hand_over.h"
+#include "hypervisor/link/moving/departure.h"
+#include "hypervisor/link/moving/hand_over.h"
 
 struct arrival;
 struct keeper;
@@ -23,8 +23,6 @@ struct keeper_move {
     struct departure *departure; // shared with the mover; NULL: the machine does not leave
     pid_t mover;                 // 0: it has ended
     struct arrival *arrival;     // NULL: it does not arrive
-    struct lazy_load *load;      // of this life; NULL: its memory was there at once
-    int base;                    // of this life, a linked clone's; else -1
     struct hand_over hand_over;  // of an arrival, which ends it when its guest runs
     struct event *timer;
     uint64_t ticket;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The supervisor's part in the UEFI variables and the TPM's state: it loads each file into an NVRAM
-// (hypervisor/engine/native/devices/nvram/nvram.h), and saves that whenever the guest has changed
+// (hypervisor/vm/hardware/nvram.h), and saves that whenever the guest has changed
 // it.
 //
 //   REPORT_NVRAM ─ 20 ms, for the rest of the change ─► a child writes the file ─┬─► saved
@@ -12,7 +12,7 @@
 
 #include <sys/types.h>
 
-#include "hypervisor/engine/native/devices/nvram/nvram.h"
+#include "hypervisor/vm/hardware/nvram.h"
 
 struct event;
 struct json_object;

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 
 #define NS_PER_S        UINT64_C(1000000000)
 // A guest that has ignored the power button for so long shuts down of its own accord.

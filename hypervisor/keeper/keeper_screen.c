@@ -10,14 +10,14 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
+#include "base/host/socket_files.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vhost/socket_files.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/engine/native/moving/nodes.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/link/screen/screen_files.h"
 #include "hypervisor/link/screen/screen_keys.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { HOLD_MS = 100, HOLD_MS_MAX = 10000 };
 

@@ -6,12 +6,11 @@
 #include <limits.h>
 #include <sys/types.h>
 
-#include "hypervisor/engine/native/machine/orders.h"
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/keeper/console_line.h"
 #include "hypervisor/keeper/control_socket.h"
 #include "hypervisor/vm/disk_exports.h"
 
-#include "hypervisor/engine/native/devices/virtio/virtio_mem.h"
 #include "hypervisor/keeper/keeper_cdrom.h"
 #include "hypervisor/keeper/keeper_move.h"
 #include "hypervisor/keeper/keeper_nvram.h"
@@ -40,8 +39,7 @@ struct keeper {
     struct keeper_cdrom cdrom;
     int started; // whom to tell that the first life has begun; -1: done
     enum keeper_state state;
-    pid_t life;                            // -1: it is over
-    int channel;                           // to it: hypervisor/engine/native/machine/orders.h
+    struct life life;
     int status;                            // of the last one
     uint64_t memory[VIRTIO_MEM_KINDS];     // what the guest has told of it
     uint8_t card_slots[MACHINE_CARDS_MAX]; // of the PCI bus, for each of vm->machine.cards

@@ -6,8 +6,8 @@
 #include <sys/wait.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 // A command that kills swtpm is repeated for each new one.
 enum { RESTARTS_MAX = 3, WHY_BYTES = 300 };
@@ -71,8 +71,7 @@ void keeper_tpm_hear_loss(struct keeper *keeper)
            is_restarted ? "a new one continues with the TPM's state"
                         : "the TPM fails all commands until the VM is reset or migrated");
     const int files[] = {process->commands, process->control};
-    message_send_files(keeper->channel, &(struct message){ORDER_TPM, 0, 0}, files,
-                       is_restarted ? 2 : 0);
+    engine_order_files(&keeper->life, ORDER_TPM, files, is_restarted ? 2 : 0);
     struct json_object *data = json_object_new_object();
     json_object_object_add(data, "error", json_object_new_string(cause.bytes));
     json_object_object_add(data, "restarted", json_object_new_boolean(is_restarted));

@@ -14,7 +14,7 @@
 // Functions return false with one sentence in the stream's `why`.
 #pragma once
 
-#include "hypervisor/engine/native/machine/section.h"
+#include "hypervisor/link/section.h"
 #include "hypervisor/vm/vm.h"
 
 // `since`: NULL, for all of it.

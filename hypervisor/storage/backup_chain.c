@@ -9,7 +9,7 @@
 #include "base/host/progress.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
 

@@ -14,10 +14,10 @@
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/storage/backup_stage.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/signal_cleanup.h"
 

@@ -14,11 +14,11 @@
 #include "base/host/progress.h"
 #include "base/text.h"
 #include "fs/protocol/file_identity.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/disk_serials.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { DATA_BYTES_MAX = 1 << 20 };
 

@@ -10,7 +10,7 @@
 
 #include "base/host/progress.h"
 #include "fs/protocol/clone_request.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 #include "vhd/edit/copy.h"
 #include "vhd/edit/source.h"
 #include "vhd/host/file_posix.h"

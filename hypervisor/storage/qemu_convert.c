@@ -21,7 +21,7 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/host/progress.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/program.h"
 
 enum {

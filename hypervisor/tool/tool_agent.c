@@ -6,7 +6,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 

@@ -12,11 +12,11 @@
 #include "base/host/local_socket.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/memory/pool.h"
 #include "hypervisor/manage/memory/shares.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { LOOK_EVERY_S = 2 };
 

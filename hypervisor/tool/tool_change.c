@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_firmware.h"

@@ -11,7 +11,8 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/linked_clone.h"
+#include "hypervisor/engine/engine.h"
+#include "hypervisor/link/moving/linked_clone.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_firmware.h"
@@ -161,6 +162,8 @@ static int clone_linked(struct vm *vm, const char *target)
         return tool_fail(
             "%s: a linked clone needs a saved VM; run `lunvm save` while the VM is running",
             vm->name);
+    if (!engine_can(engine_of(&vm->machine), ENGINE_LINKED_CLONES, &why))
+        return tool_fail("%s: %s", vm->name, why.bytes);
     int status = vm_take_in_turn(vm, &why) && linked_original_open(&original, vm, &why)
                      ? tool_make_machine(target, fill, &(struct wish){.vm = vm, .is_linked = true})
                      : tool_fail("%s", why.bytes);

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/terminal.h"
+#include "hypervisor/link/terminal.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 

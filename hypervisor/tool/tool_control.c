@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verbs that ask the keeper of a running machine.
 #include "base/text.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
 

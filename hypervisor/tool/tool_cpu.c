@@ -13,12 +13,12 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
-#include "hypervisor/engine/native/cpu/cpu_host.h"
-#include "hypervisor/engine/native/devices/topology.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/engine/engine.h"
+#include "hypervisor/link/nodes.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/vm/hardware/cpu_features.h"
+#include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/vm_settings.h"
 
 // --- the options of a VM -------------------------------------------------------------------------
@@ -272,7 +272,7 @@ static bool suits_all_nodes(const struct survey *survey, const struct cpu_featur
 static bool set_default(struct survey *survey, enum hardware_cpu baseline, struct text *why)
 {
     struct cpu_features host = {0};
-    return (baseline <= HARDWARE_CPU_HOST || cpu_host_features(&host, why)) &&
+    return (baseline <= HARDWARE_CPU_HOST || engine_default()->find_cpu(&host, why)) &&
            cpu_baseline_resolve(baseline, &host, &survey->nodes, &survey->standard, why) &&
            suits_all_nodes(survey, &host, baseline, why) &&
            cpu_volume_write_default(survey->volume, &survey->standard, why);
@@ -311,7 +311,8 @@ static bool survey_nodes(const struct cli_call *call, struct survey *survey, str
     TEXT(note, PATH_MAX + 200);
     if (!find_volume(call->operands[0], survey->volume, why))
         return false;
-    if (!cpu_host_features(&host, &note) || !cpu_volume_record(survey->volume, &host, &note))
+    if (!engine_default()->find_cpu(&host, &note) ||
+        !cpu_volume_record(survey->volume, &host, &note))
         escape_fprintf(stderr, "lunvm: this node's record is not updated: %s\n", note.bytes);
     for (int i = 0; i < call->given_count; i++) {
         if (strcmp(call->given[i].option->name, "forget") == 0 &&

@@ -7,7 +7,7 @@
 #include "base/host/stop_request.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/vm.h"

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/nvram/nvram_file.h"
 #include "hypervisor/vm/nvram/uefi_files.h"

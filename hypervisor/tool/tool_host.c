@@ -7,7 +7,6 @@
 #include "base/cli/value.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/ha/protection.h"
@@ -15,6 +14,7 @@
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/host/resume_list.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/program.h"
 
 enum { TIMEOUT_MS = 600000, TIMEOUT_MS_MIN = 1000, TIMEOUT_MS_MAX = 86400000 };

@@ -8,18 +8,19 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/engine/native/moving/arrival.h"
-#include "hypervisor/engine/native/moving/link.h"
-#include "hypervisor/engine/native/moving/streams.h"
+#include "hypervisor/engine/engine.h"
+#include "hypervisor/link/link.h"
+#include "hypervisor/link/moving/arrival.h"
+#include "hypervisor/link/moving/departure.h"
 #include "hypervisor/link/viewing/screen_relay.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/watcher.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/memory/pool.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // strangers among them
 
@@ -40,7 +41,7 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
     getnameinfo(address, length, peer, sizeof(peer), NULL, 0, NI_NUMERICHOST);
     bool is_known = arrival_accept(&arrival, socket, peer);
     if (is_known && section_is(&arrival.from, "stream")) {
-        streams_serve(&arrival.from);
+        engine_default()->serve_stream(&arrival.from);
         arrival_end(&arrival);
         return TOOL_EXIT_OK;
     }
@@ -54,7 +55,8 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
         arrival_end(&arrival);
         return TOOL_EXIT_OK;
     }
-    if (!is_known || !arrival_find_machine(&arrival, &vm) || !vm_settle_here(&vm, &arrival.why) ||
+    if (!is_known || !arrival_find_machine(&arrival, &vm) ||
+        !engine_of(&vm.machine)->can_receive(&arrival, &vm) || !vm_settle_here(&vm, &arrival.why) ||
         !is_open(&arrival.why) || !maintenance_admits(&vm, &arrival.why) ||
         !memory_pool_admit(&vm, &arrival.why)) {
         arrival_end(&arrival);

@@ -10,9 +10,9 @@
 #include "base/host/stop_request.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/cli/cli.h"
-#include "hypervisor/engine/native/devices/topology.h"
+#include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/vm.h"
 
 // The ids of options whose value tool_parse() stores. Flags without an id are read with cli_has().

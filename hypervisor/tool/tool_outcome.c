@@ -9,8 +9,8 @@
 #include "base/cli/json.h"
 #include "base/escape.h"
 #include "fs/protocol/command_event.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 static struct json_object *outcome; // NULL: people read it
 

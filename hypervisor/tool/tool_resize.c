@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_uses.h"

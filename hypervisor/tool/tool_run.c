@@ -7,12 +7,11 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/life.h"
-#include "hypervisor/engine/native/machine/machine_clock.h"
-#include "hypervisor/engine/native/machine/terminal.h"
-#include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/engine/engine.h"
+#include "hypervisor/link/terminal.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
+#include "hypervisor/vm/hardware/machine_clock.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 static void on_end(int signal)
@@ -21,16 +20,20 @@ static void on_end(int signal)
     _exit(128 + signal);
 }
 
-static int live_once(const struct machine_options *machine)
+static int live_once(struct machine_options *machine)
 {
-    const struct life_files none = {-1, -1, {-1, -1}};
+    const struct engine *engine = engine_of(machine);
+    const struct life_files none = {-1, {-1, -1}, false};
+    struct life life = {0};
     int waited = 0;
-    pid_t child = life_begin(machine, &none);
-    if (child < 0)
-        return tool_fail("cannot start the VM process: %s", strerror(errno));
-    while (waitpid(child, &waited, 0) < 0 && errno == EINTR)
+    engine_begin(engine, &life, machine, &none);
+    while (life.process > 0 && waitpid(life.process, &waited, 0) < 0 && errno == EINTR)
         continue;
-    return life_status(waited);
+    int status = life.process > 0 ? engine->status(waited)
+                                  : tool_fail("cannot start the VM process: %s", strerror(errno));
+    life.process = -1;
+    engine_end(&life, NULL);
+    return status;
 }
 
 static int run_run(const struct cli_call *call)
@@ -49,7 +52,6 @@ static int run_run(const struct cli_call *call)
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));
     options.machine.disk_count = options.disk_count;
     vm_uuid_complete(&options.machine.hardware);
-    options.machine.parts = parts_all;
     options.machine.clock = machine_clock_new();
     options.machine.clock->offset = machine_clock_zone(&options.machine.hardware);
     options.machine.is_unconfined = cli_has(call, "unconfined");

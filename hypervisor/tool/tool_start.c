@@ -9,10 +9,10 @@
 #include "base/cleanup.h"
 #include "base/host/progress.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/engine/native/moving/arrival.h"
-#include "hypervisor/engine/native/moving/saved_state.h"
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/keeper/keeper.h"
+#include "hypervisor/link/moving/arrival.h"
+#include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/cluster/stale_claims.h"
 #include "hypervisor/manage/host/local_vms.h"
@@ -22,6 +22,7 @@
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
@@ -96,7 +97,9 @@ static bool check_no_revert(const struct vm *vm, struct text *why)
 
 static bool settle(struct vm *vm, struct text *why)
 {
-    return check_no_revert(vm, why) && vm_access_check_all(vm, why) &&
+    return (vm->machine.pages != GUEST_PAGES_KSM ||
+            engine_can(engine_of(&vm->machine), ENGINE_MERGED_PAGES, why)) &&
+           check_no_revert(vm, why) && vm_access_check_all(vm, why) &&
            maintenance_admits(vm, why) && vm_settle_here(vm, why) && memory_pool_admit(vm, why) &&
            card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
 }
@@ -140,7 +143,7 @@ int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *o
     TEXT(why, PATH_MAX + 200);
     if (!settle(vm, &why) || !vm_mark_running(vm, &why))
         return tool_fail("%s", why.bytes);
-    if (arrival_open(&arrival, vm, &wish))
+    if (arrival_open(&arrival, vm, &wish) && engine_of(&vm->machine)->can_receive(&arrival, vm))
         return tool_launch(vm, &arrival);
     arrival_end(&arrival);
     return tool_fail("%s", arrival.why.bytes);

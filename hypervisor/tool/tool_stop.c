@@ -10,7 +10,7 @@
 #include "base/escape.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/tool/tool_protected.h"
 

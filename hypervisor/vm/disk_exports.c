@@ -12,9 +12,9 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_access.h"
 

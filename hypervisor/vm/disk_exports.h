@@ -24,7 +24,7 @@ struct disk_exports {
 // All disks of `vm`. False: `why` has what lunfs says, and what was exported so far still is.
 bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struct text *why);
 // In its place, for a machine that arrives: the sockets have their names, also in vm->machine, and
-// nothing is exported yet (hypervisor/engine/native/moving/hand_over.h).
+// nothing is exported yet (hypervisor/link/moving/hand_over.h).
 void disk_exports_expect(struct disk_exports *exports, struct vm *vm,
                          const struct machine_slots *slots);
 void disk_exports_end(struct disk_exports *exports);

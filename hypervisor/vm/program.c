@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 // -1: it cannot be run, and we have said so. `end` becomes `its_file`, one of its standard ones;
 // -1: it has ours.

@@ -18,7 +18,6 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vhost/vhost_vsock.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_nics.h"

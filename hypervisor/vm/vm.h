@@ -17,7 +17,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "hypervisor/engine/native/machine/machine.h"
+#include "hypervisor/vm/hardware/machine_options.h"
 
 struct json_object;
 struct stat;
@@ -177,7 +177,7 @@ struct vm_runner {
     bool is_running; // or may be:
     int error;       // 0, or the errno for which nobody can tell
     char node[HOST_NAME_MAX + 1];
-    char group[VM_GROUP_BYTES]; // where other nodes reach the keeper: hypervisor/keeper/far_line.h
+    char group[VM_GROUP_BYTES]; // where other nodes reach the keeper: hypervisor/link/far_line.h
 };
 void vm_find_runner(const struct vm *vm, struct vm_runner *runner);
 // This node, and a new group. False: the host has no random numbers.

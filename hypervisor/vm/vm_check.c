@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/topology.h"
+#include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/legacy/rtc.h"
+#include "hypervisor/vm/hardware/machine_clock.h"
 
 enum { FILE_BYTES_MAX = 256 };
 

@@ -17,7 +17,6 @@
 #include "base/crc32c.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/ahci/atapi.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_access.h"
 

@@ -18,7 +18,7 @@
 #include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_glance.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/hardware.h"
+#include "hypervisor/vm/hardware/hardware.h"
 #include "hypervisor/vm/vm_check.h"
 
 enum key { TAP, BRIDGE, VLAN, MODEL, MAC, MTU, QUEUES, LINK, KEYS };

@@ -6,7 +6,7 @@
 // What returns false has put one sentence into `why`. `card->tap` points into the input.
 #pragma once
 
-#include "hypervisor/engine/native/devices/net/card.h"
+#include "hypervisor/vm/hardware/card.h"
 
 struct hardware;
 struct json_object;

@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "hypervisor/engine/native/devices/hardware.h"
+#include "hypervisor/vm/hardware/hardware.h"
 
 struct json_object;
 struct text;

@@ -3,7 +3,7 @@
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_settings.h"
 
-#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 #define AT(name)     .offset = offsetof(struct hardware, name)

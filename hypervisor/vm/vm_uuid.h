@@ -2,7 +2,7 @@
 // The setting `uuid`: the VM's identity in SMBIOS. All zeros is none.
 #pragma once
 
-#include "hypervisor/engine/native/devices/hardware.h"
+#include "hypervisor/vm/hardware/hardware.h"
 
 struct text;
 

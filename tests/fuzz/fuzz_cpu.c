@@ -5,10 +5,10 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
 #include "hypervisor/engine/native/cpu/cpu_fit.h"
 #include "hypervisor/engine/native/cpu/cpu_leaves.h"
 #include "hypervisor/engine/native/cpu/cpu_msrs.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
 #include "hypervisor/engine/native/devices/device_state.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -18,36 +18,41 @@ FUZZ_membership   := $(FUZZ_BASE) $(filter fs/cluster/membership/%,$(PURE)) \
 FUZZ_control      := $(FUZZ_BASE) fs/control/control_request.c
 FUZZ_vhd          := $(FUZZ_BASE) $(filter-out %/file_posix.c %/new_file.c vhd/tool/%,$(wildcard vhd/*.c vhd/*/*.c)) \
                      base/random.c tests/lib/image_states.c tests/sim/image/cut_file.c tests/sim/lib/disk_pages.c
+NATIVE            := hypervisor/engine/native
 FUZZ_ring         := $(FUZZ_BASE) base/virtio/virtio_ring.c fs/export/queue/virtio_block.c base/virtio/guest_memory.c
 FUZZ_device       := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/guest_memory.c \
-                     $(addprefix hypervisor/engine/native/devices/,device_state.c guest_ram.c interrupts.c pci/msix.c pci/pci.c) \
-                     $(filter-out %/served_devices.c,$(wildcard hypervisor/engine/native/devices/virtio/*.c))
+                     $(addprefix $(NATIVE)/devices/,device_state.c guest_ram.c interrupts.c pci/msix.c pci/pci.c) \
+                     $(filter-out %/served_devices.c,$(wildcard $(NATIVE)/devices/virtio/*.c))
 
 FUZZ_TARGETS      += flash tpm
-FUZZ_tpm          := $(FUZZ_BASE) hypervisor/engine/native/devices/device_state.c $(wildcard hypervisor/engine/native/devices/nvram/*.c)
+FUZZ_tpm          := $(FUZZ_BASE) $(NATIVE)/devices/device_state.c $(wildcard $(NATIVE)/devices/nvram/*.c) \
+                     hypervisor/vm/hardware/nvram.c
 FUZZ_flash        := $(FUZZ_tpm) hypervisor/vm/nvram/variable_store.c tests/guests/sample_store.c
 
 FUZZ_TARGETS      += ahci
-FUZZ_ahci         := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/engine/native/devices/ahci/*.c) \
-                     $(addprefix hypervisor/engine/native/devices/,device_state.c pci/pci.c)
+FUZZ_ahci         := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard $(NATIVE)/devices/ahci/*.c) \
+                     $(addprefix $(NATIVE)/devices/,device_state.c pci/pci.c)
 
 FUZZ_TARGETS      += e1000 virtio_net
-FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard hypervisor/engine/native/devices/net/e1000*.c) \
-                     $(addprefix hypervisor/engine/native/devices/,device_state.c pci/pci.c)
-FUZZ_virtio_net   := $(FUZZ_device) base/escape.c $(wildcard hypervisor/engine/native/devices/net/*.c) \
-                     $(addprefix hypervisor/engine/native/devices/,vhost/vhost_kernel.c vm_log.c)
+FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard $(NATIVE)/devices/net/e1000*.c) \
+                     $(addprefix $(NATIVE)/devices/,device_state.c pci/pci.c)
+FUZZ_virtio_net   := $(FUZZ_device) base/escape.c $(wildcard $(NATIVE)/devices/net/*.c) \
+                     $(NATIVE)/devices/vhost/vhost_kernel.c hypervisor/vm/log/vm_log.c \
+                     $(addprefix hypervisor/vm/hardware/,bridge.c card.c netlink.c)
 
 FUZZ_TARGETS      += cpu
-FUZZ_cpu          := $(FUZZ_BASE) $(wildcard hypervisor/engine/native/cpu/*.c) hypervisor/engine/native/devices/device_state.c hypervisor/engine/native/devices/topology.c
+FUZZ_cpu          := $(FUZZ_BASE) $(wildcard $(NATIVE)/cpu/*.c) $(NATIVE)/devices/device_state.c \
+                     $(addprefix hypervisor/vm/hardware/,cpu_features.c cpu_words.c topology.c)
 
 FUZZ_TARGETS      += board
-FUZZ_board        := $(FUZZ_device) $(addprefix hypervisor/engine/native/devices/,port_bus.c legacy/pc_power.c legacy/rtc.c \
+FUZZ_board        := $(FUZZ_device) $(addprefix $(NATIVE)/devices/,port_bus.c legacy/pc_power.c legacy/rtc.c \
                      legacy/serial.c pci/pc_bridges.c pci/watchdog.c)
 
 FUZZ_TARGETS      += vga input
-FUZZ_vga          := $(FUZZ_BASE) $(wildcard hypervisor/engine/native/devices/display/*.c) hypervisor/link/screen/screen_render.c \
-                     $(addprefix hypervisor/engine/native/devices/,device_state.c pci/pci.c)
-FUZZ_input        := $(FUZZ_BASE) $(wildcard hypervisor/engine/native/devices/input/*.c) hypervisor/engine/native/devices/device_state.c
+FUZZ_vga          := $(FUZZ_BASE) $(wildcard $(NATIVE)/devices/display/*.c) \
+                     $(addprefix hypervisor/link/screen/,screen_render.c vga_registers.c) \
+                     $(addprefix $(NATIVE)/devices/,device_state.c pci/pci.c)
+FUZZ_input        := $(FUZZ_BASE) $(wildcard $(NATIVE)/devices/input/*.c) $(NATIVE)/devices/device_state.c
 
 FUZZ_TARGETS      += vmfs
 FUZZ_vmfs         := $(FUZZ_BASE) tests/vmfs/builder.c \

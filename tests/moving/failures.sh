@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2317,SC2154 # scripts for a node's shell; faults are called by their names; $vm is the user's
-# A machine at work moves from n1 to n2. One side stands still at a step of hypervisor/engine/native/moving/steps.def, something
+# A machine at work moves from n1 to n2. One side stands still at a step of hypervisor/link/moving/steps.def, something
 # fails, and it goes on. Then the guest works in one place and misses nothing; it may be lost only with the side that
 # has it, and then boots again. For nodes on this kernel (test-failures) and hosts with their own (scenarios/failures.sh).
 #
@@ -11,7 +11,7 @@
 . "$REPOSITORY/tests/moving/halting.sh"
 
 declare -A node_of=([source]=n1 [destination]=n2) number_of
-mapfile -t STEPS_ALL < <(sed -n 's/^STEP(\(.*\), \(.*\))$/\1 \2/p' "$REPOSITORY/hypervisor/engine/native/moving/steps.def")
+mapfile -t STEPS_ALL < <(sed -n 's/^STEP(\(.*\), \(.*\))$/\1 \2/p' "$REPOSITORY/hypervisor/link/moving/steps.def")
 for i in "${!STEPS_ALL[@]}"; do number_of[${STEPS_ALL[i]#* }]=$i; done
 # shellcheck disable=SC2034 # for the user
 FAULTS_ALL=({source,destination}-{lunvm,worker,stopped_worker,corosync,stopped_corosync,power} source-{patience,link})

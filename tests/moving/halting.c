@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "hypervisor/engine/native/moving/link.h"
-#include "hypervisor/engine/native/moving/step.h"
+#include "hypervisor/link/link.h"
+#include "hypervisor/link/moving/step.h"
 
 void real_reach(enum move_step step) __asm__("__real_move_step_reach");
 void halting_reach(enum move_step step) __asm__("__wrap_move_step_reach");

@@ -14,8 +14,8 @@
 
 #include <stdatomic.h>
 
-#include "hypervisor/engine/native/devices/display/vga_registers.h"
-#include "hypervisor/engine/native/devices/input/pointer_event.h"
+#include "hypervisor/link/screen/pointer_event.h"
+#include "hypervisor/link/screen/vga_registers.h"
 
 enum {
     SCREEN_VERSION = 1, // of the structures here: a VM outlives an upgrade of its viewers

@@ -5,8 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "hypervisor/engine/native/devices/input/ps2_keyboard.h"
-
 // Runs of keys with consecutive numbers.
 static const struct {
     uint8_t first;

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 enum { SCREEN_KEY_SHIFT = 0x2a, SCREEN_KEY_RIGHT_SHIFT = 0x36, SCREEN_CHORD_KEYS_MAX = 8 };
+enum { PS2_LED_CAPS_LOCK = 0x04 };
 
 // Keys that are pressed in this order, and released in the opposite one.
 struct screen_chord {

@@ -3,7 +3,7 @@
 // memory may change meanwhile. The registers must not.
 #pragma once
 
-#include "hypervisor/engine/native/devices/display/vga_registers.h"
+#include "hypervisor/link/screen/vga_registers.h"
 
 // From 1 to VGA_WIDTH_MAX and VGA_HEIGHT_MAX. Modes with doubled pixels or lines keep them doubled.
 struct screen_size {

@@ -8,11 +8,11 @@
 
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
+#include "base/host/socket_files.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vhost/socket_files.h"
-#include "hypervisor/engine/native/moving/link.h"
-#include "hypervisor/engine/native/moving/pages.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
+#include "hypervisor/link/link.h"
+#include "hypervisor/link/pages.h"
 #include "hypervisor/link/screen/screen_files.h"
 #include "hypervisor/vm/vm.h"
 

@@ -11,9 +11,9 @@
 // All functions that return false have put one sentence into the link's `why`.
 #pragma once
 
-#include "hypervisor/engine/native/machine/section.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/link/screen/screen_frame.h"
+#include "hypervisor/link/section.h"
 
 struct vm;
 

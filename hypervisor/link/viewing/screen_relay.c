@@ -3,36 +3,33 @@
 
 #include <errno.h>
 #include <fnmatch.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
-#include "hypervisor/engine/native/moving/pages.h"
+#include "base/memory.h"
+#include "hypervisor/link/pages.h"
 #include "hypervisor/link/viewing/screen_link.h"
 #include "hypervisor/vm/vm.h"
 
 struct relay {
     struct section_stream *peer;
     struct screen_link link;
-    struct remote_ram copy; // video memory as the peer has it
+    uint8_t *copy; // video memory as the peer has it
     bool is_sent[SCREEN_PAGES];
     struct page_sender sender;
 };
 
-static bool open_copy(struct relay *relay)
+static bool read_copy(const void *copy, uint64_t page, size_t count, void *bytes)
 {
-    relay->copy = remote_ram_of_file(memfd_create("screen copy", MFD_CLOEXEC), VGA_MEMORY_BYTES);
-    page_sender_init(&relay->sender, &relay->copy, true);
-    return (ftruncate(relay->copy.file, VGA_MEMORY_BYTES) == 0 &&
-            remote_ram_map(&relay->copy, GUEST_PAGES_SMALL)) ||
-           section_stream_fail(relay->peer, "cannot copy the screen: %s", strerror(errno));
+    memcpy(bytes, (const uint8_t *)copy + page * SCREEN_PAGE_BYTES, count * SCREEN_PAGE_BYTES);
+    return true;
 }
 
 // True if the peer needs the page.
 static bool update_copy(struct relay *relay, size_t page)
 {
     const uint8_t *shown = relay->link.frame->memory + page * SCREEN_PAGE_BYTES;
-    uint8_t *copy = relay->copy.bytes + page * SCREEN_PAGE_BYTES;
+    uint8_t *copy = relay->copy + page * SCREEN_PAGE_BYTES;
     if (relay->is_sent[page] && memcmp(copy, shown, SCREEN_PAGE_BYTES) == 0)
         return false;
     memcpy(copy, shown, SCREEN_PAGE_BYTES);
@@ -79,12 +76,12 @@ static bool open_link(struct relay *relay)
 
 void screen_relay_serve(struct section_stream *peer)
 {
-    struct relay relay = {.peer = peer};
-    bool continues = open_link(&relay) && open_copy(&relay) &&
-                     section_put_number(peer, "screen", SCREEN_VERSION);
+    struct relay relay = {.peer = peer, .copy = memory_new(VGA_MEMORY_BYTES)};
+    page_sender_init(&relay.sender, read_copy, relay.copy, true);
+    bool continues = open_link(&relay) && section_put_number(peer, "screen", SCREEN_VERSION);
     while (continues)
         continues = section_get(peer) && follow(&relay);
     page_sender_deinit(&relay.sender);
-    remote_ram_close(&relay.copy);
+    free(relay.copy);
     screen_link_close(&relay.link);
 }

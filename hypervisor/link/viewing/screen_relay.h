@@ -6,7 +6,7 @@
 //   "capture"                   ─►  ◄─ "pages" that the peer does not have yet, "picture"
 #pragma once
 
-#include "hypervisor/engine/native/machine/section.h"
+#include "hypervisor/link/section.h"
 
 // `peer` has just got the section "screen". Returns when either side is gone, with the reason in
 // the stream's `why`.

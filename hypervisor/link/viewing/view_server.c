@@ -8,9 +8,9 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/link/screen/screen_files.h"
 #include "hypervisor/link/viewing/screen_link.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm.h"
 
 enum { END_0, END_1, LISTENER, INPUTS, VIEWERS, FILES = VIEWERS + 16 };

@@ -10,7 +10,7 @@
 #include "base/host/local_socket.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/host/host_fitness.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"

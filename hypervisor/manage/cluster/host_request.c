@@ -8,7 +8,7 @@
 #include "base/cli/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
-#include "hypervisor/engine/native/moving/link.h"
+#include "hypervisor/link/link.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_report.h"

@@ -9,7 +9,7 @@
 #include "base/cli/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_request.h"

@@ -6,7 +6,7 @@
 
 #include "base/host/corosync_map.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 
 enum { KEY_BYTES = 64 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Which nodes of the list (hypervisor/engine/native/moving/nodes.h) corosync on this host is
+// Which nodes of the list (hypervisor/link/nodes.h) corosync on this host is
 // connected with.
 #pragma once
 

@@ -10,8 +10,8 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/nodes.h"
-#include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/link/nodes.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/vm/vm.h"
 
 #define FOLDER      ".lunvm"

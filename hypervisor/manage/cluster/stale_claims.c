@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_request.h"

@@ -7,7 +7,7 @@
 
 #include "base/escape.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/ha/agent_private.h"
 #include "hypervisor/manage/ha/ha_plan.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/ha/agent_private.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/ha/agent_private.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/host/local_vms.h"

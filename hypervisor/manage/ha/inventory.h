@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/host/paths.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/pacemaker/resources.h"
 #include "hypervisor/manage/placement/model.h"
 

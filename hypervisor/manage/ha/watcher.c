@@ -16,7 +16,7 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/event_post.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/ha/ha_update.h"

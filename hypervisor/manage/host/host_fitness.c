@@ -9,10 +9,10 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
-#include "hypervisor/engine/native/cpu/cpu_host.h"
-#include "hypervisor/engine/native/devices/net/bridge.h"
-#include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/engine/engine.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
+#include "hypervisor/vm/hardware/bridge.h"
+#include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/nvram/swtpm_process.h"
 
 static bool has_network(const struct card_options *card, struct text *why)
@@ -58,7 +58,7 @@ static bool has_cpu(const struct hardware *hardware, struct text *why)
 {
     struct cpu_features offered;
     return hardware->cpu_features.baseline <= HARDWARE_CPU_HOST ||
-           (cpu_host_features(&offered, why) &&
+           (engine_default()->find_cpu(&offered, why) &&
             cpu_features_meet(&offered, &hardware->cpu_features, why));
 }
 

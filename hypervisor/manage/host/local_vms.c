@@ -13,9 +13,9 @@
 #include "base/host/local_socket.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
-#include "hypervisor/keeper/control_call.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/vm.h"
 
 enum { NS_PER_MS = 1000000, LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000, ANNOUNCE_MS = 2000 };

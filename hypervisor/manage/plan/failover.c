@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/net/bridge.h"
 #include "hypervisor/manage/host/host_fitness.h"
 #include "hypervisor/manage/plan/capacity.h"
 #include "hypervisor/manage/plan/copies.h"
@@ -15,6 +14,7 @@
 #include "hypervisor/manage/plan/power.h"
 #include "hypervisor/manage/plan/rehearsal.h"
 #include "hypervisor/manage/plan/remote.h"
+#include "hypervisor/vm/hardware/bridge.h"
 #include "hypervisor/vm/vm.h"
 
 static const char *other_name(const struct site *site)

@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "base/crc32c.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/net/netlink.h"
+#include "hypervisor/vm/hardware/netlink.h"
 
 // The name of a network device has no room for that of the plan.
 static void add_prefix(struct text *name, const char *plan)

@@ -11,8 +11,8 @@
 #include "base/host/progress.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/storage/import/readers/charset.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 
 #define BLANKS " \t"
 #define DIGITS "0123456789abcdefABCDEF"

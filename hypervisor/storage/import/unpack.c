@@ -14,10 +14,10 @@
 #include "base/host/progress.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/storage/import/confined.h"
 #include "hypervisor/storage/import/gzip_check.h"
 #include "hypervisor/storage/import/readers/source_vm.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 #include "vhd/host/file_posix.h"
 
 enum { MEMBERS_MAX = 8192, BLOCK_BYTES = 4096, READ_BYTES = 256 << 10 };

@@ -7,8 +7,8 @@
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/ha_plan.h"
 #include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/tool/ha/ha_commands.h"
-#include "hypervisor/vm/cpu_baseline.h"
 
 // A VM that is allowed only there would stay off without a word.
 static bool check_rules(const struct cib *cib, const char *name, struct text *why)

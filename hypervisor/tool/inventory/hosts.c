@@ -7,7 +7,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/nodes.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/host_report.h"
 #include "hypervisor/manage/cluster/host_request.h"

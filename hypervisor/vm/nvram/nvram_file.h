@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The files of a VM that hold an NVRAM (hypervisor/engine/native/devices/nvram/nvram.h). Each is
+// The files of a VM that hold an NVRAM (hypervisor/vm/hardware/nvram.h). Each is
 // replaced as a whole, so a crash, snapshot or clone finds the contents of one moment.
 #pragma once
 
-#include "hypervisor/engine/native/devices/nvram/nvram.h"
+#include "hypervisor/vm/hardware/nvram.h"
 #include "hypervisor/vm/vm.h"
 
 // In the VM's directory.

@@ -17,7 +17,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/nvram/tpm.h"
+#include "hypervisor/vm/hardware/nvram.h"
 #include "hypervisor/vm/vm.h"
 
 #define PROGRAM "/usr/bin/swtpm"

@@ -10,7 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/nvram/variable_store.h"
 

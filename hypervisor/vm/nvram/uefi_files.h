@@ -3,7 +3,7 @@
 // the same. What returns false or NULL has put one sentence into `why`.
 #pragma once
 
-#include "hypervisor/engine/native/devices/nvram/nvram.h"
+#include "hypervisor/vm/hardware/nvram.h"
 #include "hypervisor/vm/vm.h"
 
 #define UEFI_HOST_VARIABLES "/usr/share/OVMF/OVMF_VARS_4M.fd"

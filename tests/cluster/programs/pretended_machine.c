@@ -15,7 +15,7 @@
 #include "base/text.h"
 #include "hypervisor/keeper/console_line.h"
 #include "hypervisor/keeper/control_socket.h"
-#include "hypervisor/keeper/far_line.h"
+#include "hypervisor/link/far_line.h"
 #include "hypervisor/vm/vm.h"
 
 static struct event_base *base;

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "hypervisor/engine/native/cpu/cpu_features.h"
-#include "hypervisor/engine/native/cpu/cpu_words.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
+#include "hypervisor/vm/hardware/cpu_words.h"
 
 struct mock_kvm mock_kvm;
 static struct processor_model offered;

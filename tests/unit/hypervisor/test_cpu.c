@@ -10,9 +10,9 @@
 #include "base/text.h"
 #include "hypervisor/engine/native/boot/boot.h"
 #include "hypervisor/engine/native/cpu/cpu_failure.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
 #include "hypervisor/engine/native/devices/device_state.h"
-#include "hypervisor/vm/cpu_baseline.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
 #include "tests/unit/hypervisor/mock_kvm.h"
 
 #define V2                                                                                         \

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Disks that come to a running machine and go, as its keeper sees it: what stands on the volume at
-// each step, and after each way in which it can go wrong. The machine's process is this test, and
+// each step, and after each way in which it can go wrong. The engine is this test, and
 // `lunfs` a script that says what it is asked for.
 #include <errno.h>
 #include <event2/event.h>
@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -27,8 +26,18 @@ struct world {
     char directory[60];
     struct vm vm;
     struct keeper keeper;
-    int machine; // the other end of the keeper's channel
+    struct engine engine;
+    struct message order; // the last one, until it is looked at; zeroed: none
 };
+
+static bool take_order(const struct life *life, const struct message *order, const int *files,
+                       unsigned file_count)
+{
+    struct world *world = life->own;
+    (void)files, (void)file_count;
+    world->order = *order;
+    return true;
+}
 
 // --- the volume ----------------------------------------------------------------------------------
 
@@ -76,7 +85,6 @@ static int set_up(void **state)
 {
     struct world *world = calloc(1, sizeof(*world));
     struct keeper *keeper = &world->keeper;
-    int pair[2];
     TEXT(why, 300);
     TEXT(path, 200);
     strcpy(world->directory, "/tmp/keeper.XXXXXX");
@@ -92,10 +100,11 @@ static int set_up(void **state)
     text_add(&path, "%s:/usr/bin:/bin", world->directory);
     setenv("PATH", path.bytes, 1);
     assert_true(vm_load(&world->vm, world->directory, &why));
-    assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair), 0);
-    world->machine = pair[1];
-    *keeper = (struct keeper){
-        .vm = &world->vm, .base = event_base_new(), .channel = pair[0], .state = KEEPER_RUNS};
+    world->engine = (struct engine){"test", 1u << ENGINE_FORCED_DETACH, .order = take_order};
+    *keeper = (struct keeper){.vm = &world->vm,
+                              .base = event_base_new(),
+                              .life = {&world->engine, .own = world},
+                              .state = KEEPER_RUNS};
     text_init(&path, path.bytes, path.capacity);
     text_add(&path, "%s/control", world->directory);
     const struct control_socket_config config = {keeper->base, path.bytes, NULL, NULL};
@@ -114,8 +123,6 @@ static int tear_down(void **state)
     assert_false(is_there(world, "exported-disk0.raw"));
     control_socket_close(world->keeper.control);
     event_base_free(world->keeper.base);
-    close(world->keeper.channel);
-    close(world->machine);
     vm_unload(&world->vm);
     text_add(&command, "rm -r %s", world->directory);
     assert_int_equal(system(command.bytes), 0);
@@ -141,12 +148,11 @@ static int add_disk(struct world *world, const char *drive, const char **why)
     return wish(world, keeper_device_add, arguments.bytes, why);
 }
 
-static void expect_order(const struct world *world, enum order what, unsigned slot)
+static void expect_order(struct world *world, enum order what, unsigned slot)
 {
-    struct message order;
-    assert_true(message_receive(world->machine, &order));
-    assert_int_equal(order.what, what);
-    assert_int_equal(order.index, slot);
+    assert_int_equal(world->order.what, what);
+    assert_int_equal(world->order.index, slot);
+    world->order.what = 0;
 }
 
 // --- coming --------------------------------------------------------------------------------------
@@ -201,7 +207,6 @@ static void disk_that_another_node_has_is_refused(void **state)
 static void disk_without_an_entry_does_not_come(void **state)
 {
     struct world *world = *state;
-    struct message order;
     const char *why;
     write_file(world, "old.raw", "", 0600);
     TEXT(path, 100);
@@ -209,7 +214,7 @@ static void disk_without_an_entry_does_not_come(void **state)
     strcat(world->vm.directory, "/none");
     assert_true(add_disk(world, path.bytes, &why) < 0);
     assert_non_null(strstr(why, "No such file"));
-    assert_false(message_receive(world->machine, &order));
+    assert_int_equal(world->order.what, 0);
     assert_false(is_there(world, "exported-old.raw"));
     assert_int_equal(count_disks(world), 1);
 }
@@ -251,6 +256,19 @@ static void silent_guest_keeps_its_disk(void **state)
     expect_order(world, ORDER_PULL, FIRST);
 }
 
+static void what_an_engine_cannot_do_is_refused(void **state)
+{
+    struct world *world = *state;
+    const char *why;
+    world->engine.abilities = 0;
+    assert_int_equal(
+        wish(world, keeper_device_del, "{\"id\": \"disk0.raw\", \"force\": true}", &why),
+        -EOPNOTSUPP);
+    assert_non_null(strstr(why, "the engine test cannot detach"));
+    assert_int_equal(world->order.what, 0);
+    assert_int_equal(count_disks(world), 1);
+}
+
 static void end_of_a_life_ends_it(void **state)
 {
     struct world *world = *state;
@@ -279,6 +297,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(disk_without_an_entry_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(disk_goes_when_the_guest_lets_go, set_up, tear_down),
         cmocka_unit_test_setup_teardown(silent_guest_keeps_its_disk, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(what_an_engine_cannot_do_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(end_of_a_life_ends_it, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,8 +17,9 @@
 #include "hypervisor/engine/native/cpu/processor_model.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/moving/convergence.h"
-#include "hypervisor/engine/native/moving/manifest.h"
-#include "hypervisor/engine/native/moving/state_file.h"
+#include "hypervisor/engine/native/moving/remote_ram.h"
+#include "hypervisor/link/moving/manifest.h"
+#include "hypervisor/link/moving/state_file.h"
 #include "hypervisor/manage/memory/shares.h"
 
 static const uint64_t mib = 1 << 20, second_ns = 1000000000;

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S, TIME_BYTES = 40 };
 

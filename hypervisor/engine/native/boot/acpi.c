@@ -10,7 +10,7 @@
 #include "hypervisor/engine/native/devices/legacy/pc_power.h"
 #include "hypervisor/engine/native/devices/nvram/tpm_crb.h"
 #include "hypervisor/engine/native/devices/pci/pci.h"
-#include "hypervisor/engine/native/devices/topology.h"
+#include "hypervisor/vm/hardware/topology.h"
 
 // --- the structures, as the standard numbers their bytes ---------------------------------------
 

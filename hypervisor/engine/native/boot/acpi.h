@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "hypervisor/engine/native/devices/acpi_ports.h"
-#include "hypervisor/engine/native/devices/hardware.h"
+#include "hypervisor/vm/hardware/hardware.h"
 
 enum {
     ACPI_ADDRESS = 0xe0000, // of the tables, where kernels look for the first one, too

@@ -15,6 +15,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "hypervisor/vm/hardware/machine_options.h"
+
 struct boot_file;
 struct guest_ram;
 struct hardware;
@@ -28,16 +30,6 @@ enum {
     BOOT_COMMAND_LINE_BYTES = 0x10000,
     BOOT_LOW_END = 0x9f000, // of what the guest may use below 1 MiB
     BOOT_HIGH = 0x100000,
-};
-
-#define BOOT_FIRMWARE "/usr/share/seabios/bios-256k.bin" // of Debian's package seabios
-
-struct boot_options {
-    const char *kernel; // NULL: the firmware looks for one on the disks
-    const char *initrd; // NULL: none
-    const char *command_line;
-    const char *firmware;  // NULL: BOOT_FIRMWARE
-    const char *uefi_code; // NULL, or what is used in place of `firmware`
 };
 
 struct boot_entry {

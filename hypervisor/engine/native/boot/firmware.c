@@ -13,7 +13,7 @@
 #include "hypervisor/engine/native/boot/boot_file.h"
 #include "hypervisor/engine/native/devices/legacy/rtc.h"
 #include "hypervisor/engine/native/devices/port_bus.h"
-#include "hypervisor/engine/native/devices/topology.h"
+#include "hypervisor/vm/hardware/topology.h"
 
 enum {
     SHADOW_BYTES_MAX = 0x40000,

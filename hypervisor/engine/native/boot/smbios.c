@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
-#include "hypervisor/engine/native/devices/hardware.h"
-#include "hypervisor/engine/native/devices/topology.h"
+#include "hypervisor/vm/hardware/hardware.h"
+#include "hypervisor/vm/hardware/topology.h"
 
 // Guests bind licences to these names, so they never change.
 static const char vendor[] = "lunfs", product[] = "lunvm";

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
 
 bool cpu_can_nest(const struct processor_model *guest)
 {

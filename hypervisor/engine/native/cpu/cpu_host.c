@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
 
 bool cpu_host_features(struct cpu_features *features, struct text *why)
 {

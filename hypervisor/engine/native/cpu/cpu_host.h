@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hypervisor/engine/native/cpu/processor_model.h"
-#include "hypervisor/engine/native/devices/hardware.h"
+#include "hypervisor/vm/hardware/hardware.h"
 
 // The features that this host can contribute to a baseline.
 bool cpu_host_features(struct cpu_features *features, struct text *why);

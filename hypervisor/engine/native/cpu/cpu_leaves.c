@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
 
 enum { LEAF_SGX = 0x12, LEAF_TRACE = 0x14, LEAF_BRANCH_RECORDS = 0x1c, LEAF_SEV = 0x8000001f };
 
@@ -51,27 +51,6 @@ static void confine_to(struct processor_model *model, const struct cpu_features 
             model->leaves[count++] = leaf;
     }
     model->leaf_count = count;
-}
-
-bool cpu_features_meet(const struct cpu_features *offered, const struct cpu_features *baseline,
-                       struct text *why)
-{
-    const char *name = cpu_baseline_names[baseline->baseline];
-    TEXT(missing, PROCESSOR_NAMES_BYTES);
-    if (strcmp(offered->vendor, baseline->vendor) != 0)
-        text_add(why, "the VM's CPU baseline %s is for %s, but this host's CPU vendor is %s", name,
-                 baseline->vendor, offered->vendor);
-    else if (!cpu_features_cover(offered, baseline, &missing))
-        text_add(why, "this host lacks features of the VM's CPU baseline %s:%s%s", name,
-                 missing.bytes, missing.truncated ? "..." : "");
-    else if (offered->address_bits < baseline->address_bits)
-        text_add(why, "this host has %u physical address bits, but the VM's CPU baseline %s has %u",
-                 offered->address_bits, name, baseline->address_bits);
-    else
-        return true;
-    text_add(why, "; use another node, or choose the baseline again with `lunvm set --cpu` or "
-                  "`lunvm cpu --default`");
-    return false;
 }
 
 // A VM without a directory has no recorded features, so its level is taken from this host.

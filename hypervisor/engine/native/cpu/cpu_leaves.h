@@ -4,8 +4,8 @@
 #pragma once
 
 #include "hypervisor/engine/native/cpu/processor_model.h"
-#include "hypervisor/engine/native/devices/hardware.h"
-#include "hypervisor/engine/native/devices/topology.h"
+#include "hypervisor/vm/hardware/hardware.h"
+#include "hypervisor/vm/hardware/topology.h"
 
 // cpu_leaves.c: applies the baseline, and hides nested virtualization and the PMU unless they are
 // on. False with one sentence in `why`: the host lacks something that the VM is to have.

@@ -4,8 +4,8 @@
 // Sources: Intel SDM volume 2, CPUID; AMD APM volume 3, appendix E.
 #include <stddef.h>
 
-#include "hypervisor/engine/native/cpu/cpu_features.h"
 #include "hypervisor/engine/native/cpu/cpu_leaves.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
 
 enum { LEAF_AMD_TOPOLOGY = 0x8000001e, LEAF_AMD_TOPOLOGY_V2 = 0x80000026 };
 enum { FEATURE_HTT = 1 << 28, FEATURE_CMP_LEGACY = 1 << 1, FEATURE_TOPOEXT = 1 << 22 };

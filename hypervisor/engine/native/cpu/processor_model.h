@@ -6,37 +6,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "hypervisor/vm/hardware/cpu_words.h"
+
 struct device_state;
 struct text;
 struct topology;
 
 enum { PROCESSOR_LEAVES_MAX = 256, PROCESSOR_MSRS_MAX = 1024 };
 enum { PROCESSOR_PART_BYTES_MAX = 64 << 10 }; // of the XSAVE area, and of the nested state
-enum { PROCESSOR_NAMES_BYTES = 400 };         // for a list of features in a message
-
-// Intel SDM volume 2, CPUID; AMD APM volume 3, appendix E.
-enum {
-    LEAF_VENDOR = 0,
-    LEAF_FEATURES = 1,
-    LEAF_CACHES = 4,
-    LEAF_POWER = 6,
-    LEAF_MORE_FEATURES = 7,
-    LEAF_PMU = 0xa,
-    LEAF_TOPOLOGY = 0xb,
-    LEAF_XSAVE = 0xd,
-    LEAF_TOPOLOGY_V2 = 0x1f,
-    LEAF_HYPERVISOR = 0x40000000,
-    LEAF_HYPERV_FEATURES = 0x40000003,
-    LEAF_HYPERV_HINTS = 0x40000004,
-    LEAF_KVM_BEHIND_HYPERV = 0x40000100,
-    LEAF_EXTENDED = 0x80000000,
-    LEAF_EXTENDED_FEATURES = 0x80000001,
-    LEAF_ADDRESSES = 0x80000008,
-    LEAF_SVM = 0x8000000a,
-    LEAF_AMD_CACHES = 0x8000001d,
-    LEAF_AMD_FEATURES = 0x80000021,
-    LEAF_AMD_PMU = 0x80000022,
-};
 
 struct processor_model {
     uint32_t leaf_count, msr_count;

@@ -18,20 +18,6 @@
 enum { READ_WRITE = PROT_READ | PROT_WRITE, PRIVATE = MAP_PRIVATE | MAP_NORESERVE };
 enum { BASE_PIECES = 512 }; // of 2 MiB they are whole pages
 
-const char *const guest_pages_names[] = {[GUEST_PAGES_SMALL] = "4k",
-                                         [GUEST_PAGES_KSM] = "ksm",
-                                         [GUEST_PAGES_THP] = "thp",
-                                         [GUEST_PAGES_HUGETLB] = "hugetlb"};
-
-bool guest_pages_parse(const char *text, enum guest_pages *pages)
-{
-    for (*pages = GUEST_PAGES_THP; text != NULL && *pages <= GUEST_PAGES_HUGETLB; ++*pages) {
-        if (strcasecmp(text, guest_pages_names[*pages]) == 0)
-            return true;
-    }
-    return false;
-}
-
 // A host that does not follow it has small pages, each by itself.
 void guest_ram_advise(const struct guest_ram *ram, bool has_lent)
 {

@@ -12,9 +12,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { GUEST_RAM_REGIONS_MAX = 3, GUEST_RAM_PAGE_BYTES = 4096 };
+#include "hypervisor/vm/hardware/machine_options.h"
 
-enum { GUEST_RAM_VIDEO_BYTES = 16 << 20 };
+enum { GUEST_RAM_REGIONS_MAX = 3 };
 
 #define GUEST_RAM_LOW_END    UINT64_C(0xc0000000)
 #define GUEST_RAM_HIGH_BEGIN UINT64_C(0x100000000)
@@ -25,14 +25,6 @@ struct guest_ram_region {
     uint8_t *bytes;  // ours
     uint64_t offset; // in the memfd
 };
-
-// Of the host. Without CAP_SYS_ADMIN transparent huge ones need "advise" in
-// /sys/kernel/mm/transparent_hugepage/shmem_enabled, or are small ones; hugetlb's 2 MiB come from
-// the pool vm.nr_hugepages, all at the start. Those of KSM are small and private, and the host may
-// merge equal ones.
-enum guest_pages { GUEST_PAGES_THP, GUEST_PAGES_SMALL, GUEST_PAGES_KSM, GUEST_PAGES_HUGETLB };
-extern const char *const guest_pages_names[];
-bool guest_pages_parse(const char *text, enum guest_pages *pages); // NULL is none
 
 // Where devices mark the pages that they write to while the machine moves: a bit a page, from the
 // guest's address 0 on. A device looks at it when it starts.

@@ -8,11 +8,11 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
 #include "hypervisor/engine/native/cpu/cpu_fit.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
 #include "hypervisor/engine/native/devices/device_state.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/engine/native/machine/vcpus.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { PART_BYTES_MAX = PROCESSOR_PART_BYTES_MAX };
 

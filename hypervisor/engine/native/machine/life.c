@@ -12,8 +12,8 @@
 
 #include "base/host/descriptors.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/engine/native/machine/machine.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { WHY_BYTES = 4096, DESCRIPTORS = 2048 };
 
@@ -42,10 +42,11 @@ static void close_others(const int *kept, unsigned count)
     }
 }
 
-static void keep_only_own(const struct machine_options *machine, const struct life_files *files)
+static void keep_only_own(const struct machine_options *machine, const struct life_files *files,
+                          int channel)
 {
-    int kept[3 + MACHINE_FILES + MACHINE_CARDS_MAX * CARD_QUEUES_MAX] = {
-        files->channel, files->locks[0], files->locks[1]};
+    int kept[3 + MACHINE_FILES + MACHINE_CARDS_MAX * CARD_QUEUES_MAX] = {channel, files->locks[0],
+                                                                         files->locks[1]};
     unsigned count = 3 + MACHINE_FILES;
     memcpy(kept + 3, machine->files, sizeof(machine->files));
     for (unsigned i = 0; i < machine->card_count; i++) {
@@ -56,7 +57,8 @@ static void keep_only_own(const struct machine_options *machine, const struct li
     close_others(kept, count);
 }
 
-_Noreturn static void live(const struct machine_options *machine, const struct life_files *files)
+_Noreturn static void live(const struct machine_options *machine, const struct life_files *files,
+                           int channel)
 {
     static const int statuses[] = {[MACHINE_OFF] = EXIT_SUCCESS,
                                    [MACHINE_RESET] = LIFE_RESET,
@@ -67,20 +69,20 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     if (files->console >= 0 &&
         (dup2(files->console, STDIN_FILENO) < 0 || dup2(files->console, STDOUT_FILENO) < 0))
         _exit(EXIT_FAILURE);
-    keep_only_own(machine, files);
+    keep_only_own(machine, files, channel);
     descriptors_reserve(DESCRIPTORS);
-    enum machine_end end = machine_run(machine, files->channel, &why);
+    enum machine_end end = machine_run(machine, channel, &why);
     for (char *rest = why.bytes; end == MACHINE_FAILED && rest != NULL;)
         vm_log("%s", strsep(&rest, "\n"));
     _exit(statuses[end]);
 }
 
-pid_t life_begin(const struct machine_options *machine, const struct life_files *files)
+pid_t life_begin(const struct machine_options *machine, const struct life_files *files, int channel)
 {
     fflush(NULL);
     pid_t child = fork();
     if (child == 0)
-        live(machine, files);
+        live(machine, files, channel);
     return child;
 }
 

@@ -11,15 +11,16 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/boot/acpi.h"
+#include "hypervisor/engine/native/boot/boot.h"
 #include "hypervisor/engine/native/cpu/cpu_failure.h"
 #include "hypervisor/engine/native/devices/legacy/vmgenid.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/engine/native/machine/confinement.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/engine/native/machine/kvm_machine.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
-#include "hypervisor/engine/native/machine/terminal.h"
 #include "hypervisor/engine/native/machine/typed.h"
+#include "hypervisor/link/terminal.h"
+#include "hypervisor/vm/hardware/host_clock.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { RUNS = -1, SERIAL_INTERRUPT = 4, SERIAL_PORT = 0x3f8, RTC_PORT = 0x70 };
 

@@ -6,12 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/host/socket_files.h"
 #include "hypervisor/engine/native/cpu/cpu_host.h"
 #include "hypervisor/engine/native/devices/device_state.h"
-#include "hypervisor/engine/native/devices/vhost/socket_files.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/engine/native/machine/kvm_machine.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { THROTTLE_PERCENT_MAX = 98, THROTTLE_RUNS_MS = 2, MS_NS = 1000000 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the machine's process does when it leaves or arrives. It talks with its mover in sections
-// (hypervisor/engine/native/machine/section.h), on the socket that ORDER_MOVE has brought:
+// (hypervisor/link/section.h), on the socket that ORDER_MOVE has brought:
 //
 //   leaves    ◄─ "memory", a byte with the memfd, "model"    from then on writes are logged
 //             "fits" of the destination ─► "fits" hypervisor/engine/native/cpu/cpu_msrs.h "harvest"
@@ -20,7 +20,7 @@
 
 #include "base/text.h"
 #include "hypervisor/engine/native/machine/dirty_pages.h"
-#include "hypervisor/engine/native/machine/section.h"
+#include "hypervisor/link/section.h"
 
 struct machine;
 

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 void machine_report(const struct machine *machine, enum report what, unsigned index,
                     uint64_t number)

@@ -3,8 +3,8 @@
 // its files, and then ORDER_PLUG with its MAC address.
 #pragma once
 
-#include "hypervisor/engine/native/devices/net/card.h"
 #include "hypervisor/engine/native/machine/orders.h"
+#include "hypervisor/vm/hardware/card.h"
 
 // What has arrived for the next ORDER_PLUG. Zeroed: nothing.
 struct nic_order {

@@ -3,7 +3,7 @@
 
 #include <sys/socket.h>
 
-#include "hypervisor/engine/native/devices/vhost/socket_files.h"
+#include "base/host/socket_files.h"
 
 bool message_send(int channel, const struct message *message)
 {

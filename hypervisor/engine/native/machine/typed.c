@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "hypervisor/engine/native/devices/legacy/serial.h"
-#include "hypervisor/engine/native/machine/terminal.h"
+#include "hypervisor/link/terminal.h"
 
 bool typed_read(struct typed *typed)
 {

@@ -11,8 +11,8 @@
 
 #include "base/text.h"
 #include "hypervisor/engine/native/boot/boot.h"
-#include "hypervisor/engine/native/cpu/cpu_features.h"
 #include "hypervisor/engine/native/cpu/hyperv.h"
+#include "hypervisor/engine/native/cpu/model_features.h"
 #include "hypervisor/engine/native/devices/pci/pci.h"
 #include "hypervisor/engine/native/devices/port_bus.h"
 #include "hypervisor/engine/native/machine/vcpus.h"

@@ -6,9 +6,9 @@
 #pragma once
 
 #include "hypervisor/engine/native/cpu/cpu_msrs.h"
-#include "hypervisor/engine/native/devices/topology.h"
 #include "hypervisor/engine/native/machine/machine.h"
 #include "hypervisor/engine/native/machine/vcpu.h"
+#include "hypervisor/vm/hardware/topology.h"
 
 struct vcpus {
     const struct hardware *hardware;

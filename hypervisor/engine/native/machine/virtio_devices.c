@@ -6,8 +6,8 @@
 
 #include "base/text.h"
 #include "hypervisor/engine/native/devices/pci/pci.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
+#include "hypervisor/vm/hardware/host_clock.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 _Static_assert((int)MACHINE_SLOTS_END == (int)PCI_DEVICES_MAX, "each slot is a disk's or a card's");
 
@@ -76,17 +76,7 @@ void virtio_devices_remove(struct virtio_devices *devices, unsigned slot)
     devices->slots &= ~(1u << slot);
 }
 
-static unsigned guest_mtu(const struct machine_options *options, unsigned card)
-{
-    return options->arrives != NULL ? options->arrives->card_mtus[card] : 0;
-}
-
-void machine_hold_cards(struct machine_options *options)
-{
-    TEXT(ignored, 300);
-    for (unsigned i = 0; i < options->card_count; i++)
-        card_hold(&options->cards[i], guest_mtu(options, i), &ignored);
-}
+_Static_assert((int)MACHINE_DISK_SLOT == PCI_SLOT_FIRST, "disks have the first slots that change");
 
 static bool add_all(struct virtio_devices *devices, const struct machine_options *options,
                     struct text *why)
@@ -103,7 +93,7 @@ static bool add_all(struct virtio_devices *devices, const struct machine_options
         unsigned slot =
             options->arrives != NULL ? options->arrives->cards[i] : MACHINE_CARD_SLOT + i;
         struct card_files held = card->held;
-        bool is_open = card_open(&files, card, guest_mtu(options, i), why);
+        bool is_open = card_open(&files, card, machine_guest_mtu(options, i), why);
         card_close(&held); // this process's copies would keep the tap device after a detach
         if (!is_open || !virtio_devices_add_card(devices, slot, card, &files, why))
             return false;

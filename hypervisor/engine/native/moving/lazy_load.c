@@ -17,9 +17,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/engine/native/machine/orders.h"
+#include "hypervisor/vm/hardware/host_clock.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES, MS_NS = 1000000 };
 

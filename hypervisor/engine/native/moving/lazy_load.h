@@ -7,7 +7,8 @@
 // If a section cannot be read the machine is ended, as by a power cut: it never sees a wrong page.
 #pragma once
 
-#include "hypervisor/engine/native/moving/state_file.h"
+#include "hypervisor/engine/native/moving/remote_ram.h"
+#include "hypervisor/link/moving/state_file.h"
 
 struct lazy_load_config {
     const char *path; // of the state, which needs no name afterwards

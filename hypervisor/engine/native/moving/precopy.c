@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/host_clock.h"
 #include "hypervisor/engine/native/moving/convergence.h"
-#include "hypervisor/engine/native/moving/link.h"
+#include "hypervisor/link/link.h"
+#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { SPOOLED_SECTIONS = 32 };      // of which the other side is told at once
 enum { SHARED_BYTES_MIN = 4 << 20 }; // for less a frozen guest does not wait for further streams
@@ -143,7 +143,7 @@ bool precopy_add_streams(struct precopy *copy)
         struct precopy_stream *stream = &copy->further[copy->further_count++];
         stream->copy = copy;
         text_init(&stream->why, stream->why_bytes, sizeof(stream->why_bytes));
-        page_sender_init(&stream->sender, &copy->ram, wish->compresses);
+        page_sender_init(&stream->sender, remote_ram_read, &copy->ram, wish->compresses);
         if (!streams_connect(&stream->to, wish->name, copy->departure->manifest.id, &stream->why))
             return is_well(stream);
     }

@@ -5,10 +5,11 @@
 #include <pthread.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/departure.h"
-#include "hypervisor/engine/native/moving/pages.h"
-#include "hypervisor/engine/native/moving/state_file.h"
+#include "hypervisor/engine/native/moving/remote_ram.h"
 #include "hypervisor/engine/native/moving/streams.h"
+#include "hypervisor/link/moving/departure.h"
+#include "hypervisor/link/moving/state_file.h"
+#include "hypervisor/link/pages.h"
 
 // One of streams.h, with a thread in each round.
 struct precopy_stream {

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "hypervisor/engine/native/devices/vhost/socket_files.h"
+#include "base/host/socket_files.h"
 #include "hypervisor/engine/native/machine/machine_move.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES };
@@ -96,8 +96,9 @@ bool remote_ram_find_used(const struct remote_ram *ram, struct dirty_pages *dirt
 }
 
 // Not from a mapping: that would fill the holes, and change under the checksum.
-bool remote_ram_read(const struct remote_ram *ram, uint64_t page, size_t count, void *bytes)
+bool remote_ram_read(const void *memory, uint64_t page, size_t count, void *bytes)
 {
+    const struct remote_ram *ram = memory;
     bool is_private = ram->private_file >= 0;
     return pread(is_private ? ram->private_file : ram->file, bytes, count * PAGE,
                  (off_t)((is_private ? ram->address : 0) + page * PAGE)) == (ssize_t)(count * PAGE);
@@ -125,4 +126,21 @@ bool remote_ram_write(const struct remote_ram *ram, uint64_t page, const void *b
         return pwrite(ram->private_file, bytes, PAGE, (off_t)(ram->address + page * PAGE)) == PAGE;
     memcpy(ram->bytes + page * PAGE, bytes, PAGE);
     return true;
+}
+
+static bool put_into_ram(void *context, uint64_t page, const void *bytes)
+{
+    return remote_ram_write(context, page, bytes);
+}
+
+bool pages_receive(struct section_stream *from, struct remote_ram *ram)
+{
+    const struct page_store store = {ram->length / PAGE, put_into_ram, ram};
+    while (section_get(from)) {
+        if (!section_is(from, "pages"))
+            return true;
+        if (!pages_unpack(from, &store))
+            return false;
+    }
+    return false;
 }

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hypervisor/engine/native/machine/dirty_pages.h"
-#include "hypervisor/engine/native/machine/section.h"
+#include "hypervisor/link/pages.h"
 
 struct remote_ram {
     uint64_t length; // 0: it is closed
@@ -29,9 +29,12 @@ void remote_ram_close(struct remote_ram *ram); // again, or of zeroes: nothing
 
 // Makes all pages dirty that may be other than zeroes.
 bool remote_ram_find_used(const struct remote_ram *ram, struct dirty_pages *dirty);
-// Any thread.
-bool remote_ram_read(const struct remote_ram *ram, uint64_t page, size_t count, void *bytes);
+// Of a struct remote_ram, in any thread.
+page_reader remote_ram_read;
 // Before pages are written.
 bool remote_ram_map(struct remote_ram *ram, enum guest_pages pages);
 // `bytes` NULL: zeroes.
 bool remote_ram_write(const struct remote_ram *ram, uint64_t page, const void *bytes);
+
+// Into `ram`, which is mapped, up to a section that has none, which the stream has then.
+bool pages_receive(struct section_stream *from, struct remote_ram *ram);

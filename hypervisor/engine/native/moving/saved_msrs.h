@@ -4,7 +4,7 @@
 // its memory is read.
 #pragma once
 
-#include "hypervisor/engine/native/moving/state_file.h"
+#include "hypervisor/link/moving/state_file.h"
 
 // `from` has just got the section "model", and `fits` the VM process's answer to it. `from` keeps
 // its position. False with one sentence in its `why`. Damage is left for the loading to report.

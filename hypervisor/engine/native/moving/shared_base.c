@@ -13,7 +13,8 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/state_file.h"
+#include "hypervisor/engine/native/moving/remote_ram.h"
+#include "hypervisor/link/moving/state_file.h"
 
 #define LINK "base"
 #define NAME "base %" PRIx64

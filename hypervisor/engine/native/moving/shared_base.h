@@ -5,7 +5,7 @@
 //   /run/lunvm/NAME-INODE/base ─► /proc/KEEPER/fd/N ─► memfd "base ID"
 #pragma once
 
-#include "hypervisor/engine/native/moving/manifest.h"
+#include "hypervisor/link/moving/manifest.h"
 
 // Whether a clone of the state with this `id` runs here.
 bool shared_base_is_here(uint64_t id);

@@ -9,9 +9,10 @@
 
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
-#include "hypervisor/engine/native/devices/vhost/socket_files.h"
-#include "hypervisor/engine/native/moving/link.h"
-#include "hypervisor/engine/native/moving/pages.h"
+#include "base/host/socket_files.h"
+#include "hypervisor/engine/native/moving/remote_ram.h"
+#include "hypervisor/link/link.h"
+#include "hypervisor/link/pages.h"
 #include "hypervisor/vm/vm.h"
 
 // Beside the memory's files.

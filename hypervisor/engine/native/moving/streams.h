@@ -11,8 +11,7 @@
 #pragma once
 
 #include "hypervisor/engine/native/moving/remote_ram.h"
-
-enum { STREAMS_MAX = 8 }; // with the first
+#include "hypervisor/link/moving/departure.h"
 
 // The source. `stream` is open in any case, as after link_connect.
 bool streams_announce(struct section_stream *first, unsigned further_count);

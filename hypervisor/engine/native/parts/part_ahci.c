@@ -16,9 +16,9 @@
 #include "hypervisor/engine/native/devices/ahci/ahci.h"
 #include "hypervisor/engine/native/devices/vhost/vhost_user_driver.h"
 #include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { RETRY_NS = 100 * 1000 * 1000 };
 

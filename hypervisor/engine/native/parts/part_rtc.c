@@ -5,10 +5,10 @@
 
 #include "base/memory.h"
 #include "hypervisor/engine/native/machine/kvm_machine.h"
-#include "hypervisor/engine/native/machine/machine_clock.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/parts/part_timer.h"
 #include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/vm/hardware/machine_clock.h"
 
 struct rtc_part {
     struct machine *machine;

@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "fs/volume/volume.h"
-#include "hypervisor/engine/native/moving/hand_over_rule.h"
+#include "hypervisor/link/moving/hand_over_rule.h"
 #include "tests/sim/cluster/workload/ring3_disk.h"
 
 enum { DISKS = 2, BLOCKS = 32 };

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/hardware.h"
+#include "hypervisor/vm/hardware/hardware.h"
 #include "hypervisor/vm/vm_nics.h"
 
 static void expect_description(const struct card_options *card, const char *wanted)

@@ -6,9 +6,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "hypervisor/vm/hardware/machine_options.h"
+
 struct device_state;
 
-enum { ATAPI_PACKET_BYTES = 16, ATAPI_BLOCK_BYTES = 2048, ATAPI_REPLY_BYTES = 2052 };
+enum { ATAPI_PACKET_BYTES = 16, ATAPI_REPLY_BYTES = 2052 };
 
 struct atapi {
     uint32_t blocks; // of the medium, also when it lies on the open tray; 0: there is none

@@ -9,8 +9,8 @@
 // The caller holds the lock of the devices.
 #pragma once
 
-#include "hypervisor/engine/native/devices/display/vga_registers.h"
 #include "hypervisor/engine/native/devices/pci/pci.h"
+#include "hypervisor/link/screen/vga_registers.h"
 
 enum {
     VGA_PORT = 0x3b0,

@@ -11,7 +11,6 @@ enum {
     PS2_KEY_EXTENDED = 0x80,
     PS2_KEY_PAUSE = 0xc6,
     PS2_KEYS = 256,
-    PS2_LED_CAPS_LOCK = 0x04,
     PS2_BREAK = 0xf0, // in set 2, before the code of a released key
 };
 

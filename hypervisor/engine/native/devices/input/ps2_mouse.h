@@ -2,8 +2,8 @@
 // A PS/2 mouse with three buttons, and the wheel of Microsoft's IntelliMouse.
 #pragma once
 
-#include "hypervisor/engine/native/devices/input/pointer_event.h"
 #include "hypervisor/engine/native/devices/input/ps2_queue.h"
+#include "hypervisor/link/screen/pointer_event.h"
 
 struct ps2_mouse {
     struct ps2_queue output;

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "hypervisor/engine/native/devices/input/pointer_event.h"
+#include "hypervisor/link/screen/pointer_event.h"
 
 struct device_state;
 struct ps2_mouse;

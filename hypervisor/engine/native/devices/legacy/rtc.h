@@ -15,10 +15,9 @@
 #include <stdint.h>
 
 #include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/vm/hardware/machine_clock.h"
 
 enum { RTC_PORTS = 2, RTC_BYTES = 128, RTC_INTERRUPT = 8, RTC_OWED_SECONDS_MAX = 10 };
-
-#define RTC_OFFSET_MAX (INT64_C(1) << 40) // more seconds than the registers can express
 
 struct rtc_wires {
     void (*interrupt)(void *context, bool is_high); // the line has changed

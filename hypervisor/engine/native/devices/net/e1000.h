@@ -14,10 +14,10 @@
 #include <stddef.h>
 
 #include "base/virtio/guest_memory.h"
-#include "hypervisor/engine/native/devices/net/card.h"
 #include "hypervisor/engine/native/devices/net/e1000_chips.h"
 #include "hypervisor/engine/native/devices/net/e1000_registers.h"
 #include "hypervisor/engine/native/devices/pci/pci.h"
+#include "hypervisor/vm/hardware/card.h"
 
 enum {
     E1000_ADDRESSES = 16,

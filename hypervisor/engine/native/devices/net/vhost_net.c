@@ -8,8 +8,8 @@
 #include <linux/virtio_ring.h>
 #include <sys/ioctl.h>
 
-#include "hypervisor/engine/native/devices/net/card.h"
 #include "hypervisor/engine/native/devices/vhost/vhost_kernel.h"
+#include "hypervisor/vm/hardware/card.h"
 
 enum { QUEUES = 2 }; // what comes in, what goes out
 

@@ -10,8 +10,8 @@
 // All functions are called under the lock of the machine's devices.
 #pragma once
 
-#include "hypervisor/engine/native/devices/net/card.h"
 #include "hypervisor/engine/native/devices/virtio/virtio_served.h"
+#include "hypervisor/vm/hardware/card.h"
 
 struct frame_port;
 

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "hypervisor/engine/native/devices/nvram/nvram_state.h"
 
 enum {
     PROGRAM = 0x10,

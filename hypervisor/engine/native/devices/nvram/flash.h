@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "hypervisor/engine/native/devices/device_state.h"
-#include "hypervisor/engine/native/devices/nvram/nvram.h"
+#include "hypervisor/vm/hardware/nvram.h"
 
 enum { FLASH_BLOCK_BYTES = 4096, FLASH_BLOCKS_MAX = NVRAM_BYTES_MAX / FLASH_BLOCK_BYTES };
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/endian.h"
+#include "hypervisor/engine/native/devices/nvram/nvram_state.h"
 
 enum { INIT = 2, GET_BLOB = 12, SET_BLOB = 13, STOP = 14, SET_BUFFER_SIZE = 17 };
 enum { BLOB_PERMANENT = 1, BLOB_VOLATILE = 2, BLOB_DECRYPTED = 1, INIT_DELETES_VOLATILE = 1 };

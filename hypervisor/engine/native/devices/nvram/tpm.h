@@ -12,10 +12,10 @@
 // checkpoint, and then executes the command that was in flight.
 #pragma once
 
-#include "hypervisor/engine/native/devices/nvram/nvram.h"
 #include "hypervisor/engine/native/devices/nvram/tpm_crb.h"
+#include "hypervisor/vm/hardware/nvram.h"
 
-enum { TPM_BLOB_BYTES_MAX = 256 << 10, TPM_REPLY_HEAD_BYTES = 16 };
+enum { TPM_REPLY_HEAD_BYTES = 16 };
 
 enum tpm_step {
     TPM_DISCONNECTED, // commands wait for tpm_connect

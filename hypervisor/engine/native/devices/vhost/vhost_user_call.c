@@ -3,8 +3,8 @@
 
 #include <sys/socket.h>
 
+#include "base/host/socket_files.h"
 #include "base/virtio/vhost_user.h"
-#include "hypervisor/engine/native/devices/vhost/socket_files.h"
 
 static bool send_call(int socket, const struct vhost_user_call *call)
 {

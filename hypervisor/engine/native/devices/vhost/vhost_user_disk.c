@@ -22,7 +22,7 @@
 #include "hypervisor/engine/native/devices/vhost/bounce.h"
 #include "hypervisor/engine/native/devices/vhost/vhost_user_call.h"
 #include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
-#include "hypervisor/engine/native/devices/vm_log.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum {
     QUEUES_WANTED_MAX = 16,

@@ -7,12 +7,9 @@
 #include <stdint.h>
 
 #include "hypervisor/engine/native/devices/virtio/virtio_pci.h"
+#include "hypervisor/vm/hardware/machine_options.h"
 
 struct text;
-
-// 0 to 2 are the hypervisor and the host.
-enum { VHOST_VSOCK_CID_MIN = 3 };
-#define VHOST_VSOCK_CID_MAX (UINT32_MAX - 1)
 
 struct vhost_vsock {
     int vhost;

@@ -6,10 +6,8 @@
 
 #include <linux/virtio_balloon.h>
 
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/engine/native/devices/virtio/virtio_served.h"
-
-// Kinds of what the guest tells: VIRTIO_BALLOON_S_*, memory in bytes, and how much it has lent.
-enum { VIRTIO_BALLOON_LENT = VIRTIO_BALLOON_S_NR, VIRTIO_BALLOON_KINDS };
 
 struct virtio_balloon_wires {
     void (*tell)(void *context, unsigned kind, uint64_t number);

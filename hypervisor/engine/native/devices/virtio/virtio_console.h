@@ -12,15 +12,9 @@
 #include <stdint.h>
 
 #include "hypervisor/engine/native/devices/virtio/virtio_served.h"
+#include "hypervisor/vm/hardware/machine_options.h"
 
 struct text;
-
-enum { VIRTIO_CONSOLE_PORTS_MAX = 3 };
-
-struct virtio_console_options {
-    const char *name; // in the guest; NULL: there is no such port, and none behind it
-    const char *path; // of the socket
-};
 
 struct virtio_console_port {
     const char *name;

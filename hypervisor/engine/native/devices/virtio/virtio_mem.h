@@ -11,8 +11,6 @@
 #include "hypervisor/engine/native/devices/virtio/virtio_served.h"
 
 enum { VIRTIO_MEM_BLOCK_BYTES = 2 << 20 };
-// One more kind of what virtio_balloon_wires tells: how much the guest has got here.
-enum { VIRTIO_MEM_PLUGGED = VIRTIO_BALLOON_KINDS, VIRTIO_MEM_KINDS };
 
 struct virtio_mem {
     struct virtio_served served;

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// The contract of engine.h, asserted for all engines.
+#include "hypervisor/engine/engine.h"
+
+#include <stddef.h>
+
+#include "base/check.h"
+#include "base/text.h"
+
+bool engine_can(const struct engine *engine, enum engine_ability ability, struct text *why)
+{
+    static const char *const names[ENGINE_ABILITIES] = {
+        [ENGINE_LINKED_CLONES] = "run linked clones",
+        [ENGINE_LAZY_RESTORE] = "run a guest while its memory is being read",
+        [ENGINE_MERGED_PAGES] = "merge equal pages (--pages ksm)",
+        [ENGINE_FORCED_DETACH] = "detach a device that the guest does not release",
+    };
+    bool can = (engine->abilities >> ability & 1) != 0;
+    if (!can && why != NULL)
+        text_add(why, "the engine %s cannot %s", engine->name, names[ability]);
+    return can;
+}
+
+void engine_begin(const struct engine *engine, struct life *life, struct machine_options *machine,
+                  const struct life_files *files)
+{
+    CHECK(life->engine == NULL);
+    *life = (struct life){.engine = engine, .process = -1, .channel = -1};
+    engine->begin(life, machine, files);
+    CHECK(life->process != 0 && (life->channel >= 0) == files->is_supervised);
+}
+
+bool engine_order(const struct life *life, enum order order, unsigned index, uint64_t number)
+{
+    CHECK(index <= UINT8_MAX && order != ORDER_TPM);
+    const struct message message = {(uint8_t)order, (uint8_t)index, number};
+    return life->engine != NULL && life->engine->order(life, &message, NULL, 0);
+}
+
+bool engine_order_files(const struct life *life, enum order order, const int *files,
+                        unsigned file_count)
+{
+    CHECK(order == ORDER_TPM);
+    const struct message message = {(uint8_t)order, 0, 0};
+    return life->engine != NULL && life->engine->order(life, &message, files, file_count);
+}
+
+void engine_end(struct life *life, const struct vm *vm)
+{
+    CHECK(life->engine != NULL && life->process < 0);
+    life->engine->end(life, vm);
+    *life = (struct life){.process = -1, .channel = -1};
+}

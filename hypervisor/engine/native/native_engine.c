@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/engine/native/native_engine.h"
+
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "hypervisor/engine/native/cpu/cpu_host.h"
+#include "hypervisor/engine/native/machine/life.h"
+#include "hypervisor/engine/native/machine/nic_orders.h"
+#include "hypervisor/engine/native/moving/mover.h"
+#include "hypervisor/engine/native/moving/receiving.h"
+#include "hypervisor/engine/native/moving/shared_base.h"
+#include "hypervisor/engine/native/moving/streams.h"
+#include "hypervisor/engine/native/parts/parts.h"
+
+struct native_life {
+    struct arrival_target target; // zeroed if the guest has booted
+    int base;                     // of a linked clone; else -1
+};
+
+static void begin(struct life *life, struct machine_options *machine,
+                  const struct life_files *files)
+{
+    struct native_life *own = life->own = memory_new(sizeof(*own));
+    int pair[2] = {-1, -1};
+    own->base = -1;
+    CHECK(!files->is_supervised ||
+          socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == 0);
+    machine->parts = parts_all;
+    life->channel = pair[0];
+    life->process = life_begin(machine, files, pair[1]);
+    if (files->is_supervised)
+        close(pair[1]);
+}
+
+static void end_receiving(struct life *life)
+{
+    struct native_life *own = life->own;
+    remote_ram_close(&own->target.ram);
+}
+
+static void end(struct life *life, const struct vm *vm)
+{
+    struct native_life *own = life->own;
+    end_receiving(life);
+    lazy_load_free(own->target.load);
+    shared_base_put(vm, own->base);
+    if (life->channel >= 0)
+        close(life->channel);
+    free(own);
+}
+
+// --- orders and reports
+// ---------------------------------------------------------------------------
+
+static bool give_order(const struct life *life, const struct message *order, const int *files,
+                       unsigned file_count)
+{
+    return message_send_files(life->channel, order, files, file_count);
+}
+
+static bool plug_card(const struct life *life, unsigned slot, const struct card_options *card,
+                      const struct card_files *files)
+{
+    return nic_order_send(life->channel, slot, card, files);
+}
+
+static bool hear(const struct life *life, struct message *report)
+{
+    return message_receive(life->channel, report);
+}
+
+// --- moves
+// ----------------------------------------------------------------------------------------
+
+// The mover's socket to the machine's process; -1 and errno. `file` goes with ORDER_MOVE, unless
+// -1.
+static int call_machine(const struct life *life, int file)
+{
+    int pair[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+        return -1;
+    const int files[] = {pair[1], file};
+    give_order(life, &(struct message){ORDER_MOVE, 0, 0}, files, file >= 0 ? 2 : 1);
+    close(pair[1]);
+    return pair[0];
+}
+
+static pid_t depart(const struct life *life, struct departure *departure,
+                    const struct disk_exports *exports)
+{
+    const struct native_life *own = life->own;
+    CLEANUP_CLOSE int dirty_pages = dirty_pages_make(machine_all_memory(&exports->vm->machine));
+    CLEANUP_CLOSE int machine = dirty_pages >= 0 ? call_machine(life, dirty_pages) : -1;
+    departure->process = life->process;
+    pid_t parent = getpid(), child = machine >= 0 ? fork() : -1;
+    if (child != 0)
+        return child;
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent) {
+        lazy_load_wait(own->target.load);
+        departure_run(departure, exports, machine, dirty_pages);
+    }
+    _exit(0);
+}
+
+static bool receive(struct life *life, struct arrival *arrival, const struct vm *vm)
+{
+    struct native_life *own = life->own;
+    if (arrival->manifest.is_linked) {
+        own->base = shared_base_get(vm, arrival->manifest.id, arrival->name, &arrival->why);
+        if (own->base < 0)
+            return false;
+    }
+    own->target = (struct arrival_target){.process = life->process,
+                                          .socket = call_machine(life, own->base),
+                                          .channel = life->channel};
+    return arrival_receive(arrival, vm, &own->target);
+}
+
+const struct engine native_engine = {
+    .name = "compact",
+    .abilities = 1u << ENGINE_LINKED_CLONES | 1u << ENGINE_LAZY_RESTORE |
+                 1u << ENGINE_MERGED_PAGES | 1u << ENGINE_FORCED_DETACH,
+    .find_cpu = cpu_host_features,
+    .begin = begin,
+    .order = give_order,
+    .end = end,
+    .plug_card = plug_card,
+    .hear = hear,
+    .status = life_status,
+    .depart = depart,
+    .can_receive = arrival_has_memory,
+    .receive = receive,
+    .end_receiving = end_receiving,
+    .serve_stream = streams_serve,
+};

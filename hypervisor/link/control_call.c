@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/link/control_call.h"
+
+#include <json-c/json.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/text.h"
+
+enum { AGENT_MARK = 0xff, AGENT_SYNC_MS = 5000, AGENT_WORK_MS = 60000 };
+
+struct talk {
+    int socket;
+    FILE *answers;                           // the same
+    const struct control_listener *listener; // NULL: events are of no interest
+};
+
+// The member of the next message that has one of these names: events may come between. NULL: none
+// will come.
+static struct json_object *receive(const struct talk *talk, const char *good, const char *bad,
+                                   bool *is_good)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t capacity = 0;
+    while (getline(&line, &capacity, talk->answers) > 0) {
+        const char *mark = strrchr(line, AGENT_MARK);
+        struct json_object *message = json_tokener_parse(mark != NULL ? mark + 1 : line),
+                           *found = NULL;
+        *is_good = json_object_object_get_ex(message, good, &found);
+        if (!*is_good)
+            json_object_object_get_ex(message, bad, &found);
+        if (talk->listener != NULL && json_object_object_get_ex(message, "event", NULL))
+            talk->listener->hear(talk->listener->context, message);
+        json_object_get(found);
+        json_object_put(message);
+        if (found != NULL)
+            return found;
+    }
+    return NULL;
+}
+
+static bool send_request(int socket, const char *command, struct json_object *arguments)
+{
+    struct json_object *request = json_object_new_object();
+    json_object_object_add(request, "execute", json_object_new_string(command));
+    if (arguments != NULL)
+        json_object_object_add(request, "arguments", json_object_get(arguments));
+    size_t length;
+    const char *text = json_object_to_json_string_length(request, JSON_C_TO_STRING_PLAIN, &length);
+    bool is_sent = send(socket, text, length, MSG_NOSIGNAL) == (ssize_t)length;
+    json_object_put(request);
+    return is_sent;
+}
+
+static bool execute(const struct talk *talk, const char *command, struct json_object *arguments,
+                    struct json_object **result, struct text *why)
+{
+    struct json_object *description;
+    bool is_done = false;
+    if (!send_request(talk->socket, command, arguments))
+        return false;
+    struct json_object *answer = receive(talk, "return", "error", &is_done);
+    if (!is_done && json_object_object_get_ex(answer, "desc", &description))
+        text_add(why, "%s", json_object_get_string(description));
+    if (is_done && result != NULL)
+        *result = json_object_get(answer);
+    json_object_put(answer);
+    return is_done;
+}
+
+static bool greet_and_execute(const struct talk *talk, const char *command,
+                              struct json_object *arguments, struct json_object **result,
+                              struct text *why)
+{
+    bool is_one;
+    struct json_object *greeting = receive(talk, "QMP", "error", &is_one);
+    json_object_put(greeting);
+    return greeting != NULL && execute(talk, "qmp_capabilities", NULL, NULL, why) &&
+           execute(talk, command, arguments, result, why);
+}
+
+static bool call(int socket, const struct control_listener *listener, const char *command,
+                 struct json_object *arguments, struct json_object **result, struct text *why)
+{
+    const struct talk talk = {socket, fdopen(socket, "r"), listener};
+    CHECK(talk.answers != NULL);
+    bool is_done = greet_and_execute(&talk, command, arguments, result, why);
+    fclose(talk.answers);
+    if (!is_done && why->length == 0)
+        text_add(why, "the VM did not respond; check its state with `lunvm show`");
+    return is_done;
+}
+
+void control_limit_wait(int socket, uint64_t ms)
+{
+    const struct timeval patience = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
+    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+}
+
+bool control_call(int socket, const char *command, struct json_object *arguments,
+                  struct json_object **result, struct text *why)
+{
+    return call(socket, NULL, command, arguments, result, why);
+}
+
+bool control_follow(int socket, const char *command, struct json_object *arguments,
+                    const struct control_listener *listener, struct text *why)
+{
+    return call(socket, listener, command, arguments, NULL, why);
+}
+
+// --- the guest's agent ---------------------------------------------------------------------------
+
+// Somebody else may have left before his answer came: what is before ours is not for us. The mark
+// makes the agent forget half a request.
+static bool find_agent(const struct talk *talk)
+{
+    const char mark = (char)AGENT_MARK;
+    uint32_t number = 0;
+    bool is_good = getrandom(&number, sizeof(number), 0) == sizeof(number) &&
+                   send(talk->socket, &mark, 1, MSG_NOSIGNAL) == 1;
+    struct json_object *arguments = json_object_new_object(), *answer = NULL;
+    json_object_object_add(arguments, "id", json_object_new_int64(number));
+    is_good = is_good && send_request(talk->socket, "guest-sync-delimited", arguments);
+    while (is_good && json_object_get_int64(answer) != number) {
+        json_object_put(answer);
+        answer = receive(talk, "return", "error", &is_good);
+        is_good = answer != NULL;
+    }
+    json_object_put(answer);
+    json_object_put(arguments);
+    return is_good;
+}
+
+bool agent_call(int socket, const char *command, struct json_object **result, struct text *why)
+{
+    const struct talk talk = {socket, fdopen(socket, "r"), NULL};
+    CHECK(talk.answers != NULL);
+    control_limit_wait(socket, AGENT_SYNC_MS);
+    bool is_there = find_agent(&talk);
+    control_limit_wait(socket, AGENT_WORK_MS);
+    bool is_done = is_there && execute(&talk, command, NULL, result, why);
+    fclose(talk.answers);
+    if (!is_done && why->length == 0)
+        text_add(why, is_there ? "the guest agent did not respond in time"
+                               : "the guest agent does not respond; check that qemu-guest-agent is "
+                                 "running in the guest");
+    return is_done;
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/link/link.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <openssl/ssl.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/text.h"
+#include "hypervisor/link/nodes.h"
+
+// --- TCP -----------------------------------------------------------------------------------------
+
+static void tune(int socket)
+{
+    const struct timeval patience = {.tv_sec = LINK_PATIENCE_S};
+    const int on = 1;
+    setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+    setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+    setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+}
+
+static bool use_address(int socket, const struct addrinfo *address, bool listens)
+{
+    const int on = 1;
+    if (listens)
+        return setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+               bind(socket, address->ai_addr, address->ai_addrlen) == 0 &&
+               listen(socket, SOMAXCONN) == 0;
+    tune(socket);
+    return connect(socket, address->ai_addr, address->ai_addrlen) == 0;
+}
+
+static int open_socket(const struct node *node, bool listens, struct text *why)
+{
+    struct addrinfo *address;
+    int error = getaddrinfo(node->address, LINK_PORT,
+                            &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &address);
+    if (error != 0) {
+        text_add(why, "%s: %s", node->address, gai_strerror(error));
+        return -1;
+    }
+    int file = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool is_open = file >= 0 && use_address(file, address, listens);
+    if (!is_open)
+        text_add(why,
+                 "%s, port " LINK_PORT ": %s (check whether `lunvm listen` is%s running there)",
+                 node->name, strerror(errno == EINPROGRESS ? ETIMEDOUT : errno),
+                 listens ? " already" : "");
+    if (!is_open && file >= 0)
+        close(file);
+    freeaddrinfo(address);
+    return is_open ? file : -1;
+}
+
+// --- TLS -----------------------------------------------------------------------------------------
+
+static unsigned give_key(SSL *tls, const char *identity, unsigned char *key, unsigned capacity)
+{
+    (void)identity;
+    CHECK(capacity >= NODES_KEY_BYTES);
+    memcpy(key, SSL_get_app_data(tls), NODES_KEY_BYTES);
+    return NODES_KEY_BYTES;
+}
+
+static unsigned name_key(SSL *tls, const char *hint, char *identity, unsigned identity_capacity,
+                         unsigned char *key, unsigned capacity)
+{
+    text_copy(identity, identity_capacity, "lunvm");
+    return give_key(tls, hint, key, capacity);
+}
+
+static ssize_t result_of(const struct section_stream *stream, int count)
+{
+    int error = SSL_get_error(stream->context, count);
+    if (count > 0 || error == SSL_ERROR_ZERO_RETURN)
+        return count > 0 ? count : 0;
+    if (error == SSL_ERROR_SSL)
+        errno = EPROTO;
+    return -1;
+}
+
+static ssize_t read_tls(struct section_stream *stream, void *bytes, size_t length)
+{
+    return result_of(stream, SSL_read(stream->context, bytes, (int)length));
+}
+
+static ssize_t write_tls(struct section_stream *stream, const void *bytes, size_t length)
+{
+    return result_of(stream, SSL_write(stream->context, bytes, (int)length));
+}
+
+// No certificate is trusted: a server that offers one in the place of the key is refused, and ours
+// has none. Sections say where a stream ends.
+static SSL *make_tls(int socket, bool is_client)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_method());
+    SSL *tls = context != NULL ? SSL_new(context) : NULL;
+    CHECK(tls != NULL && SSL_set_min_proto_version(tls, TLS1_3_VERSION) == 1 &&
+          SSL_set_ciphersuites(tls, "TLS_AES_128_GCM_SHA256") == 1 &&
+          SSL_set_num_tickets(tls, 0) == 1 && SSL_set_fd(tls, socket) == 1);
+    SSL_CTX_free(context);
+    SSL_set_options(tls, SSL_OP_IGNORE_UNEXPECTED_EOF);
+    SSL_set_read_ahead(tls, 1);
+    SSL_set_verify(tls, is_client ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, NULL);
+    SSL_set_psk_client_callback(tls, name_key);
+    SSL_set_psk_server_callback(tls, give_key);
+    return tls;
+}
+
+static bool shake_hands(struct section_stream *stream, int (*shake)(SSL *tls))
+{
+    uint8_t key[NODES_KEY_BYTES];
+    if (!nodes_derive_key(key, stream->why))
+        return false;
+    SSL *tls = stream->context = make_tls(stream->file, shake == SSL_connect);
+    stream->read = read_tls;
+    stream->write = write_tls;
+    signal(SIGPIPE, SIG_IGN);
+    SSL_set_app_data(tls, key);
+    int result = shake(tls);
+    SSL_set_app_data(tls, NULL);
+    explicit_bzero(key, sizeof(key));
+    if (result == 1 && SSL_session_reused(tls) == 1)
+        return true;
+    return section_stream_fail(stream, SSL_get_error(tls, result) == SSL_ERROR_SSL
+                                           ? "TLS handshake failed: the peer is not lunvm, or its "
+                                             "corosync key differs from this host's"
+                                           : "the peer did not authenticate with the corosync key");
+}
+
+// --- both ends -----------------------------------------------------------------------------------
+
+uint64_t link_protocol(void)
+{
+    return LINK_PROTOCOL_STREAMS;
+}
+
+int link_listen(struct text *why)
+{
+    struct nodes nodes;
+    return nodes_read(&nodes, why) ? open_socket(&nodes.each[nodes.own], true, why) : -1;
+}
+
+static bool connect_to(struct section_stream *stream, const char *node, bool may_be_own,
+                       struct text *why)
+{
+    struct nodes nodes;
+    section_stream_open(stream, -1, node, why);
+    const struct node *found = nodes_read(&nodes, why) ? nodes_find(&nodes, node, why) : NULL;
+    if (found == NULL || (found == &nodes.each[nodes.own] && !may_be_own))
+        return section_stream_fail(stream, "the VM is already running on that node");
+    stream->file = open_socket(found, false, why);
+    return stream->file >= 0 && shake_hands(stream, SSL_connect);
+}
+
+bool link_connect(struct section_stream *stream, const char *node, struct text *why)
+{
+    return connect_to(stream, node, false, why);
+}
+
+bool link_connect_any(struct section_stream *stream, const char *node, struct text *why)
+{
+    return connect_to(stream, node, true, why);
+}
+
+bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why)
+{
+    tune(socket);
+    section_stream_open(stream, socket, peer, why);
+    return shake_hands(stream, SSL_accept);
+}
+
+void link_close(struct section_stream *stream)
+{
+    SSL_free(stream->context);
+    stream->context = NULL;
+    section_stream_close(stream);
+}

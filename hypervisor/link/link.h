@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// The connection between two nodes over which a machine moves: TLS 1.3 without certificates, with a
+// key that each makes from corosync's. Who is silent for LINK_PATIENCE_S counts as gone.
+#pragma once
+
+#include "hypervisor/link/section.h"
+
+#define LINK_PORT "7712"
+
+enum { LINK_PATIENCE_S = 20 };
+
+// Both ends speak the lower of their versions. 2 has further streams (streams.h).
+enum { LINK_PROTOCOL_FIRST = 1, LINK_PROTOCOL_STREAMS = 2 };
+uint64_t link_protocol(void);
+
+// A socket that listens at this node's address. -1 with one sentence in `why`.
+int link_listen(struct text *why);
+// Both open the stream, also when they return false, and have this process ignore SIGPIPE. `node`,
+// its name in corosync's list, and `peer` outlive the stream.
+bool link_connect(struct section_stream *stream, const char *node, struct text *why);
+// The same, but `node` may be this one.
+bool link_connect_any(struct section_stream *stream, const char *node, struct text *why);
+bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why);
+// Of any stream. It says nothing to the other end, so that a child may go on with the connection.
+void link_close(struct section_stream *stream);

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// The source's side of a move, to another node or into a file (docs/internals/live-migration.md).
+// It runs in a process of its own, the mover, which may be killed at any moment: what its keeper
+// has to know then stands in memory that they share, before it is done.
+#pragma once
+
+#include <stdatomic.h>
+
+#include "hypervisor/link/moving/manifest.h"
+#include "hypervisor/link/nodes.h"
+#include "hypervisor/vm/disk_exports.h"
+
+enum departure_kind {
+    DEPARTURE_MIGRATES,
+    DEPARTURE_SAVES,
+    DEPARTURE_SNAPSHOTS, // and stays
+    DEPARTURE_MEASURES,  // how fast the guest writes to its memory, and stays
+};
+
+// With a guest that writes faster than its memory is copied, however it is throttled.
+enum departure_busy { DEPARTURE_CANCEL, DEPARTURE_FORCE, DEPARTURE_THROUGH_LUN };
+bool departure_parse_busy(const char *text, enum departure_busy *busy);
+
+enum { DEPARTURE_DOWNTIME_MS = 20 };
+enum { STREAMS_MAX = 8 }; // with the first
+
+struct departure_wish {
+    enum departure_kind kind;
+    char name[NODE_TEXT_BYTES]; // of the node, or of the snapshot
+    uint64_t downtime_ms;       // for the last of the memory
+    uint64_t bytes_per_s;       // while the guest runs; 0: no limit
+    unsigned stream_count;      // up to STREAMS_MAX; 0: one
+    enum departure_busy if_busy;
+    bool compresses;
+    bool is_through_lun; // the memory, from the beginning
+};
+
+struct departure {
+    struct departure_wish wish;
+    pid_t process;            // the machine's
+    struct manifest manifest; // the mover adds the generations, and how much memory is resident
+    // For people.
+    _Atomic uint64_t copied_bytes, left_bytes, bytes_per_s, dirty_bytes_per_s;
+    _Atomic uint64_t round_count, further_streams, throttle_percent;
+    _Atomic uint64_t downtime_us, hand_over_us; // until the other side has said that it runs
+    atomic_bool leaves_nvram; // the destination saves what the guest changes from now on
+    // For when the mover has ended.
+    atomic_bool may_be_offered, may_have_gone, is_done;
+    char why[PATH_MAX + 300];
+};

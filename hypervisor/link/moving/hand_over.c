@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/link/moving/hand_over.h"
+
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "fs/protocol/control_client.h"
+#include "hypervisor/link/moving/step.h"
+#include "hypervisor/vm/disk_serials.h"
+#include "hypervisor/vm/log/vm_log.h"
+#include "hypervisor/vm/program.h"
+
+enum { REQUEST_BYTES_BUT_FILE = 640, JSON_BYTES_A_BYTE_MAX = 6 };
+
+bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations, struct text *why)
+{
+    for (unsigned i = 0; i < exports->count; i++) {
+        struct json_object *row = disk_exports_find(exports, i);
+        bool waits = json_object_get_int(json_object_object_get(row, "waiting_for_space")) > 0;
+        generations[i] = json_object_get_uint64(json_object_object_get(row, "generation"));
+        json_object_put(row);
+        if (generations[i] != 0 && !waits && !exports->is_foreign[i])
+            continue;
+        text_add(why, "%s: %s", exports->vm->disks[i],
+                 exports->is_foreign[i]
+                     ? "the disk is not on a lunfs volume; move it to one with `lunvm move-storage`"
+                 : waits ? "the guest is waiting for space on this disk; free some space first"
+                         : "the disk is not currently exported");
+        return false;
+    }
+    return true;
+}
+
+void hand_over_init(struct hand_over *hand_over, const struct disk_exports *exports,
+                    const uint64_t *generations, uint64_t ticket)
+{
+    char buffer[DISK_SHARES_OPTION_BYTES];
+    const char *shares = disk_exports_shares_option(&exports->vm->machine.hardware, buffer);
+    TEXT(ticket_text, 24);
+    text_add(&ticket_text, "%" PRIu64, ticket);
+    *hand_over = (struct hand_over){.count = exports->count, .takes = ticket != 0};
+    for (unsigned i = 0; i < exports->count; i++) {
+        char serial[DISK_SERIAL_BYTES];
+        TEXT(generation, 24);
+        disk_serials_find(exports->vm, exports->vm->disks[i], serial);
+        text_add(&generation, "%" PRIu64, generations[i]);
+        hand_over->disks[i] = program_ask((const char *const[]){
+            "lunfs", "export", "resolve", exports->vm->disks[i], "--socket", exports->used[i],
+            "--generation", generation.bytes, "--ticket", ticket_text.bytes, "--while-locked",
+            exports->folder, "--serial", serial, shares, NULL});
+    }
+}
+
+void hand_over_deinit(struct hand_over *hand_over)
+{
+    while (hand_over->count > 0)
+        json_object_put(hand_over->disks[--hand_over->count]);
+}
+
+// "": there is none.
+static const char *text_of(struct json_object *object, const char *name)
+{
+    const char *text = json_object_get_string(json_object_object_get(object, name));
+    return text != NULL ? text : "";
+}
+
+static struct json_object *arguments_of(const struct hand_over *hand_over, unsigned index)
+{
+    return json_object_object_get(hand_over->disks[index], "arguments");
+}
+
+// The disks from `first` to there are of one daemon, and fit into one request.
+static unsigned find_batch_end(const struct hand_over *hand_over, unsigned first)
+{
+    const char *daemon = text_of(hand_over->disks[first], "daemon");
+    size_t bytes = 0;
+    for (unsigned i = first; i < hand_over->count; i++) {
+        bytes += REQUEST_BYTES_BUT_FILE +
+                 JSON_BYTES_A_BYTE_MAX * strlen(text_of(arguments_of(hand_over, i), "file"));
+        if (i > first && (bytes >= CONTROL_REQUEST_BYTES_MAX ||
+                          strcmp(text_of(hand_over->disks[i], "daemon"), daemon) != 0))
+            return i;
+    }
+    return hand_over->count;
+}
+
+// Those from `end` on are next: their locks come with the others'.
+static struct json_object *make_batch(const struct hand_over *hand_over, unsigned first,
+                                      unsigned end)
+{
+    struct json_object *batch = json_object_new_object(), *requests = json_object_new_array();
+    const char *verb = hand_over->takes ? "export-create" : "export-offer";
+    json_object_object_add(batch, "requests", requests);
+    for (unsigned i = first, batch_end = find_batch_end(hand_over, first); i < batch_end; i++) {
+        struct json_object *request = json_object_new_object();
+        json_object_object_add(request, "verb",
+                               json_object_new_string(i < end ? verb : "export-expect"));
+        json_object_object_add(request, "arguments", json_object_get(arguments_of(hand_over, i)));
+        json_object_array_add(requests, request);
+    }
+    return batch;
+}
+
+// `result` NULL: the daemon has not answered, for `why`.
+static enum hand_over_outcome judge(const char *file, struct json_object *result, const char *why)
+{
+    if (result != NULL && !json_object_object_get_ex(result, "error", NULL))
+        return json_object_object_get_ex(result, "taken", NULL) ? HAND_OVER_LOST : HAND_OVER_OURS;
+    vm_log("%s: %s", file, result != NULL ? text_of(result, "error") : why);
+    return HAND_OVER_OPEN;
+}
+
+static enum hand_over_outcome ask_daemon(const struct hand_over *hand_over, unsigned first,
+                                         unsigned end)
+{
+    if (hand_over->disks[first] == NULL) // lunfs has said why
+        return HAND_OVER_OPEN;
+    struct json_object *batch = make_batch(hand_over, first, end), *answer = NULL;
+    enum hand_over_outcome outcome = HAND_OVER_OURS;
+    TEXT(why, 512);
+    control_client_call(text_of(hand_over->disks[first], "daemon"), "batch", batch, &answer, &why);
+    struct json_object *results = json_object_object_get(answer, "results");
+    for (unsigned i = first; i < end; i++) {
+        struct json_object *result =
+            results != NULL ? json_object_array_get_idx(results, i - first) : NULL;
+        outcome = hand_over_combine(
+            outcome, judge(text_of(arguments_of(hand_over, i), "file"), result, why.bytes));
+    }
+    json_object_put(answer);
+    json_object_put(batch);
+    return outcome;
+}
+
+static enum hand_over_outcome ask(void *context, unsigned first, unsigned end)
+{
+    const struct hand_over *hand_over = context;
+    enum hand_over_outcome outcome = HAND_OVER_OURS;
+    if (first > 0)
+        move_step_reach(MOVE_has_first_disk);
+    for (unsigned next; first < end; first = next) {
+        next = find_batch_end(hand_over, first);
+        outcome = hand_over_combine(outcome, ask_daemon(hand_over, first, next < end ? next : end));
+    }
+    return outcome;
+}
+
+bool hand_over_offer(struct hand_over *hand_over, struct text *why)
+{
+    bool is_done = ask(hand_over, 0, hand_over->count) == HAND_OVER_OURS;
+    if (!is_done)
+        text_add(why, "cannot hand the disks over; see the VM's log in /run/lunvm on its host");
+    return is_done;
+}
+
+enum hand_over_outcome hand_over_take(struct hand_over *hand_over)
+{
+    return hand_over_decide(hand_over->count, ask, hand_over);
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// A machine's disks go from one node to the next, and decide where it runs (rule 29). Its memory is
+// on both, frozen. The source offers the claims, and of all who ask for that generation the file
+// system gives each claim to one. Both ask for the first disk first, and who loses it for no other:
+//
+//   source        offers ─ "go" ─┬─ hears "runs": ends
+//                                └─ hears nothing: takes ─► has them: goes on │ they are gone: ends
+//   destination           └──────────────────────► takes ─► has them: runs    │ they are gone: ends
+//
+// No message has to arrive for that, and no time to pass. A saved machine's state is such a
+// destination, at any later time.
+#pragma once
+
+#include "hypervisor/link/moving/hand_over_rule.h"
+#include "hypervisor/vm/disk_exports.h"
+
+// The generations of the disks, in their order. False with one sentence in `why`: not all are
+// served, or one is foreign or waits for space.
+bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations, struct text *why);
+
+// All is looked up beforehand (`lunfs export resolve`), and a daemon is asked for all its disks at
+// once: no frozen guest waits for a program.
+struct hand_over {
+    unsigned count;
+    bool takes;
+    struct json_object *disks[MACHINE_DISKS_MAX]; // NULL: it was not found
+};
+
+// For one offer, with `ticket` 0; or for one take, with a number that nobody else has.
+void hand_over_init(struct hand_over *hand_over, const struct disk_exports *exports,
+                    const uint64_t *generations, uint64_t ticket);
+void hand_over_deinit(struct hand_over *hand_over); // again, or of zeroes: nothing
+
+// The machine is frozen. False with one sentence in `why`: some may be offered.
+bool hand_over_offer(struct hand_over *hand_over, struct text *why);
+// Standard error says why it is open.
+enum hand_over_outcome hand_over_take(struct hand_over *hand_over);

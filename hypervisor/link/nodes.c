@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/link/nodes.h"
+
+#include <corosync/cmap.h>
+#include <openssl/hmac.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/host/corosync_map.h"
+#include "base/host/node_name.h"
+#include "base/text.h"
+
+#define NOT_RUNNING "cannot read the node list: corosync is not running on this host"
+
+static void explain_unreachable(cs_error_t error, struct text *why)
+{
+    text_add(why, "%s",
+             error == CS_ERR_ACCESS ? "cannot ask corosync: permission denied: run as root"
+                                    : NOT_RUNNING);
+}
+
+// The address of the node's first link.
+static bool get_host(cmap_handle_t cmap, unsigned index, char host[NODE_TEXT_BYTES])
+{
+    for (unsigned link = 0; link < COROSYNC_LINKS_MAX; link++) {
+        TEXT(name, 64);
+        text_add(&name, "nodelist.node.%u.ring%u_addr", index, link);
+        if (corosync_map_string(cmap, name.bytes, host, NODE_TEXT_BYTES))
+            return true;
+    }
+    return false;
+}
+
+// Either of both stands for the other.
+static bool get_node(cmap_handle_t cmap, unsigned index, struct node *node)
+{
+    TEXT(name, 64);
+    text_add(&name, "nodelist.node.%u.name", index);
+    if (!corosync_map_string(cmap, name.bytes, node->name, NODE_TEXT_BYTES) &&
+        !get_host(cmap, index, node->name))
+        return false;
+    if (!get_host(cmap, index, node->address))
+        text_copy(node->address, NODE_TEXT_BYTES, node->name);
+    return true;
+}
+
+bool nodes_read(struct nodes *nodes, struct text *why)
+{
+    cmap_handle_t cmap;
+    *nodes = (struct nodes){.own = NODES_MAX};
+    cs_error_t error = cmap_initialize(&cmap);
+    if (error == CS_OK) {
+        cmap_get_uint32(cmap, "nodelist.local_node_pos", &nodes->own);
+        while (nodes->count < NODES_MAX && get_node(cmap, nodes->count, &nodes->each[nodes->count]))
+            nodes->count++;
+        cmap_finalize(cmap);
+    }
+    if (nodes->own >= nodes->count)
+        explain_unreachable(error, why);
+    return nodes->own < nodes->count;
+}
+
+unsigned nodes_find_host(const struct nodes *nodes, const char *host)
+{
+    unsigned similar = NODES_MAX, similar_count = 0;
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if (strcmp(nodes->each[i].name, host) == 0)
+            return i;
+        if (node_name_is_similar(host, nodes->each[i].name)) {
+            similar = i;
+            similar_count++;
+        }
+    }
+    return similar_count == 1 ? similar : NODES_MAX;
+}
+
+const struct node *nodes_find(const struct nodes *nodes, const char *name, struct text *why)
+{
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if (strcmp(nodes->each[i].name, name) == 0)
+            return &nodes->each[i];
+    }
+    text_add(why, "%s: no such node; the cluster has", name);
+    for (unsigned i = 0; i < nodes->count; i++)
+        text_add(why, " %s", nodes->each[i].name);
+    return NULL;
+}
+
+bool nodes_derive_key(uint8_t key[NODES_KEY_BYTES], struct text *why)
+{
+    static const uint8_t purpose[] = "lunvm migration 1";
+    uint8_t secret[COROSYNC_KEY_BYTES_MAX];
+    cmap_handle_t cmap;
+    cs_error_t error = cmap_initialize(&cmap);
+    if (error != CS_OK) {
+        explain_unreachable(error, why);
+        return false;
+    }
+    size_t length = corosync_map_key(cmap, secret, why);
+    cmap_finalize(cmap);
+    if (length > 0)
+        CHECK(HMAC(EVP_sha256(), secret, (int)length, purpose, sizeof(purpose) - 1, key, NULL) !=
+              NULL);
+    explicit_bzero(secret, sizeof(secret));
+    return length > 0;
+}

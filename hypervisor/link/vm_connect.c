@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/host/local_socket.h"
+#include "base/host/node_name.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
+#include "hypervisor/link/far_line.h"
+#include "hypervisor/vm/vm.h"
+
+int vm_connect(const struct vm *vm, const char *name, struct text *why)
+{
+    struct vm_runner runner;
+    char path[VM_RUN_PATH_BYTES];
+    vm_find_runner(vm, &runner);
+    vm_run_path(vm, name, path);
+    if (runner.error != 0) {
+        text_add(why, "%s: cannot determine whether the VM is running: %s", vm->name,
+                 path_beneath_error_text(-runner.error));
+        return -1;
+    }
+    if (!runner.is_running) {
+        text_add(why, "%s: the VM is not running", vm->name);
+        return -1;
+    }
+    // Not with a keeper of this node that waits for the machine, or has seen it off.
+    int socket = node_name_is_own(runner.node) ? local_socket_connect(path) : -1;
+    if (socket < 0)
+        socket = far_line_open(runner.group, name);
+    if (socket == -EHOSTUNREACH && access(path, F_OK) == 0) // a host alone, with a new name
+        socket = local_socket_connect(path);
+    if (socket >= 0)
+        return socket;
+    if (socket == -EHOSTUNREACH && geteuid() != 0) { // both its socket and corosync are root's
+        text_add(why, "%s: permission denied: run as root to control the VM", vm->name);
+        return -1;
+    }
+    text_add(why, "%s: the VM is running on %s, which %s", vm->name, runner.node,
+             socket == -EHOSTUNREACH
+                 ? "cannot be reached because corosync is not running on this host"
+                 : "does not respond");
+    return -1;
+}

@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/host/cpu_baseline.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/mount_type.h"
+#include "base/host/node_name.h"
+#include "base/host/path_beneath.h"
+#include "base/host/paths.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/engine/engine.h"
+#include "hypervisor/vm/hardware/cpu_features.h"
+#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_settings.h"
+
+#define CPU_FOLDER   ".lunvm/cpu"
+#define NODES_FOLDER CPU_FOLDER "/nodes"
+#define DEFAULT_FILE "default"
+
+// --- files ---------------------------------------------------------------------------------------
+
+// A file of the volume.
+struct place {
+    const char *volume, *folder, *name;
+};
+
+static bool fail(struct place place, struct text *why)
+{
+    text_add(why, "%s/%s/%s: %s", place.volume, place.folder, place.name,
+             path_beneath_error_text(-errno));
+    return false;
+}
+
+// A file that is not there reads as empty. False and errno.
+static bool read_line(struct place place, char line[VM_SETTING_TEXT_BYTES])
+{
+    CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, false);
+    CLEANUP_CLOSE int file = folder >= 0 ? path_beneath_open(folder, place.name, O_RDONLY, 0) : -1;
+    ssize_t count = file >= 0 ? read(file, line, VM_SETTING_TEXT_BYTES - 1) : -1;
+    line[count > 0 ? count : 0] = '\0';
+    return count >= 0 || errno == ENOENT;
+}
+
+static bool read_features(struct place place, bool is_strict, struct cpu_features *features,
+                          struct text *why)
+{
+    char line[VM_SETTING_TEXT_BYTES];
+    TEXT(expected, 200);
+    *features = (struct cpu_features){0};
+    if (!read_line(place, line))
+        return fail(place, why);
+    if (line[0] == '\0' || cpu_features_parse(features, line, is_strict, &expected))
+        return true;
+    text_add(why, "%s/%s/%s is invalid: %s", place.volume, place.folder, place.name,
+             expected.bytes);
+    return false;
+}
+
+// Readers on other nodes see the old line or the new one.
+static bool write_line(struct place place, const struct text *line)
+{
+    struct vm_runner unique;
+    TEXT(next, VM_GROUP_BYTES + 1);
+    CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, true);
+    if (folder < 0 || !vm_choose_runner(&unique))
+        return false;
+    text_add(&next, ".%s", unique.group);
+    CLEANUP_CLOSE int file =
+        path_beneath_open(folder, next.bytes, O_WRONLY | O_CREAT | O_EXCL, 0644);
+    if (file >= 0 && write(file, line->bytes, line->length) == (ssize_t)line->length &&
+        fsync(file) == 0 && renameat(folder, next.bytes, folder, place.name) == 0)
+        return fsync(folder) == 0;
+    int error = errno;
+    unlinkat(folder, next.bytes, 0);
+    errno = error;
+    return false;
+}
+
+static bool write_features(struct place place, const struct cpu_features *features,
+                           struct text *why)
+{
+    char before[VM_SETTING_TEXT_BYTES];
+    TEXT(line, VM_SETTING_TEXT_BYTES);
+    if (features->baseline != HARDWARE_CPU_DEFAULT) {
+        cpu_features_format(features, &line);
+        text_add(&line, "\n");
+    }
+    if (read_line(place, before) && strcmp(before, line.bytes) == 0)
+        return true;
+    return write_line(place, &line) || fail(place, why);
+}
+
+// --- the volume ----------------------------------------------------------------------------------
+
+// By name, so that another volume whose daemon hangs is not touched.
+bool cpu_volume_of(const char *path, char volume[PATH_MAX])
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    volume[0] = '\0';
+    for (size_t i = 0; i < volumes.count; i++) {
+        size_t length = strlen(volumes.each[i]);
+        if (length > strlen(volume) && strncmp(path, volumes.each[i], length) == 0 &&
+            (path[length] == '/' || path[length] == '\0'))
+            text_copy(volume, PATH_MAX, volumes.each[i]);
+    }
+    return volume[0] != '\0';
+}
+
+bool cpu_volume_record(const char *volume, const struct cpu_features *host, struct text *why)
+{
+    char node[HOST_NAME_MAX + 1] = "";
+    node_name_own(node);
+    return write_features((struct place){volume, NODES_FOLDER, node}, host, why);
+}
+
+void cpu_volumes_record(void)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    struct cpu_features host;
+    TEXT(ignored, 1);
+    if (engine_default()->find_cpu(&host, &ignored))
+        mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++)
+        cpu_volume_record(volumes.each[i], &host, &ignored);
+}
+
+bool cpu_volume_forget(const char *volume, const char *node, struct text *why)
+{
+    const struct place place = {volume, NODES_FOLDER, node};
+    CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, false);
+    bool is_name = node[0] != '.' && strchr(node, '/') == NULL;
+    if (is_name && folder >= 0 && unlinkat(folder, node, 0) == 0 && fsync(folder) == 0)
+        return true;
+    if (is_name && errno != ENOENT)
+        return fail(place, why);
+    text_add(why, "%s has no record of a node '%.80s'; `lunvm cpu` lists the nodes", volume, node);
+    return false;
+}
+
+static int is_record(const struct dirent *entry)
+{
+    return entry->d_name[0] != '.';
+}
+
+static bool add_node(struct place place, struct cpu_nodes *nodes, struct text *why)
+{
+    if (nodes->count == CPU_NODES_MAX) {
+        text_add(why, "%s/%s has more than %d records; remove those of former nodes", place.volume,
+                 place.folder, CPU_NODES_MAX);
+        return false;
+    }
+    struct cpu_node *node = &nodes->each[nodes->count];
+    text_copy(node->name, sizeof(node->name), place.name);
+    if (!read_features(place, false, &node->features, why))
+        return false;
+    nodes->count += node->features.baseline != HARDWARE_CPU_DEFAULT;
+    return true;
+}
+
+bool cpu_volume_read_nodes(const char *volume, struct cpu_nodes *nodes, struct text *why)
+{
+    struct place place = {volume, NODES_FOLDER, ""};
+    CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, false);
+    struct dirent **entries;
+    int count = folder >= 0 ? scandirat(folder, ".", &entries, is_record, alphasort) : -1;
+    bool is_read = true;
+    nodes->count = 0;
+    if (count < 0)
+        return errno == ENOENT || fail(place, why);
+    for (int i = 0; i < count; i++) {
+        place.name = entries[i]->d_name;
+        is_read = is_read && add_node(place, nodes, why);
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return is_read;
+}
+
+bool cpu_volume_read_default(const char *volume, struct cpu_features *features, struct text *why)
+{
+    return read_features((struct place){volume, CPU_FOLDER, DEFAULT_FILE}, true, features, why);
+}
+
+bool cpu_volume_write_default(const char *volume, const struct cpu_features *features,
+                              struct text *why)
+{
+    return write_features((struct place){volume, CPU_FOLDER, DEFAULT_FILE}, features, why);
+}
+
+// --- baselines -----------------------------------------------------------------------------------
+
+bool cpu_baseline_resolve(enum hardware_cpu baseline, const struct cpu_features *host,
+                          const struct cpu_nodes *nodes, struct cpu_features *features,
+                          struct text *why)
+{
+    TEXT(missing, PROCESSOR_NAMES_BYTES);
+    *features = (struct cpu_features){0};
+    if (baseline <= HARDWARE_CPU_HOST)
+        return true;
+    if (!cpu_features_reach(host, baseline, &missing)) {
+        text_add(why, "this host lacks features of the CPU baseline %s:%s",
+                 cpu_baseline_names[baseline], missing.bytes);
+        return false;
+    }
+    *features = *host;
+    for (unsigned i = 0; i < nodes->count; i++) {
+        const struct cpu_features *other = &nodes->each[i].features;
+        if (strcmp(other->vendor, host->vendor) == 0 &&
+            cpu_features_reach(other, baseline, &missing))
+            cpu_features_intersect(features, other);
+    }
+    cpu_features_reduce(features, baseline);
+    return true;
+}
+
+// `volume` is empty for a VM that is on none.
+static bool choose_features(const char *volume, const struct hardware *hardware,
+                            struct cpu_features *features, struct text *why)
+{
+    struct cpu_features host;
+    *features = (struct cpu_features){0};
+    if (hardware->cpu == HARDWARE_CPU_DEFAULT && volume[0] != '\0')
+        return cpu_volume_read_default(volume, features, why);
+    if (hardware->cpu <= HARDWARE_CPU_HOST)
+        return true;
+    *features = hardware->cpu_features;
+    if (features->baseline == hardware->cpu)
+        return true;
+    CLEANUP_FREE struct cpu_nodes *nodes = memory_new(sizeof(*nodes));
+    return engine_default()->find_cpu(&host, why) &&
+           (volume[0] == '\0' || cpu_volume_read_nodes(volume, nodes, why)) &&
+           cpu_baseline_resolve(hardware->cpu, &host, nodes, features, why);
+}
+
+static bool are_equal(const struct cpu_features *a, const struct cpu_features *b)
+{
+    return a->baseline == b->baseline && a->address_bits == b->address_bits &&
+           strcmp(a->vendor, b->vendor) == 0 && memcmp(a->words, b->words, sizeof(a->words)) == 0;
+}
+
+// A volume that is full must not keep a VM from starting.
+static void try_to_record(const char *volume)
+{
+    struct cpu_features host;
+    TEXT(ignored, 1);
+    if (engine_default()->find_cpu(&host, &ignored))
+        cpu_volume_record(volume, &host, &ignored);
+}
+
+bool cpu_baseline_settle(struct vm *vm, struct text *why)
+{
+    struct hardware *hardware = &vm->machine.hardware;
+    struct cpu_features features;
+    char volume[PATH_MAX];
+    if (!hardware_has_level(hardware, 2))
+        return true;
+    cpu_volume_of(vm->directory, volume);
+    bool is_chosen = choose_features(volume, hardware, &features, why);
+    if (volume[0] != '\0' && (!is_chosen || features.baseline > HARDWARE_CPU_HOST))
+        try_to_record(volume);
+    if (!is_chosen)
+        return false;
+    if (are_equal(&features, &hardware->cpu_features))
+        return true;
+    hardware->cpu_features = features;
+    return vm_save(vm, vm->directory, why);
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// The hardware of a VM besides its memory, vCPU count, disks and NICs. A zeroed member has its
+// default, so a zeroed struct is the hardware of a description that names none of this.
+// hypervisor/vm/vm_settings.c has the names of the members in vm.json and on the command line.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+// The level selects what every VM has: the board, and the features of its virtio devices. A level
+// never changes, because guests and saved states depend on it.
+enum { HARDWARE_LEVEL_LATEST = 2 };
+
+enum { HARDWARE_UUID_BYTES = 16 };
+
+enum hardware_clock { HARDWARE_CLOCK_UTC, HARDWARE_CLOCK_LOCAL };
+enum hardware_uefi { HARDWARE_UEFI_OFF, HARDWARE_UEFI_ON, HARDWARE_UEFI_SECURE };
+enum hardware_display { HARDWARE_DISPLAY_NONE, HARDWARE_DISPLAY_VGA };
+
+// The CPU baseline. The default is that of the volume.
+enum hardware_cpu {
+    HARDWARE_CPU_DEFAULT,
+    HARDWARE_CPU_HOST,
+    HARDWARE_CPU_V2,
+    HARDWARE_CPU_V3,
+    HARDWARE_CPU_V4,
+    HARDWARE_CPU_COMMON,
+};
+
+enum { CPU_FEATURE_WORDS = 28 };
+
+// A set of CPU features (hypervisor/vm/hardware/cpu_features.h).
+struct cpu_features {
+    unsigned baseline; // enum hardware_cpu, from which the set was made; 0: there is no set
+    unsigned address_bits;
+    char vendor[13];
+    uint32_t words[CPU_FEATURE_WORDS];
+};
+
+struct hardware {
+    unsigned level; // 0 is 1
+
+    // Processors
+    unsigned sockets, cores, threads; // 0: derived from the vCPU count
+    unsigned has_nested, has_pmu, has_hyperv;
+    unsigned cpu;                     // enum hardware_cpu
+    struct cpu_features cpu_features; // of the baseline (hypervisor/manage/host/cpu_baseline.h)
+
+    // Board
+    unsigned clock;                    // enum hardware_clock
+    uint8_t uuid[HARDWARE_UUID_BYTES]; // in the order of its text
+
+    // Drives
+    unsigned ahci_disks; // a bit for each disk, by its index; the others are virtio disks
+    unsigned boots_cdrom_first;
+    unsigned has_small_sectors; // a disk's physical sector is its logical one, not 4096 bytes
+    unsigned disk_shares;       // I/O shares of each disk; 0: normal
+
+    // Firmware
+    unsigned uefi; // enum hardware_uefi
+    unsigned has_tpm;
+
+    // Screen, keyboard and pointer
+    unsigned display; // enum hardware_display
+};
+
+static inline bool hardware_has_level(const struct hardware *hardware, unsigned level)
+{
+    return level <= 1 || hardware->level >= level;
+}
+
+static inline bool hardware_is_ahci_disk(const struct hardware *hardware, unsigned index)
+{
+    return (hardware->ahci_disks >> index & 1) != 0;
+}

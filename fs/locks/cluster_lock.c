@@ -57,8 +57,7 @@ int cluster_lock_acquire(struct cluster_lock *lock, enum lock_mode mode, unsigne
         return lock->table->failure;
     if (TAILQ_EMPTY(&lock->waiters) && cluster_lock_take(lock, &waiter))
         return 0;
-    bool is_busy_here = has_holders(lock) || lock->is_demoting || lock->wanted != RIGHT_NONE ||
-                        !TAILQ_EMPTY(&lock->waiters);
+    bool is_busy_here = has_holders(lock) || is_changing_mode(lock) || !TAILQ_EMPTY(&lock->waiters);
     if (waiter.is_try && is_busy_here) {
         lock->is_missed = true;
         return -EAGAIN;
@@ -69,7 +68,6 @@ int cluster_lock_acquire(struct cluster_lock *lock, enum lock_mode mode, unsigne
 // A request that nobody waits for any more is taken back.
 bool cluster_lock_interrupt(struct cluster_lock *lock, const struct coroutine *coroutine, int error)
 {
-    struct lock_service *service = lock->table->service;
     struct lock_waiter *waiter;
     TAILQ_FOREACH (waiter, &lock->waiters, link) {
         if (waiter->coroutine == coroutine)
@@ -78,10 +76,8 @@ bool cluster_lock_interrupt(struct cluster_lock *lock, const struct coroutine *c
     if (waiter == NULL)
         return false;
     cluster_lock_finish_waiter(lock, waiter, error);
-    if (TAILQ_EMPTY(&lock->waiters) && lock->wanted != RIGHT_NONE && !lock->is_cancelled) {
-        lock->is_cancelled = true;
-        service->operations->cancel(service, lock->cookie);
-    }
+    if (TAILQ_EMPTY(&lock->waiters))
+        cluster_lock_cancel(lock);
     return true;
 }
 
@@ -111,7 +107,7 @@ void cluster_lock_release(struct cluster_lock *lock, enum lock_mode mode)
             cluster_lock_let_in(lock);
         return;
     }
-    if (lock->is_demoting)
+    if (is_going_down(lock))
         wait_queue_wake_all(scheduler_of(lock), &lock->table->let_in);
     cluster_lock_pump(lock);
 }
@@ -135,8 +131,8 @@ void cluster_lock_prefetch(struct lock_table *table, const struct lock_name *nam
     batch_begin(table->service);
     for (size_t i = 0; i < count && table->failure == 0; i++) {
         struct cluster_lock *lock = cluster_lock_get(table, names[i]);
-        bool is_quiet = lock->wanted == RIGHT_NONE && !lock->is_demoting && !lock->is_kept &&
-                        !has_holders(lock) && TAILQ_EMPTY(&lock->waiters);
+        bool is_quiet =
+            lock->state == STATE_STABLE && !has_holders(lock) && TAILQ_EMPTY(&lock->waiters);
         bool is_beside = lock_right_kept(lock->right, right_for(mode)) == lock->right;
         if (is_quiet && is_beside && lock->right < right_for(mode))
             cluster_lock_ask(lock, right_for(mode), (flags & LOCK_TRY) != 0);
@@ -171,12 +167,12 @@ bool cluster_lock_is_held(const struct cluster_lock *lock, enum lock_mode mode)
 
 bool cluster_lock_is_coming(const struct cluster_lock *lock)
 {
-    return lock->wanted != RIGHT_NONE;
+    return is_requested(lock);
 }
 
 bool cluster_lock_is_going(const struct cluster_lock *lock)
 {
-    return lock->is_demoting;
+    return is_going_down(lock);
 }
 
 void *cluster_lock_object(const struct cluster_lock *lock)

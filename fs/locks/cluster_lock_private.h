@@ -12,6 +12,7 @@
 #include "base/runtime/coroutine.h"
 #include "fs/locks/lock_contention.h"
 #include "fs/locks/lock_service.h"
+#include "fs/locks/lock_state.h"
 #include "fs/locks/lock_statistics.h"
 #include "fs/locks/lock_types.h"
 #include "fs/locks/lock_waits.h"
@@ -52,17 +53,13 @@ struct cluster_lock {
     unsigned shared_holders;
     unsigned waiter_count;
     unsigned served_before_yield; // how many waiters may still be served though others wait
+    enum lock_state state;        // changed by lock_state_apply alone
     enum lock_right right;        // what the cluster granted
-    enum lock_right wanted;       // RIGHT_NONE: no request in flight
-    enum lock_right keep;         // while is_blocking: what we may keep
-    bool has_exclusive_holder;
-    bool is_blocking;    // another node waits for us
-    bool is_called_back; // while is_blocking: because it asked, not because we give the right up
-    bool is_kept;        // while is_called_back: the minimum hold time is not over
-    bool is_demoting;    // a coroutine gives the right up
-    bool is_cancelled;   // the request in flight was taken back
-    bool is_idle_linked;
-    bool is_missed;     // a try or prefetch found it in use here
+    enum lock_right wanted;       // while is_requested: what we asked for
+    enum lock_right keep;         // while must_go_down: what we may keep
+    bool has_exclusive_holder;    // like shared_holders: holds begin and end within a state
+    bool is_idle_linked;          // is in an idle list, which also depends on references
+    bool is_missed;     // a try or prefetch found it in use here, in any state; until it is idle
     unsigned loans;     // what the kernel keeps of what the lock protects
     uint64_t loan_node; // whose it is, as the kernel calls it
     // While loans are called in, what the kernel may have to finish first is let in.
@@ -75,7 +72,7 @@ struct cluster_lock {
     struct lock_contention *contention; // NULL: no other node has wanted it lately
     // For lock_waits.c.
     LIST_ENTRY(cluster_lock) contended_link;
-    bool is_contended;
+    bool is_contended; // is in that list, which it leaves some time after its waits have ended
     struct wait_mark callback_mark; // while is_called_back
     const char *last_holder;
 };
@@ -121,6 +118,37 @@ static inline bool has_holders(const struct cluster_lock *lock)
     return lock->shared_holders > 0 || lock->has_exclusive_holder;
 }
 
+// A request is in flight, cancelled or not.
+static inline bool is_requested(const struct cluster_lock *lock)
+{
+    return lock->state == STATE_REQUESTING || lock->state == STATE_CANCELLING ||
+           lock->state == STATE_YIELDING;
+}
+
+// A coroutine lowers the mode, for another node or not.
+static inline bool is_going_down(const struct cluster_lock *lock)
+{
+    return lock->state == STATE_DEMOTING || lock->state == STATE_RELEASING;
+}
+
+static inline bool is_changing_mode(const struct cluster_lock *lock)
+{
+    return is_requested(lock) || is_going_down(lock);
+}
+
+// Another node waits for this one.
+static inline bool is_called_back(const struct cluster_lock *lock)
+{
+    return lock->state == STATE_YIELDING || lock->state == STATE_BLOCKING ||
+           lock->state == STATE_DELAYING || lock->state == STATE_DEMOTING;
+}
+
+// The mode is to go down to `keep`, whether that has begun or not.
+static inline bool must_go_down(const struct cluster_lock *lock)
+{
+    return is_called_back(lock) || lock->state == STATE_RELEASING || lock->state == STATE_ABANDONED;
+}
+
 static inline void cluster_lock_set_right(struct cluster_lock *lock, enum lock_right right)
 {
     uint64_t *held = &lock->table->statistics.types[lock->key.type].held;
@@ -140,6 +168,8 @@ bool cluster_lock_take(struct cluster_lock *lock, const struct lock_waiter *wait
 void cluster_lock_finish_waiter(struct cluster_lock *lock, struct lock_waiter *waiter, int result);
 // Asks the cluster for more than the lock has. May free the lock.
 void cluster_lock_ask(struct cluster_lock *lock, enum lock_right right, bool no_wait);
+// Takes back the request in flight, if there is one that is not cancelled yet. May free the lock.
+void cluster_lock_cancel(struct cluster_lock *lock);
 void cluster_lock_fail_waiters(struct cluster_lock *lock, int error);
 // Something changed that lock_table_wait_change waits for.
 void lock_table_note_change(struct lock_table *table);

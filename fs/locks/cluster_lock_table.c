@@ -69,7 +69,7 @@ void lock_table_free(struct lock_table *table)
 {
     struct cluster_lock *lock, *next;
     HASH_ITER (by_key, table->by_key, lock, next) {
-        CHECK(TAILQ_EMPTY(&lock->waiters) && !lock->is_demoting);
+        CHECK(TAILQ_EMPTY(&lock->waiters) && !is_going_down(lock));
         if (lock->object != NULL) {
             const struct lock_hooks *hooks = cluster_lock_hooks(lock);
             if (hooks->forget != NULL)
@@ -92,7 +92,7 @@ void cluster_lock_settle(struct cluster_lock *lock)
 {
     struct lock_table *table = lock->table;
     bool is_idle = lock->references == 0 && !has_holders(lock) && TAILQ_EMPTY(&lock->waiters) &&
-                   lock->wanted == RIGHT_NONE && !lock->is_demoting;
+                   !is_changing_mode(lock);
     if (is_idle && lock->right == RIGHT_NONE) {
         lock_free(lock);
         return;
@@ -123,6 +123,7 @@ static struct cluster_lock *find_or_make(struct lock_table *table, struct lock_n
     CHECK(lock != NULL);
     lock->table = table;
     lock->key = key;
+    lock->state = STATE_STABLE;
     TAILQ_INIT(&lock->waiters);
     HASH_ADD(by_key, table->by_key, key, sizeof(lock->key), lock);
     lock_contention_attach(lock);
@@ -139,8 +140,7 @@ struct cluster_lock *cluster_lock_get(struct lock_table *table, struct lock_name
 
 void cluster_lock_give_back(struct cluster_lock *lock)
 {
-    bool is_used = has_holders(lock) || !TAILQ_EMPTY(&lock->waiters) ||
-                   lock->wanted != RIGHT_NONE || lock->is_demoting;
+    bool is_used = has_holders(lock) || !TAILQ_EMPTY(&lock->waiters) || is_changing_mode(lock);
     if (is_used || lock->right == RIGHT_NONE || lock->table->failure != 0)
         return;
     cluster_lock_start_demotion(lock, RIGHT_NONE);
@@ -233,7 +233,7 @@ static bool start_some_demotions(struct lock_table *table)
     struct cluster_lock *lock, *next;
     unsigned started = 0;
     HASH_ITER (by_key, table->by_key, lock, next) {
-        if (lock->right == RIGHT_NONE || lock->is_demoting || lock->wanted != RIGHT_NONE)
+        if (lock->right == RIGHT_NONE || is_changing_mode(lock))
             continue;
         CHECK(!has_holders(lock));
         cluster_lock_start_demotion(lock, RIGHT_NONE);
@@ -259,22 +259,18 @@ static struct cluster_lock *pause_at(struct cluster_lock *lock)
 // What was asked for ahead and not answered yet: the table must not be gone when the answer comes.
 static bool is_asking(struct lock_table *table)
 {
-    struct lock_service *service = table->service;
     struct cluster_lock *lock, *next;
     bool is_any = false;
     size_t seen = 0;
     for (lock = table->by_key; lock != NULL && table->failure == 0; lock = next) {
         next = lock->by_key.next;
-        if (lock->wanted == RIGHT_NONE) {
+        if (!is_requested(lock)) {
             if (++seen % LOCKS_BEFORE_PAUSE == 0)
                 next = pause_at(lock);
             continue;
         }
         is_any = true;
-        if (lock->is_cancelled)
-            continue;
-        lock->is_cancelled = true;
-        service->operations->cancel(service, lock->cookie); // may answer, and free the lock
+        cluster_lock_cancel(lock);
     }
     return is_any;
 }
@@ -320,12 +316,12 @@ void lock_table_to_text(const struct lock_table *table, struct text *text)
     HASH_ITER (by_key, table->by_key, lock, next) {
         text_add(text, "%s %llu %s", lock_type_of((uint32_t)lock->key.type)->name,
                  (unsigned long long)lock->key.id, rights[lock->right]);
-        if (lock->wanted != RIGHT_NONE)
+        if (is_requested(lock))
             text_add(text, " wants %s", rights[lock->wanted]);
         if (has_holders(lock))
             text_add(text, " held by %u", lock->shared_holders + lock->has_exclusive_holder);
         if (lock->waiter_count > 0)
             text_add(text, " waited for by %u", lock->waiter_count);
-        text_add(text, "%s\n", lock->is_blocking ? " going" : "");
+        text_add(text, "%s\n", must_go_down(lock) ? " going" : "");
     }
 }

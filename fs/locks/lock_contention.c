@@ -50,9 +50,10 @@ static struct lock_contention *entry_for(struct lock_table *table, struct lock_n
 
 static void stop_holding(struct cluster_lock *lock)
 {
-    if (lock->is_kept)
-        environment_timer_disarm(environment_of(lock), &lock->contention->timer);
-    lock->is_kept = false;
+    if (lock->state != STATE_DELAYING)
+        return;
+    environment_timer_disarm(environment_of(lock), &lock->contention->timer);
+    lock_state_apply(&lock->state, ON_DELAY_END);
 }
 
 void lock_contention_attach(struct cluster_lock *lock)
@@ -83,7 +84,7 @@ static bool may_be_kept(const struct cluster_lock *lock)
 static void start_history(struct cluster_lock *lock)
 {
     struct lock_contention *entry = entry_for(lock->table, cluster_lock_name(lock));
-    if (entry->lock != NULL && entry->lock->is_kept)
+    if (entry->lock != NULL && entry->lock->state == STATE_DELAYING)
         return;
     if (entry->lock != NULL)
         lock_contention_detach(entry->lock);
@@ -225,7 +226,7 @@ static void on_timer(struct environment_timer *timer)
     if (continue_hold(entry))
         return;
     judge_hold(entry);
-    lock->is_kept = false;
+    lock_state_apply(&lock->state, ON_DELAY_END);
     cluster_lock_pump(lock);
 }
 
@@ -234,7 +235,7 @@ void lock_contention_note_callback(struct cluster_lock *lock)
     struct lock_contention *entry = lock->contention;
     if (entry == NULL && may_be_kept(lock))
         start_history(lock);
-    if (entry == NULL || !entry->has_returned || lock->is_demoting || lock->wanted != RIGHT_NONE)
+    if (entry == NULL || !entry->has_returned || is_changing_mode(lock))
         return;
     if (entry->skip_count > 0) {
         entry->skip_count--;
@@ -242,7 +243,8 @@ void lock_contention_note_callback(struct cluster_lock *lock)
     }
     entry->called_back_ns = now_ns(lock);
     entry->timer.fire = on_timer;
-    lock->is_kept = continue_hold(entry);
+    if (continue_hold(entry))
+        lock_state_apply(&lock->state, ON_DELAY);
 }
 
 // --- the right to ask for ------------------------------------------------------------------------

@@ -47,8 +47,8 @@ void lock_contention_note_use(struct cluster_lock *lock, bool is_exclusive);
 void lock_contention_note_demotion(struct cluster_lock *lock); // it begins, and ends any hold
 void lock_contention_note_demoted(struct cluster_lock *lock);
 
-// Another node begins to wait. May start a hold: `is_kept` is set until it ends, and then the lock
-// is pumped.
+// Another node begins to wait. May start a hold: the lock is in STATE_DELAYING until it ends, and
+// is then pumped.
 void lock_contention_note_callback(struct cluster_lock *lock);
 
 // What to request for a waiter that needs `needed`: the same, or more.

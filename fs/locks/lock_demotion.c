@@ -11,7 +11,7 @@
 //   next round                            closed ─► write back C ...
 //
 // A round is open until all coroutines that were ready when it was opened have run. Rounds overlap;
-// a lock is in one of them at most (is_demoting), and nobody changes what it protects meanwhile.
+// a lock is in one of them at most (is_going_down), and nobody changes what it protects meanwhile.
 #include "base/check.h"
 #include "base/sabotage.h"
 #include "fs/cache/cache.h"
@@ -65,11 +65,10 @@ static void finish(struct going *going, int result)
         forget_blocks(lock);
     if (result == 0)
         cluster_lock_let_go(lock, going->keep);
-    lock->is_demoting = false;
     lock_contention_note_demoted(lock);
     // A callback for less may have come while we were at it; then the pump starts over.
-    if (lock_right_kept(lock->right, lock->keep) == lock->right)
-        lock->is_blocking = false;
+    bool is_low_enough = lock_right_kept(lock->right, lock->keep) == lock->right;
+    lock_state_apply(&lock->state, is_low_enough ? ON_LOWERED : ON_FELL_SHORT);
     table->demoting_count--;
     lock_table_note_change(table);
     wait_queue_wake_all(scheduler_of(lock), &table->demoted);
@@ -172,13 +171,11 @@ static void demote(void *argument)
 
 void cluster_lock_start_demotion(struct cluster_lock *lock, enum lock_right keep)
 {
-    CHECK(!lock->is_demoting && lock->wanted == RIGHT_NONE && !lock->has_exclusive_holder);
+    CHECK(!lock->has_exclusive_holder);
     CHECK(keep < lock->right && lock_right_kept(lock->right, keep) == keep);
     lock->keep = keep;
-    lock->is_called_back = lock->is_called_back && lock->is_blocking;
-    lock->is_blocking = true;
-    lock->is_demoting = true;
-    lock_contention_note_demotion(lock);
+    lock_contention_note_demotion(lock); // ends a delay
+    lock_state_apply(&lock->state, ON_DEMOTE);
     lock->table->demoting_count++;
     coroutine_start(scheduler_of(lock), "lock demotion", demote, lock);
 }

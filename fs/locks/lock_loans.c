@@ -3,7 +3,7 @@
 // docs/internals/caching.md has the whole; this is the part that a lock has in it.
 //
 //   lend      the right is here and stays: noted at the lock
-//   callback  is_demoting: nothing more is lent ─► recall ─► reads that were let in end ─► quiesce
+//   callback  demotion: nothing more is lent ─► recall ─► reads that were let in end ─► quiesce
 //
 // A loan outlives the answer that carries it: the answer may still be on its way to the process
 // that asked when the recall has already ended. That is harmless only where the kernel dates
@@ -28,8 +28,7 @@ bool cluster_lock_lend(struct lock_table *table, struct lock_name name, uint64_t
 {
     struct cluster_lock *lock = find(table, name);
     if (table->volume->borrower == NULL || table->failure != 0 || lock == NULL ||
-        lock->right == RIGHT_NONE || lock->right == RIGHT_TOGETHER || lock->is_demoting ||
-        lock->is_blocking)
+        lock->right == RIGHT_NONE || lock->right == RIGHT_TOGETHER || must_go_down(lock))
         return false;
     // A number's earlier life has nothing lent any more that anybody could ask for.
     lock->loans = lock->loan_node == node ? lock->loans | loans : loans;
@@ -40,7 +39,7 @@ bool cluster_lock_lend(struct lock_table *table, struct lock_name name, uint64_t
 bool cluster_lock_lend_pages(struct cluster_lock *lock, uint64_t node, unsigned loans)
 {
     bool others_write = lock->right == RIGHT_TOGETHER && !SABOTAGE(together_fills_pages);
-    if (lock->table->volume->borrower == NULL || lock->is_demoting || others_write)
+    if (lock->table->volume->borrower == NULL || is_going_down(lock) || others_write)
         return false;
     lock->loans = lock->loan_node == node ? lock->loans | loans : loans;
     lock->loan_node = node;
@@ -90,7 +89,7 @@ void cluster_lock_recall_is_stuck(struct cluster_lock *lock)
 
 bool cluster_lock_recall_needs_fills(const struct cluster_lock *lock)
 {
-    return lock->is_demoting || (lock->is_recalling && lock->lets_reads_in);
+    return is_going_down(lock) || (lock->is_recalling && lock->lets_reads_in);
 }
 
 void cluster_lock_call_in(struct cluster_lock *lock, unsigned loans, uint64_t offset,

@@ -27,10 +27,10 @@ void cluster_lock_ask(struct cluster_lock *lock, enum lock_right right, bool no_
 {
     struct lock_table *table = lock->table;
     struct lock_service *service = table->service;
-    CHECK(lock->wanted == RIGHT_NONE && lock->right < right);
+    CHECK(lock->right < right);
     CHECK(lock_right_kept(lock->right, right) == lock->right);
+    lock_state_apply(&lock->state, ON_REQUEST);
     lock->wanted = right;
-    lock->is_cancelled = false;
     lock_contention_note_request(lock);
     if (lock->right != RIGHT_NONE) {
         service->operations->convert(service, lock->cookie, right, no_wait);
@@ -39,6 +39,15 @@ void cluster_lock_ask(struct cluster_lock *lock, enum lock_right right, bool no_
     cluster_lock_set_cookie(lock, table->next_cookie++);
     struct lock_name name = {(uint32_t)lock->key.type, lock->key.id};
     service->operations->request(service, lock->cookie, name, right, no_wait);
+}
+
+void cluster_lock_cancel(struct cluster_lock *lock)
+{
+    struct lock_service *service = lock->table->service;
+    if (lock->state != STATE_REQUESTING)
+        return;
+    lock_state_apply(&lock->state, ON_CANCEL);
+    service->operations->cancel(service, lock->cookie);
 }
 
 static struct cluster_lock *by_cookie(struct lock_service_client *client, uint64_t cookie)
@@ -53,8 +62,8 @@ static void on_granted(struct lock_service_client *client, uint64_t cookie, enum
 {
     struct cluster_lock *lock = by_cookie(client, cookie);
     CHECK(lock != NULL && lock->wanted == right);
+    lock_state_apply(&lock->state, ON_ANSWER);
     cluster_lock_set_right(lock, right);
-    lock->wanted = RIGHT_NONE;
     lock->served_before_yield = lock->waiter_count;
     lock_contention_note_grant(lock);
     lock_table_note_change(lock->table);
@@ -66,17 +75,16 @@ static void fail_tries(struct cluster_lock *lock);
 static void on_denied(struct lock_service_client *client, uint64_t cookie, int error)
 {
     struct cluster_lock *lock = by_cookie(client, cookie);
-    CHECK(lock != NULL && lock->wanted != RIGHT_NONE);
-    lock->wanted = RIGHT_NONE;
+    CHECK(lock != NULL);
+    lock_state_apply(&lock->state, ON_ANSWER);
     lock_table_note_change(lock->table);
     if (lock->right == RIGHT_NONE)
         cluster_lock_set_cookie(lock, 0);
     if (error == -EAGAIN)
         fail_tries(lock);
-    else if (error == -EDEADLK && !lock->is_blocking && lock->right != RIGHT_NONE) {
+    else if (error == -EDEADLK && !is_called_back(lock) && lock->right != RIGHT_NONE) {
         cluster_lock_note_wait(lock, &lock->callback_mark);
-        lock->is_blocking = lock->is_called_back =
-            true; // the other upgrader waits for what we keep
+        lock_state_apply(&lock->state, ON_CALLBACK); // the other upgrader waits for what we keep
         lock->keep = RIGHT_NONE;
     }
     cluster_lock_pump(lock);
@@ -91,16 +99,16 @@ static void on_blocking(struct lock_service_client *client, uint64_t cookie, enu
         lock->watcher->asked(lock->watcher);
     if (!lock_type_of((uint32_t)lock->key.type)->yields)
         return;
-    lock->keep = lock_right_kept(lock->is_blocking ? lock->keep : lock->right, keep);
-    if (!lock->is_blocking || !lock->is_called_back) {
+    lock->keep = lock_right_kept(must_go_down(lock) ? lock->keep : lock->right, keep);
+    bool is_first = !is_called_back(lock);
+    bool needs_cancel = lock->state == STATE_REQUESTING;
+    lock_state_apply(&lock->state, ON_CALLBACK);
+    if (is_first) {
         cluster_lock_note_wait(lock, &lock->callback_mark);
         lock_contention_note_callback(lock);
     }
-    lock->is_blocking = lock->is_called_back = true;
-    if (lock->wanted != RIGHT_NONE && !lock->is_cancelled) {
-        lock->is_cancelled = true;
+    if (needs_cancel)
         lock->table->service->operations->cancel(lock->table->service, lock->cookie);
-    }
     cluster_lock_pump(lock);
 }
 
@@ -133,7 +141,7 @@ static bool is_compatible_locally(const struct cluster_lock *lock, enum lock_mod
 
 static bool must_yield(const struct cluster_lock *lock)
 {
-    return lock->is_blocking && lock->served_before_yield == 0 && !lock->is_kept;
+    return lock->state == STATE_BLOCKING && lock->served_before_yield == 0;
 }
 
 // Shared by somebody who will not let go soon: one more of them changes nothing for who waits.
@@ -147,8 +155,8 @@ bool cluster_lock_take(struct cluster_lock *lock, const struct lock_waiter *wait
 {
     enum lock_mode mode = waiter->mode;
     bool is_in_the_way = must_yield(lock) && !(mode == LOCK_SHARED && is_held_on(lock));
-    if (!suffices(lock, waiter) || lock->is_demoting || lock->wanted != RIGHT_NONE ||
-        is_in_the_way || !is_compatible_locally(lock, mode))
+    if (!suffices(lock, waiter) || is_changing_mode(lock) || is_in_the_way ||
+        !is_compatible_locally(lock, mode))
         return false;
     hold(lock, waiter);
     return true;
@@ -234,11 +242,11 @@ static void serve_waiters(struct cluster_lock *lock)
 // news.
 static void go_down_under_holders(struct cluster_lock *lock)
 {
-    if (!is_held_on(lock) || !lock->is_blocking || lock->right != RIGHT_EXCLUSIVE ||
+    if (!is_held_on(lock) || !is_called_back(lock) || lock->right != RIGHT_EXCLUSIVE ||
         lock->has_exclusive_holder)
         return;
     if (lock->keep == RIGHT_SHARED)
-        lock->is_blocking = false;
+        lock_state_apply(&lock->state, ON_LOWERED);
     cluster_lock_let_go(lock, RIGHT_SHARED);
 }
 
@@ -262,7 +270,7 @@ void cluster_lock_pump(struct cluster_lock *lock)
 {
     if (lock->is_recalling)
         cluster_lock_let_in(lock);
-    if (lock->is_demoting || lock->wanted != RIGHT_NONE) {
+    if (is_changing_mode(lock)) {
         cluster_lock_settle(lock);
         return;
     }
@@ -275,12 +283,12 @@ void cluster_lock_pump(struct cluster_lock *lock)
     serve_waiters(lock);
     struct lock_waiter *first = TAILQ_FIRST(&lock->waiters);
     enum lock_right kept = lock_right_kept(lock->right, lock->keep);
-    if (lock->is_blocking && lock->right != kept) {
+    if (is_called_back(lock) && lock->right != kept) {
         // The first waiter may need more than we have: that, too, must go through the queue.
         bool is_stuck = first != NULL && !suffices(lock, first);
         if (is_stuck)
             lock->served_before_yield = 0;
-        bool is_unused = first == NULL && !has_holders(lock) && !lock->is_kept;
+        bool is_unused = first == NULL && !has_holders(lock) && lock->state != STATE_DELAYING;
         if (must_yield(lock) || is_stuck || is_unused) {
             if (!has_holders(lock))
                 cluster_lock_start_demotion(lock, kept);
@@ -298,7 +306,7 @@ bool lock_table_blocks_others(const struct lock_table *table)
 {
     for (const struct cluster_lock *lock = table->by_cookie; lock != NULL;
          lock = lock->by_cookie.next) {
-        if (lock->is_blocking && lock->is_called_back && !is_held_on(lock))
+        if (is_called_back(lock) && !is_held_on(lock))
             return true;
     }
     return false;

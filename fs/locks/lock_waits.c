@@ -5,14 +5,9 @@
 #include "fs/locks/cluster_lock_private.h"
 #include "fs/locks/lock_types.h"
 
-static bool blocks_others(const struct cluster_lock *lock)
-{
-    return lock->is_blocking && lock->is_called_back;
-}
-
 static void forget_if_ended(struct cluster_lock *lock)
 {
-    lock->is_contended = blocks_others(lock) || !TAILQ_EMPTY(&lock->waiters);
+    lock->is_contended = is_called_back(lock) || !TAILQ_EMPTY(&lock->waiters);
     if (!lock->is_contended)
         LIST_REMOVE(lock, contended_link);
 }
@@ -58,11 +53,11 @@ void lock_table_visit_waits(struct lock_table *table,
             .mark = &lock->callback_mark,
             .holder_count = lock->shared_holders + lock->has_exclusive_holder,
             .last_holder = lock->last_holder,
-            .is_requested = lock->wanted != RIGHT_NONE,
-            .is_demoting = lock->is_demoting,
+            .is_requested = is_requested(lock),
+            .is_demoting = is_going_down(lock),
             .is_recalling = lock->is_recalling,
         };
-        if (blocks_others(lock))
+        if (is_called_back(lock))
             visit(context, &wait);
         TAILQ_FOREACH (waiter, &lock->waiters, link) {
             wait.mark = &waiter->mark;

@@ -86,6 +86,11 @@ tests/unit/test_cluster_lock_SOURCES   := tests/unit/fs/locks/test_cluster_lock.
 tests/unit/test_cluster_lock_LIBRARIES := fs/locks dlm base
 tests/unit/test_cluster_lock_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_lock_state
+tests/unit/test_lock_state_SOURCES   := tests/unit/fs/locks/test_lock_state.c
+tests/unit/test_lock_state_LIBRARIES := fs/locks base
+tests/unit/test_lock_state_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_mkfs_layout
 tests/unit/test_mkfs_layout_SOURCES   := tests/unit/mkfs/test_mkfs_layout.c tests/lib/sparse_device.c
 tests/unit/test_mkfs_layout_LIBRARIES := mkfs fs journal base

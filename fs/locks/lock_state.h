@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// The states of a cluster lock on one node, and the events that change them. The transitions are
+// the table in lock_state.c, which docs/internals/locking.md shows. For fs/locks alone.
+//
+// A state says what is in progress. The granted mode and the local holders are not part of it.
+#pragma once
+
+enum lock_state {
+    STATE_INVALID, // in the table: the event is forbidden
+
+    STATE_STABLE,     // no request is in flight, and no other node waits
+    STATE_REQUESTING, // a request for a stronger mode is in flight
+    STATE_CANCELLING, // it was cancelled, and is not answered yet
+    STATE_YIELDING,   // the same, and another node waits
+    STATE_BLOCKING,   // another node waits for the local holders to end
+    STATE_DELAYING,   // another node waits, but the minimum hold time is not over (rule 66)
+    STATE_DEMOTING,   // a coroutine lowers the mode for another node
+    STATE_RELEASING,  // a coroutine releases the lock, which no other node has asked for
+    STATE_ABANDONED,  // that release failed, which has ended the mount
+
+    STATE_COUNT,
+};
+
+enum lock_event {
+    ON_REQUEST,    // this node asks for a stronger mode
+    ON_CANCEL,     // it no longer needs that mode
+    ON_ANSWER,     // the request is granted or denied
+    ON_CALLBACK,   // another node wants a mode that conflicts with ours
+    ON_DELAY,      // a minimum hold time begins
+    ON_DELAY_END,  // it ends
+    ON_DEMOTE,     // a demotion begins
+    ON_LOWERED,    // the mode is down to what may be kept
+    ON_FELL_SHORT, // a demotion ends above that: it failed, or a later callback asked for more
+
+    ON_COUNT,
+};
+
+// Every change of a state. Stops the node if the table forbids the event in that state.
+void lock_state_apply(enum lock_state *state, enum lock_event event);
+// What the table says: STATE_INVALID if the event is forbidden.
+enum lock_state lock_state_after(enum lock_state state, enum lock_event event);
+
+const char *lock_state_name(enum lock_state state);
+const char *lock_event_name(enum lock_event event);

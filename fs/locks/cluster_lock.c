@@ -103,7 +103,7 @@ void cluster_lock_release(struct cluster_lock *lock, enum lock_mode mode)
     }
     lock_contention_note_use(lock, mode == LOCK_EXCLUSIVE);
     if (has_holders(lock)) {
-        if (lock->is_recalling)
+        if (is_recalling(lock))
             cluster_lock_let_in(lock);
         return;
     }

@@ -10,6 +10,7 @@
 #include <uthash.h>
 
 #include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
 #include "fs/locks/lock_contention.h"
 #include "fs/locks/lock_service.h"
 #include "fs/locks/lock_state.h"
@@ -63,10 +64,9 @@ struct cluster_lock {
     unsigned loans;     // what the kernel keeps of what the lock protects
     uint64_t loan_node; // whose it is, as the kernel calls it
     // While loans are called in, what the kernel may have to finish first is let in.
-    bool is_recalling, is_recalling_pages;
-    bool lets_reads_in;    // the kernel's reads, too, that come now
-    bool was_read_behind;  // some did: what they read may be kept by the kernel after all
-    unsigned recall_holds; // shared holds of those who call in, or wait to
+    enum lock_state recall;  // changed by lock_state_apply alone
+    unsigned recalled_loans; // LOAN_* that the kernel is to drop; 0 between recalls
+    unsigned recall_holds;   // shared holds of those who call in, or wait to
     void *object;
     struct lock_watcher *watcher;       // fs/locks/lock_watch.h
     struct lock_contention *contention; // NULL: no other node has wanted it lately
@@ -147,6 +147,18 @@ static inline bool is_called_back(const struct cluster_lock *lock)
 static inline bool must_go_down(const struct cluster_lock *lock)
 {
     return is_called_back(lock) || lock->state == STATE_RELEASING || lock->state == STATE_ABANDONED;
+}
+
+static inline bool is_recalling(const struct cluster_lock *lock)
+{
+    return lock->recall != STATE_NO_RECALL;
+}
+
+// The kernel's reads do not wait for the recall to end.
+static inline bool lets_reads_in(const struct cluster_lock *lock)
+{
+    return is_recalling(lock) && lock->recall != STATE_NOTIFIED &&
+           !SABOTAGE(recall_leaves_reads_waiting);
 }
 
 static inline void cluster_lock_set_right(struct cluster_lock *lock, enum lock_right right)

@@ -124,6 +124,7 @@ static struct cluster_lock *find_or_make(struct lock_table *table, struct lock_n
     lock->table = table;
     lock->key = key;
     lock->state = STATE_STABLE;
+    lock->recall = STATE_NO_RECALL;
     TAILQ_INIT(&lock->waiters);
     HASH_ADD(by_key, table->by_key, key, sizeof(lock->key), lock);
     lock_contention_attach(lock);

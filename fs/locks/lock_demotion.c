@@ -136,7 +136,7 @@ static void quiesce(struct cluster_lock *lock, enum lock_right keep)
 static void recall(struct cluster_lock *lock, enum lock_right keep)
 {
     unsigned loans = ~0u;
-    bool has_writable = (lock->loans & LOAN_WRITABLE) != 0 || lock->is_recalling_pages;
+    bool has_writable = (lock->loans & LOAN_WRITABLE) != 0 || cluster_lock_is_recalling_pages(lock);
     if (keep == RIGHT_SHARED)
         loans = has_writable ? LOAN_PAGES | LOAN_WRITABLE : 0;
     if (loans == 0 || (keep == RIGHT_SHARED && SABOTAGE(recall_not_for_sharing)))

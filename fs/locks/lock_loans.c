@@ -49,12 +49,12 @@ bool cluster_lock_lend_pages(struct cluster_lock *lock, uint64_t node, unsigned 
 // What is being called in may still be there.
 unsigned cluster_lock_loans(const struct cluster_lock *lock)
 {
-    return lock->loans | (lock->is_recalling_pages ? LOAN_PAGES : 0);
+    return lock->loans | (lock->recalled_loans & LOAN_PAGES);
 }
 
 bool cluster_lock_is_recalling_pages(const struct cluster_lock *lock)
 {
-    return lock->is_recalling_pages;
+    return (lock->recalled_loans & LOAN_PAGES) != 0;
 }
 
 // A read that came before the kernel is told holds a page that the kernel waits for, and drops. One
@@ -62,15 +62,16 @@ bool cluster_lock_is_recalling_pages(const struct cluster_lock *lock)
 static void tell(struct cluster_lock *lock, struct loan_recall *what)
 {
     struct borrower *borrower = lock->table->volume->borrower;
-    do {
-        lock->lets_reads_in = !SABOTAGE(recall_leaves_reads_waiting);
+    lock_state_apply(&lock->recall, ON_RECALL);
+    lock->recalled_loans = what->loans;
+    while (is_recalling(lock)) {
         cluster_lock_let_in(lock);
-        if (lock->is_recalling_pages)
-            what->loans |= LOAN_PAGES;
-        lock->lets_reads_in = lock->was_read_behind = false;
+        what->loans = lock->recalled_loans;
+        lock_state_apply(&lock->recall, ON_NOTIFY);
         borrower->recall(borrower, what);
-        lock->lets_reads_in = false;
-    } while (lock->was_read_behind && !SABOTAGE(recall_pages_once));
+        lock_state_apply(&lock->recall, ON_DROPPED);
+    }
+    lock->recalled_loans = 0;
 }
 
 static void stop_filling(struct cluster_lock *lock)
@@ -82,22 +83,24 @@ static void stop_filling(struct cluster_lock *lock)
 
 void cluster_lock_recall_is_stuck(struct cluster_lock *lock)
 {
-    lock->lets_reads_in = !SABOTAGE(recall_leaves_reads_waiting);
+    lock_state_apply(&lock->recall, ON_SLOW);
     stop_filling(lock);
     cluster_lock_let_in(lock);
 }
 
 bool cluster_lock_recall_needs_fills(const struct cluster_lock *lock)
 {
-    return is_going_down(lock) || (lock->is_recalling && lock->lets_reads_in);
+    return is_going_down(lock) || lets_reads_in(lock);
 }
 
 void cluster_lock_call_in(struct cluster_lock *lock, unsigned loans, uint64_t offset,
                           uint64_t length)
 {
     struct wait_queue *ended = &lock->table->let_in;
+    if (SABOTAGE(recall_once_begun_is_done) && (lock->loans & loans) == 0)
+        return;
     // What others call in is not lent any more either, but the kernel may not have dropped it yet.
-    while (lock->is_recalling && !SABOTAGE(recall_once_begun_is_done))
+    while (is_recalling(lock))
         wait_queue_wait(scheduler_of(lock), ended);
     struct loan_recall what = {lock, lock->loan_node, lock->loans & loans, offset, length};
     if (what.loans == 0 || lock->table->volume->borrower == NULL)
@@ -106,11 +109,8 @@ void cluster_lock_call_in(struct cluster_lock *lock, unsigned loans, uint64_t of
         lock->loans &= ~loans;
         stop_filling(lock);
     }
-    lock->is_recalling = true;
-    lock->is_recalling_pages = (what.loans & LOAN_PAGES) != 0;
     if (!SABOTAGE(lend_skip_recall))
         tell(lock, &what);
-    lock->is_recalling = lock->is_recalling_pages = false;
     wait_queue_wake_all(scheduler_of(lock), ended);
 }
 

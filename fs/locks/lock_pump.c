@@ -201,7 +201,8 @@ static bool may_let_in(const struct cluster_lock *lock, const struct lock_waiter
     if (lock->right == RIGHT_NONE || lock->has_exclusive_holder || SABOTAGE(recall_shuts_reads_out))
         return false;
     if (waiter->is_kernel_read && waiter->mode == LOCK_SHARED)
-        return lock->lets_reads_in && (lock->right >= waiter->right || lock->is_recalling_pages);
+        return lets_reads_in(lock) &&
+               (lock->right >= waiter->right || cluster_lock_is_recalling_pages(lock));
     return waiter->is_kernel_write && lock->right == RIGHT_EXCLUSIVE &&
            lock->shared_holders == lock->recall_holds && !SABOTAGE(recall_shuts_writes_out);
 }
@@ -213,8 +214,11 @@ void cluster_lock_let_in(struct cluster_lock *lock)
         next = TAILQ_NEXT(waiter, link);
         if (!may_let_in(lock, waiter))
             continue;
-        if (waiter->is_kernel_read)
-            lock->was_read_behind = lock->is_recalling_pages = true;
+        if (waiter->is_kernel_read) {
+            lock->recalled_loans |= LOAN_PAGES;
+            if (!SABOTAGE(recall_pages_once))
+                lock_state_apply(&lock->recall, ON_READ);
+        }
         hold(lock, waiter);
         cluster_lock_finish_waiter(lock, waiter, 0);
     }
@@ -268,7 +272,7 @@ static void ask_for(struct cluster_lock *lock, const struct lock_waiter *first)
 // under them in the demotion; so it waits for all holders alike.
 void cluster_lock_pump(struct cluster_lock *lock)
 {
-    if (lock->is_recalling)
+    if (is_recalling(lock))
         cluster_lock_let_in(lock);
     if (is_changing_mode(lock)) {
         cluster_lock_settle(lock);

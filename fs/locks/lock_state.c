@@ -37,6 +37,23 @@ static const enum lock_state transitions[STATE_COUNT][ON_COUNT] = {
     [STATE_RELEASING][ON_FELL_SHORT] = STATE_ABANDONED,
 
     [STATE_ABANDONED][ON_CALLBACK] = STATE_BLOCKING,
+
+    // Invalidating the kernel's cache.
+    [STATE_NO_RECALL][ON_RECALL] = STATE_PREPARING,
+
+    [STATE_PREPARING][ON_READ] = STATE_PREPARING,
+    [STATE_PREPARING][ON_NOTIFY] = STATE_NOTIFIED,
+
+    [STATE_NOTIFIED][ON_SLOW] = STATE_STUCK,
+    [STATE_NOTIFIED][ON_DROPPED] = STATE_NO_RECALL,
+
+    [STATE_STUCK][ON_READ] = STATE_REFILLED,
+    [STATE_STUCK][ON_SLOW] = STATE_STUCK,
+    [STATE_STUCK][ON_DROPPED] = STATE_NO_RECALL,
+
+    [STATE_REFILLED][ON_READ] = STATE_REFILLED,
+    [STATE_REFILLED][ON_SLOW] = STATE_REFILLED,
+    [STATE_REFILLED][ON_DROPPED] = STATE_PREPARING,
 };
 
 static const char *const state_names[STATE_COUNT] = {
@@ -45,12 +62,17 @@ static const char *const state_names[STATE_COUNT] = {
     [STATE_YIELDING] = "yielding",     [STATE_BLOCKING] = "blocking",
     [STATE_DELAYING] = "delaying",     [STATE_DEMOTING] = "demoting",
     [STATE_RELEASING] = "releasing",   [STATE_ABANDONED] = "abandoned",
+    [STATE_NO_RECALL] = "no recall",   [STATE_PREPARING] = "preparing",
+    [STATE_NOTIFIED] = "notified",     [STATE_STUCK] = "stuck",
+    [STATE_REFILLED] = "refilled",
 };
 
 static const char *const event_names[ON_COUNT] = {
     [ON_REQUEST] = "request",   [ON_CANCEL] = "cancel",   [ON_ANSWER] = "answer",
     [ON_CALLBACK] = "callback", [ON_DELAY] = "delay",     [ON_DELAY_END] = "delay end",
     [ON_DEMOTE] = "demote",     [ON_LOWERED] = "lowered", [ON_FELL_SHORT] = "fell short",
+    [ON_RECALL] = "recall",     [ON_READ] = "read",       [ON_NOTIFY] = "notify",
+    [ON_SLOW] = "slow",         [ON_DROPPED] = "dropped",
 };
 
 const char *lock_state_name(enum lock_state state)

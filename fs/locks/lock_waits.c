@@ -55,7 +55,7 @@ void lock_table_visit_waits(struct lock_table *table,
             .last_holder = lock->last_holder,
             .is_requested = is_requested(lock),
             .is_demoting = is_going_down(lock),
-            .is_recalling = lock->is_recalling,
+            .is_recalling = is_recalling(lock),
         };
         if (is_called_back(lock))
             visit(context, &wait);

@@ -165,6 +165,13 @@ static void read_status(struct ha_plan *plan, const struct cib *cib, int host)
     }
 }
 
+static bool has_lost_home(const struct ha_plan *plan, size_t vm)
+{
+    const struct model_vm *entry = &plan->model.vms[vm];
+    return entry->host == MODEL_NOWHERE || plan->model.hosts[entry->host].unusable != NULL ||
+           (entry->banned_hosts & model_host_bit(entry->host)) != 0;
+}
+
 // A change of the configuration makes Pacemaker finish its actions before it begins others. So VMs
 // that have arrived are recorded together, when none is starting.
 static void settle_arrivals(struct ha_plan *plan)
@@ -173,8 +180,11 @@ static void settle_arrivals(struct ha_plan *plan)
         struct restart *restart = &plan->each[vm];
         int host =
             restart->active_hosts != 0 ? __builtin_ctzll(restart->active_hosts) : MODEL_NOWHERE;
-        if (host == MODEL_NOWHERE || restart->active_hosts != model_host_bit(host) ||
-            !restart->is_leaving)
+        if (host == MODEL_NOWHERE || restart->active_hosts != model_host_bit(host))
+            continue;
+        // Pacemaker may have followed the plan before anybody has recorded that the home is lost.
+        restart->is_leaving |= host == restart->next && has_lost_home(plan, vm);
+        if (!restart->is_leaving)
             continue;
         if (plan->model.vms[vm].host == MODEL_NOWHERE ||
             (host == restart->next && !plan->is_busy)) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs: looks at a lunfs volume, mounted or not, and tells the cluster what only people know.
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/events/command_rows.h"
 
 // The table of each subcommand is in the file that implements it.

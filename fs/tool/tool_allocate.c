@@ -10,8 +10,8 @@
 #include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_file_job.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_file_job.h"
 #include "vhd/host/name.h"
 
 // What was made for nothing goes again.

@@ -13,12 +13,12 @@
 #include "base/cleanup.h"
 #include "base/host/descriptors.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/protocol/clone_request.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/trees/tool_attributes.h"
-#include "fs/tool/trees/tool_clone_tree.h"
-#include "fs/tool/trees/tool_path.h"
-#include "fs/tool/trees/tool_snapshot_vm.h"
+#include "fs/trees/tool_attributes.h"
+#include "fs/trees/tool_clone_tree.h"
+#include "fs/trees/tool_path.h"
+#include "fs/trees/tool_snapshot_vm.h"
 
 struct request {
     const char *source;

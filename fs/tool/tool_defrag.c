@@ -8,8 +8,8 @@
 #include "base/cli/json.h"
 #include "base/plural.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_file_job.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_file_job.h"
 
 // Adds "812 extents of 1.3 MiB on average" to `text`, and the figures to `result` as its member
 // `name`. False: the reason was printed.

@@ -16,7 +16,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 
 #define MAGIC "lunfsdl1" // the digit is the version
 

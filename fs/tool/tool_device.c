@@ -14,6 +14,9 @@
 #include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_change.h"
+#include "fs/client/tool_lun.h"
 #include "fs/cluster/fencing/claim.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
@@ -22,9 +25,6 @@
 #include "fs/probe/lun_find.h"
 #include "fs/probe/volume_file.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_change.h"
-#include "fs/tool/client/tool_lun.h"
 
 enum { LOOK_EVERY_MS = 200, RELEASE_LOOKS_MAX = 75 };
 #define MUST_GROW "the volume does not fill its last LUN; run 'lunfs grow' first"

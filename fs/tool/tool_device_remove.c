@@ -11,8 +11,8 @@
 #include "base/cli/json.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_lun.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_lun.h"
 
 enum { LOOK_EVERY_MS = 200, LOOKS_MAX = 25 };
 

@@ -10,10 +10,10 @@
 #include "base/error.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_promised.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_decode.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_promised.h"
 
 struct counting {
     struct block_device *device;

@@ -12,9 +12,9 @@
 #include "base/escape.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/clone_request.h"
-#include "fs/tool/client/tool.h"
 
 static int ask(const char *file, struct lunfs_usage *usage)
 {

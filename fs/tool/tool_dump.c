@@ -11,10 +11,10 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/format/format_find.h"
 #include "fs/format/format_quota.h"
 #include "fs/format/format_text.h"
-#include "fs/tool/client/tool.h"
 #include "fs/tool/tool_dump_json.h"
 
 enum { TEXT_BYTES_MAX = 1 << 18 }; // a full node of short items takes far less

@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "fs/client/fence_wait.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/client/fence_wait.h"
-#include "fs/tool/client/tool.h"
 #include "fs/tool/tool_fence_test.h"
 
 enum { NAME_BYTES = 256 };

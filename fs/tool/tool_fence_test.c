@@ -15,11 +15,11 @@
 #include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_decode.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/tool/client/tool.h"
 
 enum { STEP_MS = 250, BEATS_WATCHED = 3, PATIENCE_MS = 120000 };
 

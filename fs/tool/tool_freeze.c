@@ -8,8 +8,8 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/client/tool.h"
 
 enum { TIMEOUT_S_DEFAULT = 60, TIMEOUT_S_MAX = 3600, POLL_MS = 20 };
 

@@ -6,10 +6,10 @@
 #include <time.h>
 
 #include "base/block/block_device.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_change.h"
 #include "fs/format/format_change.h"
 #include "fs/format/format_store.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_change.h"
 
 enum { POLL_MS = 250, PATIENCE_MS = 6000 };
 

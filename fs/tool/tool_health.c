@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/mount_health.h"
-#include "fs/tool/client/tool.h"
 
 static int run_health(const struct cli_call *call)
 {

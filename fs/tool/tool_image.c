@@ -11,8 +11,8 @@
 #include "base/host/path_beneath.h"
 #include "base/plural.h"
 #include "fs/check/dump/image.h"
+#include "fs/client/tool.h"
 #include "fs/format/format_find.h"
-#include "fs/tool/client/tool.h"
 
 static int print_json(const struct image_report *report)
 {

@@ -5,9 +5,9 @@
 #include "base/escape.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/block/tool_export_block.h"
-#include "fs/tool/client/tool.h"
 
 static void print_line(const char *name, const char *value)
 {

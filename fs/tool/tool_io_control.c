@@ -5,9 +5,9 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/status_json.h"
-#include "fs/tool/client/tool.h"
 
 enum { THRESHOLD_MS_DEFAULT = 30 }; // as in vSphere
 

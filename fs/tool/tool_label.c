@@ -3,10 +3,10 @@
 #include <json-c/json.h>
 #include <stdio.h>
 
+#include "fs/client/tool.h"
+#include "fs/client/tool_change.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_change.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_change.h"
 
 struct labelling {
     struct tool_change change; // first

@@ -6,8 +6,8 @@
 #include "base/cli/table.h"
 #include "base/escape.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/client/tool.h"
 
 static void print_range(struct json_object *lock, struct text *text)
 {

@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/fence_history_store.h"
 #include "fs/format/format_decode.h"
@@ -21,7 +22,6 @@
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/fenced_json.h"
 #include "fs/protocol/supervisor_link.h"
-#include "fs/tool/client/tool.h"
 
 enum { BEAT_MS_DEFAULT = 1000, BEAT_MS_LONGEST = 10000 };
 

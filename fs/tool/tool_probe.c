@@ -7,8 +7,8 @@
 #include "base/cli/json.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/tool/client/tool.h"
 
 // As udev encodes what becomes part of a link's name (udev_device_new.. ID_FS_*_ENC): anything but
 // these characters as \xNN.

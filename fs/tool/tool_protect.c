@@ -7,10 +7,10 @@
 #include "base/block/block_device_file.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/format/boot_signature.h"
 #include "fs/format/format_find.h"
 #include "fs/probe/signatures.h"
-#include "fs/tool/client/tool.h"
 
 static int protect(struct block_device *device, const char *path)
 {

@@ -15,9 +15,9 @@
 #include "base/error.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/control_client.h"
-#include "fs/tool/client/tool.h"
 #include "fs/tool/tool_quota_request.h"
 
 enum { PATIENCE_S = 60, POLL_MS = 50 };

@@ -5,7 +5,7 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 
 enum limit_unit { UNIT_BYTES, UNIT_INODES, UNIT_TIME };
 

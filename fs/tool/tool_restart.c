@@ -11,10 +11,10 @@
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/supervisor_link.h"
-#include "fs/tool/client/tool.h"
 
 enum { SILENCE_MS = 3000, RESTORE_ASKS = 300000 / CONTROL_PATIENCE_MS };
 

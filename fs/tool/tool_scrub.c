@@ -13,9 +13,9 @@
 #include "base/host/stop_request.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
-#include "fs/tool/client/tool.h"
 
 enum {
     LOOK_EVERY_MS = 250,

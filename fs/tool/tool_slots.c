@@ -6,9 +6,9 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
-#include "fs/tool/client/tool.h"
 
 static int add(const struct cli_call *call, const struct tool_target *target, uint64_t count)
 {

@@ -17,14 +17,14 @@
 #include "base/host/descriptors.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/protocol/file_identity.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/nbd/tool_serve.h"
-#include "fs/tool/trees/tool_attributes.h"
-#include "fs/tool/trees/tool_clone_tree.h"
-#include "fs/tool/trees/tool_path.h"
-#include "fs/tool/trees/tool_revert.h"
-#include "fs/tool/trees/tool_snapshot_vm.h"
+#include "fs/tool/tool_serve.h"
+#include "fs/trees/tool_attributes.h"
+#include "fs/trees/tool_clone_tree.h"
+#include "fs/trees/tool_path.h"
+#include "fs/trees/tool_revert.h"
+#include "fs/trees/tool_snapshot_vm.h"
 
 enum { CHOSEN_NAME_BYTES = 40 };
 

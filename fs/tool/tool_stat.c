@@ -12,8 +12,8 @@
 #include "base/escape.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/client/tool.h"
 
 static void add_extent(struct cli_table *table, struct json_object *extent)
 {

@@ -7,8 +7,8 @@
 
 #include "base/plural.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_change.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_change.h"
 
 static int print_count(const struct cli_call *call, const struct tool_target *target,
                        unsigned long long count)

@@ -8,8 +8,8 @@
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/client/tool.h"
 
 enum { LOOK_EVERY_MS = 200 };
 

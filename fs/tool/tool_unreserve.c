@@ -14,10 +14,10 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/cluster/fencing/claim.h"
 #include "fs/probe/lun_find.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/tool/client/tool.h"
 
 static bool is_sure(const char *device)
 {

@@ -6,9 +6,9 @@
 
 #include "base/error.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_copy.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_copy.h"
 
 static int print(const struct cli_call *call, const struct geometry *geometry)
 {

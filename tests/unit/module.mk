@@ -47,7 +47,7 @@ tests/unit/test_time_slices_LIBRARIES := base
 tests/unit/test_time_slices_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_tool_access
-tests/unit/test_tool_access_SOURCES   := tests/unit/fs/tool/test_tool_access.c fs/tool/trees/tool_access.c
+tests/unit/test_tool_access_SOURCES   := tests/unit/fs/trees/test_tool_access.c fs/trees/tool_access.c
 tests/unit/test_tool_access_LIBRARIES := fs/probe fs/format base
 tests/unit/test_tool_access_LDLIBS    := -lcmocka
 

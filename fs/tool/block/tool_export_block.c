@@ -14,12 +14,12 @@
 #include "base/host/device_users.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/export/direct/direct_driver.h"
 #include "fs/export/ublk/ublk_abi.h"
 #include "fs/export/ublk/ublk_control.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/status_json.h"
-#include "fs/tool/client/tool.h"
 
 enum { PATIENCE_S = 120, REPEAT_US = 100000 };
 

@@ -15,7 +15,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "vhd/host/file_locks.h"
 
 #define REFERENCE "lunfs guest" // what the device says in the place of its file's name

@@ -12,9 +12,9 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/status_json.h"
-#include "fs/tool/client/tool.h"
 
 enum {
     PAGES_MAX = 400,         // of one read; far more than a history has

@@ -12,7 +12,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/events/event_feed.h"
 #include "fs/tool/events/event_time.h"
 

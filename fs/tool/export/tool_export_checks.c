@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "vhd/host/file_locks.h"
 
 // The locks of a program that has just exited are released a moment later.

@@ -10,10 +10,10 @@
 #include "base/cli/value_shares.h"
 #include "base/escape.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/doctor/export_owners.h"
-#include "fs/tool/doctor/task.h"
+#include "fs/doctor/export_owners.h"
+#include "fs/doctor/task.h"
 #include "fs/tool/export/tool_export_names.h"
 
 enum { SEARCH_MS = 2000, ANSWERS_MS = 1000 };

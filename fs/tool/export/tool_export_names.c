@@ -16,9 +16,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/trees/tool_tree.h"
+#include "fs/trees/tool_tree.h"
 
 enum { SEARCH_MS_MAX = 2000 };
 enum name_state { NAME_UNCHANGED, NAME_OUTDATED, NAME_FOUND };

@@ -12,9 +12,9 @@
 #include "base/memory.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/format/format_find.h"
 #include "fs/protocol/mount_health.h"
-#include "fs/tool/client/tool.h"
 #include "fs/tool/map/space_map.h"
 
 enum { COLUMNS = 64, SIZE_BYTES = 32 };

@@ -19,7 +19,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "fs/tool/doctor/task.h"
+#include "fs/doctor/task.h"
 #include "fs/tool/metrics/scrape.h"
 
 enum {

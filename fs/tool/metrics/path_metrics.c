@@ -2,9 +2,9 @@
 #include <json-c/json.h>
 #include <unistd.h>
 
-#include "fs/tool/doctor/facts.h"
-#include "fs/tool/doctor/lun_paths.h"
-#include "fs/tool/doctor/task.h"
+#include "fs/doctor/facts.h"
+#include "fs/doctor/lun_paths.h"
+#include "fs/doctor/task.h"
 #include "fs/tool/metrics/volume_metrics.h"
 
 enum { DMSETUP_TIMEOUT_MS = 500 };

@@ -3,10 +3,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/tool/client/tool.h"
-#include "fs/tool/doctor/facts.h"
+#include "fs/client/tool.h"
+#include "fs/doctor/facts.h"
+#include "fs/replicate/schedule.h"
 #include "fs/tool/metrics/volume_metrics.h"
-#include "fs/tool/replicate/schedule.h"
 
 static void add_directory(struct metrics *metrics, const char *volume, struct json_object *status)
 {

@@ -3,10 +3,10 @@
 #include <json-c/json.h>
 #include <time.h>
 
-#include "fs/tool/client/tool.h"
-#include "fs/tool/doctor/facts.h"
+#include "fs/client/tool.h"
+#include "fs/doctor/facts.h"
+#include "fs/schedule/schedule_cache.h"
 #include "fs/tool/metrics/volume_metrics.h"
-#include "fs/tool/schedule/schedule_cache.h"
 
 void schedule_metrics_add(struct metrics *metrics, const struct volume_facts *volume)
 {

@@ -11,12 +11,12 @@
 #include "base/host/cached_result.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/client/tool_promised.h"
+#include "fs/doctor/facts.h"
+#include "fs/doctor/volume_list.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/status_json.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/client/tool_promised.h"
-#include "fs/tool/doctor/facts.h"
-#include "fs/tool/doctor/volume_list.h"
 #include "fs/tool/metrics/volume_metrics.h"
 
 // The walk takes the lock of every file for a moment, also from the nodes that run VMs on them.

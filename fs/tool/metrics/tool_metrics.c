@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/metrics/metrics_server.h"
 #include "fs/tool/metrics/scrape.h"
 #include "fs/tool/metrics/volume_metrics.h"

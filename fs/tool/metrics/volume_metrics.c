@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/doctor/facts.h"
+#include "fs/client/tool.h"
+#include "fs/doctor/facts.h"
 
 enum { BOUNDS_MAX = 63, US_PER_MS = 1000 };
 

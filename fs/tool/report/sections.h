@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 #include "base/host/paths.h"
-#include "fs/tool/doctor/task.h"
+#include "fs/doctor/task.h"
 
 struct host_facts;
 

@@ -10,8 +10,8 @@
 #include "base/cli/version.h"
 #include "base/escape.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
-#include "fs/tool/doctor/facts.h"
+#include "fs/client/tool.h"
+#include "fs/doctor/facts.h"
 #include "fs/tool/report/redact.h"
 #include "fs/tool/report/sections.h"
 

@@ -11,7 +11,7 @@
 
 #include "base/crc32c.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/setup/setup_fstab.h"
 #include "fs/tool/setup/setup_host.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/setup/setup_fstab.h"
 #include "fs/tool/setup/setup_host.h"
 #include "fs/tool/setup/setup_mount.h"

@@ -9,7 +9,7 @@
 
 #include "base/escape.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 
 enum { SENTENCE_BYTES = 2 * PATH_MAX, PAUSE_NS = 100000000, SILENT_WAIT_MS = 3000 };
 

@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/tool/client/config_replace.h"
+#include "fs/client/config_replace.h"
 #include "fs/tool/setup/setup.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };

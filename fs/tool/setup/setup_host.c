@@ -8,9 +8,9 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/probe/fence_outlook.h"
 #include "fs/protocol/mount_options.h"
-#include "fs/tool/client/tool.h"
 #include "fs/tool/setup/setup_fstab.h"
 #include "fs/tool/setup/setup_mount.h"
 

@@ -13,9 +13,9 @@
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/client/tool.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/run_lock.h"
-#include "fs/tool/client/tool.h"
 #include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_host.h"
 

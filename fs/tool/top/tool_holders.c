@@ -7,7 +7,7 @@
 
 #include "base/cli/table.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/top/answers.h"
 #include "fs/tool/top/file_names.h"
 #include "fs/tool/top/holders.h"

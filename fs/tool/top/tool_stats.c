@@ -9,7 +9,7 @@
 #include "base/escape.h"
 #include "base/histogram.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/top/answers.h"
 #include "fs/tool/top/units.h"
 

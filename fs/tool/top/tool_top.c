@@ -9,7 +9,7 @@
 #include "base/cli/value.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/top/answers.h"
 #include "fs/tool/top/top_batch.h"
 #include "fs/tool/top/top_sample.h"

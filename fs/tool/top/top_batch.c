@@ -8,7 +8,7 @@
 #include "base/cli/json.h"
 #include "base/escape.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/top/answers.h"
 #include "fs/tool/top/top_layout.h"
 #include "fs/tool/top/top_rows.h"

@@ -10,7 +10,7 @@
 #include <limits.h>
 #include <stdint.h>
 
-#include "fs/tool/client/tool_target.h"
+#include "fs/client/tool_target.h"
 #include "fs/tool/top/file_names.h"
 
 // Zeroed, with a target.

@@ -11,7 +11,7 @@
 
 #include "base/cli/table.h"
 #include "base/text.h"
-#include "fs/tool/client/tool.h"
+#include "fs/client/tool.h"
 #include "fs/tool/tool_quota_request.h"
 
 enum { WORDS_MAX = 24, WHY_BYTES = 1024 };

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/client/tool_file_job.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/host/path_beneath.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/control/status_volume.h"
+
+enum { LOOK_EVERY_MS = 100 };
+
+static uint64_t now_ns(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+bool tool_file_open(const char *name, int flags, struct tool_file *file)
+{
+    TEXT(why, 512);
+    *file = (struct tool_file){.name = name, .descriptor = -1};
+    if (!tool_target_of_file(name, &file->target, &why)) {
+        tool_fail(0, "%s", why.bytes);
+        return false;
+    }
+    file->descriptor = path_named_open(name, flags | O_NOFOLLOW, 0600);
+    if (file->descriptor >= 0 && fstat(file->descriptor, &file->found) == 0)
+        return true;
+    if (errno == ENXIO)
+        tool_fail(0, "%s is not a regular file", name);
+    else
+        tool_fail(0, "%s: %s", name, path_beneath_error_text(-errno));
+    if (file->descriptor >= 0)
+        close(file->descriptor);
+    return false;
+}
+
+struct json_object *tool_file_ask(const struct tool_file *file, const char *verb,
+                                  const char *action)
+{
+    struct json_object *arguments = json_object_new_object();
+    status_add_number(arguments, "inode", file->found.st_ino);
+    status_add_text(arguments, "action", action);
+    struct json_object *answer = tool_target_ask(&file->target, verb, arguments);
+    json_object_put(arguments);
+    return answer;
+}
+
+bool tool_file_work(const struct tool_file *file, const char *verb)
+{
+    const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
+    uint64_t size = (uint64_t)file->found.st_size;
+    struct stop_request stop;
+    struct progress progress;
+    stop_request_init(&stop);
+    progress_init(&progress);
+    progress_begin(&progress, file->name, "B");
+    struct json_object *answer = tool_file_ask(file, verb, "start");
+    while (answer != NULL && tool_flag(answer, "running")) {
+        uint64_t offset = tool_number(answer, "offset");
+        progress_update(&progress, now_ns(), offset < size ? offset : size, size);
+        json_object_put(answer);
+        nanosleep(&pause, NULL);
+        answer = tool_file_ask(file, verb, stop_request_has_come(&stop) ? "stop" : "look");
+    }
+    progress_clear(&progress);
+    const char *reason = answer != NULL ? tool_text(answer, "ended_by") : "";
+    bool is_good = answer != NULL && reason[0] == '\0' && !stop_request_has_come(&stop);
+    if (reason[0] != '\0')
+        tool_fail(0, "%s: stopped before completion: %s", file->name, reason);
+    json_object_put(answer);
+    return is_good;
+}

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the subcommands share: finding the volume, reporting results, and reading answers.
+#include <json-c/json.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/cli/json.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/protocol/command_event.h"
+
+int tool_fail(int exit_code, const char *format, ...)
+{
+    va_list arguments;
+    TEXT(sentence, EVENT_MESSAGE_BYTES);
+    va_start(arguments, format);
+    text_add_arguments(&sentence, format, arguments);
+    va_end(arguments);
+    command_event_note_error(sentence.bytes);
+    va_start(arguments, format);
+    fputs("lunfs: ", stderr);
+    escape_vfprintf(stderr, format, arguments);
+    fputc('\n', stderr);
+    va_end(arguments);
+    return exit_code;
+}
+
+bool tool_find(const char *what, struct tool_target *target)
+{
+    TEXT(why, 512);
+    bool is_found = tool_target_find(what, target, &why);
+    if (!is_found)
+        tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    return is_found;
+}
+
+int tool_print_json(struct json_object *result)
+{
+    cli_json_print(result);
+    json_object_put(result);
+    return TOOL_EXIT_OK;
+}
+
+int tool_report(const struct cli_call *call, struct json_object *result, const char *format, ...)
+{
+    va_list arguments;
+    if (cli_has(call, "json"))
+        return tool_print_json(result);
+    va_start(arguments, format);
+    escape_vfprintf(stdout, format, arguments);
+    va_end(arguments);
+    putchar('\n');
+    json_object_put(result);
+    return TOOL_EXIT_OK;
+}
+
+const struct cli_option tool_no_result_options[] = {
+    {.name = "json", .help = "Print an empty JSON object on success", .id = CLI_ID_JSON},
+    {0},
+};
+
+int tool_report_nothing(const struct cli_call *call, int exit_code)
+{
+    for (int i = 0; i < call->given_count && exit_code == TOOL_EXIT_OK; i++) {
+        if (call->given[i].option == tool_no_result_options)
+            return tool_print_json(json_object_new_object());
+    }
+    return exit_code;
+}
+
+struct json_object *tool_result_text(const char *name, const char *text)
+{
+    struct json_object *result = json_object_new_object();
+    cli_json_add_text(result, name, text);
+    return result;
+}
+
+struct json_object *tool_result_number(const char *name, uint64_t number)
+{
+    struct json_object *result = json_object_new_object();
+    cli_json_add_number(result, name, number);
+    return result;
+}
+
+struct json_object *tool_result_flag(const char *name, bool flag)
+{
+    struct json_object *result = json_object_new_object();
+    cli_json_add_flag(result, name, flag);
+    return result;
+}
+
+int tool_report_size(const struct cli_call *call, const char *volume, uint64_t bytes)
+{
+    TEXT(size, 32);
+    text_add_size(&size, bytes);
+    return tool_report(call, tool_result_number("size_bytes", bytes),
+                       "%s: the volume size is now %s", volume, size.bytes);
+}
+
+void tool_print_freeze(struct json_object *result)
+{
+    struct json_object *freeze;
+    if (!json_object_object_get_ex(result, "freeze", &freeze))
+        return;
+    const char *state = tool_text(freeze, "state");
+    unsigned long long for_s = tool_number(freeze, "for_ms") / 1000;
+    if (strcmp(state, "begins") == 0)
+        puts("this node is freezing the volume");
+    else if (strcmp(state, "holds") == 0)
+        printf("frozen by this node for %llu s, at most %llu s left; run 'lunfs thaw' to end the "
+               "freeze\n",
+               for_s, tool_number(freeze, "left_ms") / 1000);
+    else if (strcmp(state, "other") == 0)
+        printf("frozen by another node for %llu s; changes are blocked; run 'lunfs thaw' to end "
+               "the freeze\n",
+               for_s);
+}
+
+const char *tool_text(struct json_object *object, const char *name)
+{
+    struct json_object *member;
+    return json_object_object_get_ex(object, name, &member) && member != NULL
+               ? json_object_get_string(member)
+               : "";
+}
+
+unsigned long long tool_number(struct json_object *object, const char *name)
+{
+    struct json_object *member;
+    return json_object_object_get_ex(object, name, &member) ? json_object_get_uint64(member) : 0;
+}
+
+bool tool_flag(struct json_object *object, const char *name)
+{
+    struct json_object *member;
+    return json_object_object_get_ex(object, name, &member) && json_object_get_boolean(member);
+}
+
+void tool_print_needs_fsck(struct json_object *result)
+{
+    if (tool_flag(result, "needs_fsck"))
+        puts("this volume is damaged: unmount it on all nodes and run fsck.lunfs");
+}
+
+unsigned tool_count(struct json_object *object, const char *name)
+{
+    struct json_object *member;
+    if (!json_object_object_get_ex(object, name, &member) ||
+        !json_object_is_type(member, json_type_array))
+        return 0;
+    return (unsigned)json_object_array_length(member);
+}
+
+struct json_object *tool_element(struct json_object *object, const char *name, unsigned index)
+{
+    struct json_object *member;
+    json_object_object_get_ex(object, name, &member);
+    return json_object_array_get_idx(member, index);
+}

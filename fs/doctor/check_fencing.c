@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// Whether a failed host can be fenced, and whether one is waiting for it.
+#include <errno.h>
+#include <json-c/json.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/client/tool.h"
+#include "fs/cluster/fencing/fence.h"
+#include "fs/doctor/check.h"
+#include "fs/doctor/lun_paths.h"
+
+static bool has_method(const struct volume_facts *volume)
+{
+    return volume_facts_fences_by(volume, "reservation") ||
+           volume_facts_fences_by(volume, "command") || volume_facts_fences_by(volume, "lease");
+}
+
+static bool has_only_lease(const struct volume_facts *volume)
+{
+    return volume_facts_fences_by(volume, "lease") && !volume_facts_fences_by(volume, "command");
+}
+
+static void check_method(const struct host_facts *host, const struct volume_facts *volume)
+{
+    const char *methods = tool_text(volume_facts_answer(volume, "nodes"), "fenced_by");
+    (void)host;
+    if (methods[0] == '\0') {
+        check_finding(CHECK_SKIPPED, "this host has not joined the volume yet");
+    } else if (has_method(volume)) {
+        check_finding(CHECK_OK, "a failed host is fenced by %s", methods);
+    } else {
+        check_finding(CHECK_ERROR, "no fence method is available: the files of a failed host stay "
+                                   "locked until you run lunfs fence confirm");
+        check_remedy("Use a whole LUN with persistent reservations, or mount with fence=COMMAND.");
+    }
+}
+
+// Their absence is only a note beside a fence command, or on a trial device such as a loop device.
+static void check_reservations(const struct host_facts *host, const struct volume_facts *volume)
+{
+    struct json_object *nodes = volume_facts_answer(volume, "nodes");
+    bool are_used = volume_facts_fences_by(volume, "reservation");
+    bool is_san = lun_paths_visit(volume, NULL) > 0;
+    enum check_level level = are_used || (is_san && !volume_facts_fences_by(volume, "command"))
+                                 ? CHECK_WARNING
+                                 : CHECK_NOTE;
+    (void)host;
+    unsigned count = 0;
+    for (unsigned i = 0; i < tool_count(nodes, "warnings"); i++) {
+        const char *warning = json_object_get_string(tool_element(nodes, "warnings", i));
+        if (strcmp(warning, FENCE_NONE_IS_SAFE) == 0) // fencing.method says that
+            continue;
+        check_finding(level, "%s", warning);
+        count++;
+    }
+    if (count == 0 && !are_used && is_san && volume->options.reservations != RESERVATIONS_OFF)
+        check_finding(level, "persistent reservations are not in use");
+    if (are_used) {
+        check_remedy("Check that every host has a working path to the LUN. The hosts restore the "
+                     "reservation by themselves.");
+        return;
+    }
+    check_remedy("Use a whole LUN, and enable persistent reservations for all hosts on the array. "
+                 "The first host that mounts decides for all, so unmount everywhere to switch.");
+}
+
+static void check_command(const struct host_facts *host, const struct volume_facts *volume)
+{
+    const char *command = volume->options.fence;
+    struct stat status;
+    (void)host;
+    if (command[0] == '\0')
+        return;
+    int error = stat(command, &status) == 0 ? 0 : errno;
+    if (error == 0 && S_ISREG(status.st_mode) && (status.st_mode & 0111) != 0)
+        return;
+    if (error == EACCES) {
+        check_denied();
+        return;
+    }
+    // What follows a blank may be a password.
+    int length = (int)strcspn(command, " \t");
+    check_finding(CHECK_ERROR, "the fence command %.*s %s", length, command,
+                  command[length] != '\0' ? "is given with arguments"
+                  : error == 0            ? "is not an executable file"
+                                          : "does not exist");
+    check_remedy("fence= takes the path of one program, such as a script that calls your fence "
+                 "agent. Install it on every host, and try it with lunfs fence test.");
+}
+
+static void check_pending(const struct host_facts *host, const struct volume_facts *volume)
+{
+    struct json_object *nodes = volume_facts_answer(volume, "nodes");
+    (void)host;
+    for (unsigned i = 0; i < tool_count(nodes, "nodes"); i++) {
+        struct json_object *node = tool_element(nodes, "nodes", i);
+        if (tool_flag(node, "member") || strstr(tool_text(node, "state"), "being fenced") == NULL)
+            continue;
+        check_finding(CHECK_ERROR, "%s has failed and is not fenced yet: its files are locked",
+                      tool_text(node, "name"));
+        check_remedy("lunfs nodes %s shows the progress. To end the wait, power the host off, and "
+                     "only then run lunfs fence confirm %s %s.",
+                     volume->directory, tool_text(node, "name"), volume->directory);
+    }
+}
+
+// The device is never opened: that would arm it.
+static void check_watchdog(const struct host_facts *host, const struct volume_facts *volume)
+{
+    const char *device = volume->options.watchdog;
+    (void)host;
+    if (device[0] != '\0' && access(device, F_OK) != 0 && errno == ENOENT) {
+        check_finding(CHECK_ERROR, "the watchdog %s does not exist, so the next mount will fail",
+                      device);
+        check_remedy("Load the host's watchdog driver, or softdog, at boot, or remove watchdog=.");
+    } else if (device[0] == '\0' && has_only_lease(volume) && lun_paths_visit(volume, NULL) > 0) {
+        check_finding(CHECK_NOTE, "fencing is by lease alone, and no watchdog resets this host if "
+                                  "its daemon cannot be stopped");
+        check_remedy("Mount with watchdog=/dev/watchdog.");
+    }
+}
+
+const struct check fencing_checks[] = {
+    {"fencing.method", "A failed host is fenced without an administrator",
+     FOR_MOUNT | IF_CLUSTERED | NEEDS_NODES, check_method},
+    {"fencing.reservations", "A SAN LUN is protected by persistent reservations",
+     FOR_MOUNT | IF_CLUSTERED | NEEDS_NODES, check_reservations},
+    {"fencing.command", "The fence command can be run", FOR_VOLUME | IF_CLUSTERED | NEEDS_INFO,
+     check_command},
+    {"fencing.pending", "No failed host is waiting to be fenced",
+     FOR_MOUNT | IF_CLUSTERED | NEEDS_NODES, check_pending},
+    {"fencing.watchdog", "The watchdog exists, and backs up fencing by lease",
+     FOR_VOLUME | IF_CLUSTERED | NEEDS_INFO, check_watchdog},
+    {0},
+};

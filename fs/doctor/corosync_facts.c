@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/doctor/corosync_facts.h"
+
+#include <corosync/votequorum.h>
+#include <json-c/json.h>
+#include <netdb.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "base/host/corosync_map.h"
+#include "base/text.h"
+#include "fs/doctor/json_lines.h"
+#include "fs/protocol/status_json.h"
+
+enum { KNET_PORT_DEFAULT = 5405, NAME_BYTES = 256 };
+
+struct maps {
+    cmap_handle_t config, statistics;
+    bool has_statistics;
+};
+
+// An unsigned entry of any width.
+__attribute__((format(printf, 3, 4))) static uint32_t
+get_number(cmap_handle_t map, uint32_t otherwise, const char *format, ...)
+{
+    uint32_t wide;
+    uint16_t medium;
+    uint8_t narrow;
+    va_list arguments;
+    TEXT(key, CMAP_KEYNAME_MAXLEN);
+    va_start(arguments, format);
+    text_add_arguments(&key, format, arguments);
+    va_end(arguments);
+    if (cmap_get_uint32(map, key.bytes, &wide) == CS_OK)
+        return wide;
+    if (cmap_get_uint16(map, key.bytes, &medium) == CS_OK)
+        return medium;
+    return cmap_get_uint8(map, key.bytes, &narrow) == CS_OK ? narrow : otherwise;
+}
+
+__attribute__((format(printf, 3, 4))) static bool get_text(cmap_handle_t map, char text[NAME_BYTES],
+                                                           const char *format, ...)
+{
+    va_list arguments;
+    TEXT(key, CMAP_KEYNAME_MAXLEN);
+    va_start(arguments, format);
+    text_add_arguments(&key, format, arguments);
+    va_end(arguments);
+    return corosync_map_string(map, key.bytes, text, NAME_BYTES);
+}
+
+static struct json_object *describe_link(const struct maps *maps, uint32_t node_id, unsigned number,
+                                         const char *host)
+{
+    struct sockaddr_storage address;
+    char numeric[NI_MAXHOST] = "";
+    struct json_object *link = json_object_new_object();
+    if (corosync_map_resolve(maps->config, host, &address))
+        getnameinfo((struct sockaddr *)&address, sizeof(address), numeric, sizeof(numeric), NULL, 0,
+                    NI_NUMERICHOST);
+    status_add_number(link, "number", number);
+    status_add_text(link, "address", numeric);
+    status_add_flag(link, "down",
+                    maps->has_statistics &&
+                        get_number(maps->statistics, 1, "stats.knet.node%u.link%u.connected",
+                                   node_id, number) == 0);
+    status_add_number(link, "port",
+                      get_number(maps->config, KNET_PORT_DEFAULT + number,
+                                 "totem.interface.%u.mcastport", number));
+    return link;
+}
+
+// NULL past the end of the node list.
+static struct json_object *describe_node(const struct maps *maps, unsigned index)
+{
+    char name[NAME_BYTES] = "", host[NAME_BYTES] = "", status[NAME_BYTES] = "";
+    get_text(maps->config, host, "nodelist.node.%u.ring0_addr", index);
+    if (!get_text(maps->config, name, "nodelist.node.%u.name", index))
+        text_copy(name, sizeof(name), host);
+    uint32_t node_id = get_number(maps->config, 0, "nodelist.node.%u.nodeid", index);
+    if (node_id == 0 && name[0] == '\0')
+        return NULL;
+    if (node_id == 0)
+        node_id = corosync_map_generated_id(maps->config, host);
+    get_text(maps->config, status, "runtime.members.%u.status", node_id);
+    struct json_object *node = json_object_new_object(), *links = json_object_new_array();
+    for (unsigned link = 0; link < COROSYNC_LINKS_MAX; link++) {
+        if (get_text(maps->config, host, "nodelist.node.%u.ring%u_addr", index, link))
+            json_object_array_add(links, describe_link(maps, node_id, link, host));
+    }
+    status_add_number(node, "node_id", node_id);
+    status_add_text(node, "name", name);
+    status_add_flag(node, "joined", strcmp(status, "joined") == 0);
+    json_object_object_add(node, "links", links);
+    return node;
+}
+
+static void add_quorum(struct json_object *facts)
+{
+    votequorum_handle_t handle;
+    struct votequorum_info info;
+    if (votequorum_initialize(&handle, NULL) != CS_OK)
+        return;
+    if (votequorum_getinfo(handle, 0, &info) == CS_OK) {
+        status_add_number(facts, "node_id", info.node_id);
+        status_add_number(facts, "expected_votes", info.node_expected_votes);
+        status_add_flag(facts, "quorate", (info.flags & VOTEQUORUM_INFO_QUORATE) != 0);
+        status_add_flag(facts, "two_node", (info.flags & VOTEQUORUM_INFO_TWONODE) != 0);
+        status_add_flag(facts, "has_qdevice",
+                        (info.flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED) != 0);
+    }
+    votequorum_finalize(handle);
+}
+
+static void add_key_error(cmap_handle_t config, struct json_object *facts)
+{
+    uint8_t key[COROSYNC_KEY_BYTES_MAX];
+    TEXT(why, 512);
+    corosync_map_key(config, key, &why);
+    explicit_bzero(key, sizeof(key));
+    status_add_text(facts, "key_error", why.bytes);
+}
+
+int corosync_facts_print(const void *unused)
+{
+    struct maps maps = {0};
+    (void)unused;
+    cs_error_t result = cmap_initialize(&maps.config);
+    if (result != CS_OK) {
+        json_lines_print_member(
+            "state", json_object_new_string(result == CS_ERR_ACCESS ? "denied" : "stopped"));
+        return 0;
+    }
+    maps.has_statistics = cmap_initialize_map(&maps.statistics, CMAP_MAP_STATS) == CS_OK;
+    struct json_object *facts = json_object_new_object(), *nodes = json_object_new_array(), *node;
+    for (unsigned i = 0; (node = describe_node(&maps, i)) != NULL; i++)
+        json_object_array_add(nodes, node);
+    status_add_text(facts, "state", "running");
+    json_object_object_add(facts, "nodes", nodes);
+    status_add_number(facts, "token_ms", get_number(maps.config, 0, "runtime.config.totem.token"));
+    status_add_number(facts, "consensus_ms",
+                      get_number(maps.config, 0, "runtime.config.totem.consensus"));
+    add_quorum(facts);
+    add_key_error(maps.config, facts);
+    json_lines_print(facts);
+    if (maps.has_statistics)
+        cmap_finalize(maps.statistics);
+    cmap_finalize(maps.config);
+    return 0;
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/replicate/schedule.h"
+
+#include <errno.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/host/cached_result.h"
+#include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/protocol/control_client.h"
+#include "fs/protocol/status_json.h"
+#include "fs/replicate/states.h"
+
+enum {
+    JOBS_AT_ONCE = 4,
+    RETRY_S = 60,
+    EARLY_S = 5, // else a timer that fires once an interval would miss every second turn
+    RESCAN_S = 30,
+    POLL_US = 50000,
+    CACHE_INTERVAL_S = 10,
+    CACHE_WAIT_MS = 200,
+};
+
+struct json_object *schedule_describe(struct json_object *record)
+{
+    static const char *const shown[] = {"directory", "role",    "target", "interval_seconds",
+                                        "keep",      "state",   "error",  "bandwidth",
+                                        "forced",    "handover"};
+    struct json_object *status = tool_result_text("role", ROLE_NONE), *member;
+    const char *state = tool_text(record, "state");
+    for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {
+        if (json_object_object_get_ex(record, shown[i], &member))
+            json_object_object_add(status, shown[i], json_object_get(member));
+    }
+    if (strcmp(tool_text(record, "role"), ROLE_REPLICA) == 0 &&
+        tool_number(record, "source_interval_seconds") != 0)
+        status_add_number(status, "interval_seconds",
+                          tool_number(record, "source_interval_seconds"));
+    // A transfer cannot record this error, because it does not get as far as the record.
+    if (strcmp(tool_text(record, "role"), ROLE_PRIMARY) == 0 &&
+        replicated_is_missing(tool_text(record, "directory")))
+        status_add_text(status, "error", "the directory is missing: it was renamed or deleted");
+    if (replicated_is_copied(record))
+        status_add_text(status, "role", ROLE_COPY);
+    if (state_name_is_valid(state)) {
+        time_t made = state_name_time(state);
+        status_add_number(status, "state_time", (uint64_t)made);
+        status_add_number(status, "age_seconds", (uint64_t)MAX(time(NULL) - made, 0));
+    } else if (tool_number(record, "added_time") != 0) {
+        status_add_number(status, "added_time", tool_number(record, "added_time"));
+    }
+    return status;
+}
+
+bool schedule_is_due(struct json_object *record)
+{
+    const char *role = tool_text(record, "role");
+    time_t now = time(NULL), last = (time_t)tool_number(record, "attempt_time");
+    time_t wait_s = (time_t)tool_number(record, "interval_seconds");
+    if (strcmp(role, ROLE_DEMOTING) == 0)
+        return true;
+    if (replicated_is_copied(record) || strcmp(role, ROLE_PRIMARY) != 0 ||
+        tool_text(record, "target")[0] == '\0')
+        return false;
+    if (tool_text(record, "error")[0] != '\0' || tool_text(record, "unsent")[0] != '\0')
+        wait_s = MIN(wait_s, RETRY_S);
+    return last > now + RETRY_S || now + EARLY_S >= last + wait_s;
+}
+
+// --- volumes -------------------------------------------------------------------------------------
+
+static struct json_object *find_mounts(void)
+{
+    struct json_object *mounts = json_object_new_array();
+    FILE *table = setmntent("/proc/self/mounts", "re");
+    for (struct mntent *entry; table != NULL && (entry = getmntent(table)) != NULL;) {
+        if (strcmp(entry->mnt_type, "fuse.lunfs") == 0 && !names_contain(mounts, entry->mnt_dir))
+            json_object_array_add(mounts, json_object_new_string(entry->mnt_dir));
+    }
+    if (table != NULL)
+        endmntent(table);
+    return mounts;
+}
+
+static bool add_described(struct json_object *list, const char *mount, struct text *why)
+{
+    CLEANUP_JSON struct json_object *records = replicated_list(mount, why);
+    for (size_t i = 0; records != NULL && i < json_object_array_length(records); i++)
+        json_object_array_add(list, schedule_describe(json_object_array_get_idx(records, i)));
+    return records != NULL;
+}
+
+static int compare_directories(const void *left, const void *right)
+{
+    return strcmp(tool_text(*(struct json_object *const *)left, "directory"),
+                  tool_text(*(struct json_object *const *)right, "directory"));
+}
+
+struct json_object *schedule_list(const char *mount, struct text *why)
+{
+    CLEANUP_JSON struct json_object *list = json_object_new_array();
+    CLEANUP_JSON struct json_object *mounts = mount == NULL ? find_mounts() : NULL;
+    struct tool_target volume;
+    bool is_read = mount == NULL || (tool_target_of_file(mount, &volume, why) &&
+                                     add_described(list, volume.name, why));
+    for (size_t i = 0; is_read && mounts != NULL && i < json_object_array_length(mounts); i++)
+        is_read = add_described(list, names_at(mounts, i), why);
+    json_object_array_sort(list, compare_directories);
+    return is_read ? json_object_get(list) : NULL;
+}
+
+static struct json_object *produce(const void *mount)
+{
+    TEXT(ignored, 1);
+    CLEANUP_JSON struct json_object *result = json_object_new_object();
+    struct json_object *list = json_object_new_array();
+    json_object_object_add(result, "directories", list);
+    return add_described(list, mount, &ignored) ? json_object_get(result) : NULL;
+}
+
+static struct cached_result cache_of(const char *mount, const char *socket, struct text *path)
+{
+    text_add(path, "%.*s.replication", (int)(strlen(socket) - strlen(CONTROL_SOCKET_SUFFIX)),
+             socket);
+    return (struct cached_result){path->bytes, 0644, CACHE_INTERVAL_S, produce, mount};
+}
+
+struct json_object *schedule_cached(const char *mount, const char *control_socket)
+{
+    uint64_t age_s;
+    TEXT(path, PATH_MAX);
+    const struct cached_result cache = cache_of(mount, control_socket, &path);
+    if (access(path.bytes, F_OK) != 0)
+        return NULL;
+    cached_result_renew_if_due(&cache, CACHE_WAIT_MS);
+    return cached_result_read(&cache, &age_s);
+}
+
+// A volume that has never had a job gets no cache, so that scrapes leave it alone.
+static void renew_cache(const char *mount, bool has_records)
+{
+    struct tool_target volume;
+    TEXT(path, PATH_MAX);
+    TEXT(ignored, 1);
+    if (!tool_target_of_file(mount, &volume, &ignored))
+        return;
+    const struct cached_result cache = cache_of(mount, volume.socket, &path);
+    if (has_records || access(path.bytes, F_OK) == 0)
+        cached_result_renew(&cache);
+}
+
+// --- running -------------------------------------------------------------------------------------
+
+struct round {
+    bool (*run)(const char *directory);
+    struct json_object *started; // directory: time, so that one that fails at once does not spin
+    unsigned running;
+    bool has_failed;
+};
+
+static void start_if_due(struct round *round, struct json_object *record)
+{
+    const char *directory = tool_text(record, "directory");
+    time_t now = time(NULL);
+    if (round->running == JOBS_AT_ONCE || !schedule_is_due(record) ||
+        now < (time_t)tool_number(round->started, directory) + RETRY_S)
+        return;
+    status_add_number(round->started, directory, (uint64_t)now);
+    fflush(NULL);
+    pid_t pid = fork();
+    if (pid == 0)
+        _exit(round->run(directory) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE);
+    if (pid > 0)
+        round->running++;
+    else
+        round->has_failed = tool_fail(TOOL_EXIT_FAILURE, "%s: %s", directory, strerror(errno));
+}
+
+static int compare_attempts(const void *left, const void *right)
+{
+    uint64_t first = tool_number(*(struct json_object *const *)left, "attempt_time");
+    uint64_t second = tool_number(*(struct json_object *const *)right, "attempt_time");
+    return (first > second) - (first < second);
+}
+
+static void scan(struct round *round, const char *mount)
+{
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    CLEANUP_JSON struct json_object *records = replicated_list(mount, &why);
+    if (records == NULL) {
+        round->has_failed = tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+        return;
+    }
+    renew_cache(mount, json_object_array_length(records) > 0);
+    json_object_array_sort(records, compare_attempts);
+    for (size_t i = 0; i < json_object_array_length(records); i++)
+        start_if_due(round, json_object_array_get_idx(records, i));
+}
+
+static void wait_for_one(struct round *round)
+{
+    int status = 0;
+    for (time_t end = time(NULL) + RESCAN_S; time(NULL) < end; usleep(POLL_US)) {
+        if (waitpid(-1, &status, WNOHANG) != 0) {
+            round->running--;
+            round->has_failed |= status != 0;
+            return;
+        }
+    }
+}
+
+bool schedule_run_due(bool (*run)(const char *directory))
+{
+    CLEANUP_JSON struct json_object *started = json_object_new_object();
+    struct round round = {.run = run, .started = started};
+    for (;;) {
+        CLEANUP_JSON struct json_object *mounts = find_mounts();
+        for (size_t i = 0; i < json_object_array_length(mounts); i++)
+            scan(&round, names_at(mounts, i));
+        if (round.running == 0)
+            return !round.has_failed;
+        wait_for_one(&round);
+    }
+}

@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/replicate/sender.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/protocol/event_post.h"
+#include "fs/protocol/status_json.h"
+#include "fs/replicate/contents.h"
+#include "fs/replicate/remote.h"
+#include "fs/replicate/roles.h"
+#include "fs/replicate/tree_stream.h"
+#include "fs/trees/tool_emptied.h"
+
+static struct json_object *remote_states(const struct remote *remote)
+{
+    return json_object_object_get(remote->answer, "states");
+}
+
+// A snapshot loses its name before its files, so one that still has it was whole all along.
+static bool check_not_deleted(const struct tool_directory *snapshot, struct text *why)
+{
+    return snapshot->fd < 0 || faccessat(snapshot->parent->fd, snapshot->name, F_OK, 0) == 0 ||
+           tool_tree_refuse(why, snapshot, NULL, "it was deleted during the transfer");
+}
+
+// `plan` has the members state, base and compares, and to resume also entry and offset.
+static bool send_state(struct replicated *source, struct remote *remote, struct json_object *plan,
+                       struct transfer *transfer)
+{
+    const char *state_name = transfer->state.bytes, *base_name = transfer->base.bytes;
+    struct tree_sender tree = {
+        .replicated = source,
+        .wire = &remote->wire,
+        .compares = tool_flag(plan, "compares"),
+        .names_origins = tool_flag(remote->answer, "takes_origins"),
+        .resume = {tool_number(plan, "entry"), tool_number(plan, "offset")},
+    };
+    TOOL_DIRECTORY(state);
+    TOOL_DIRECTORY(base);
+    text_copy(transfer->state.bytes, sizeof(transfer->state.bytes), tool_text(plan, "state"));
+    text_copy(transfer->base.bytes, sizeof(transfer->base.bytes), tool_text(plan, "base"));
+    status_add_number(plan, "keep", tool_number(source->record, "keep"));
+    status_add_number(plan, "interval", tool_number(source->record, "interval_seconds"));
+    bool is_sent = tool_tree_enter(&source->snapshots, state_name, &state, source->why) &&
+                   (base_name[0] == '\0' ||
+                    tool_tree_enter(&source->snapshots, base_name, &base, source->why)) &&
+                   wire_send_json(&remote->wire, WIRE_BEGIN, json_object_get(plan)) &&
+                   tree_send(&tree, &state, &base) && check_not_deleted(&state, source->why) &&
+                   check_not_deleted(&base, source->why) && replicated_holds_lock(source) &&
+                   wire_send(&remote->wire, WIRE_COMMIT, 0, NULL, 0) &&
+                   remote_read_answer(remote) &&
+                   (names_contain(remote_states(remote), state_name) ||
+                    wire_refuse(&remote->wire, "the target has not stored the state"));
+    transfer->read_bytes += tree.read_bytes;
+    if (is_sent)
+        replicated_set(source, "state", state_name);
+    return is_sent;
+}
+
+static bool resume(struct replicated *source, struct remote *remote, struct transfer *transfer)
+{
+    CLEANUP_JSON struct json_object *plan =
+        json_object_get(json_object_object_get(remote->answer, "incoming"));
+    CLEANUP_JSON struct json_object *states = states_list(source);
+    if (states == NULL)
+        return false;
+    if (!json_object_is_type(plan, json_type_object))
+        return true;
+    const char *base = tool_text(plan, "base");
+    if (tool_number(plan, "entry") == 0 || !names_contain(states, tool_text(plan, "state")) ||
+        (base[0] != '\0' &&
+         !(names_contain(states, base) && names_contain(remote_states(remote), base))))
+        return true;
+    transfer->has_resumed = true;
+    if (send_state(source, remote, plan, transfer))
+        return replicated_save(source);
+    // The cause may be in the snapshot, and gone from the directory.
+    text_add(source->why, "; to start over instead of resuming, delete the snapshot %s",
+             transfer->state.bytes);
+    return false;
+}
+
+static const char *newest_common(struct json_object *local, struct json_object *remote)
+{
+    for (size_t i = json_object_array_length(local); i > 0; i--) {
+        if (names_contain(remote, names_at(local, i - 1)))
+            return names_at(local, i - 1);
+    }
+    return "";
+}
+
+// A snapshot that was made for a transfer and never arrived only takes space.
+static bool drop_unsent(struct replicated *source, const struct remote *remote,
+                        struct json_object *states)
+{
+    const char *unsent = tool_text(source->record, "unsent");
+    return !names_contain(states, unsent) || names_contain(remote_states(remote), unsent) ||
+           states_run(source, "delete", unsent);
+}
+
+static bool send_new(struct replicated *source, struct remote *remote, struct transfer *transfer)
+{
+    CLEANUP_JSON struct json_object *states = states_list(source);
+    CLEANUP_JSON struct json_object *plan = json_object_new_object();
+    if (states == NULL || !drop_unsent(source, remote, states))
+        return false;
+    if (!transfer->allows_empty &&
+        tool_is_emptied(source->directory.fd, newest_common(states, remote_states(remote))))
+        return replicated_refuse(source, "the directory has become empty, so the target keeps its "
+                                         "states; `lunfs replicate run --allow-empty` sends it");
+    struct state_name name = state_name_next(states, remote_states(remote));
+    const char *base = newest_common(states, remote_states(remote));
+    status_add_text(plan, "state", name.bytes);
+    status_add_text(plan, "base", base);
+    status_add_flag(plan, "compares",
+                    base[0] == '\0' && (tool_flag(remote->answer, "has_seed") ||
+                                        names_last(remote_states(remote))[0] != '\0'));
+    if (!state_name_is_valid(name.bytes))
+        return replicated_refuse(source, "the numbers of its states are used up");
+    replicated_set(source, "unsent", name.bytes);
+    if (!replicated_save(source) || !states_run(source, "create", name.bytes) ||
+        !send_state(source, remote, plan, transfer))
+        return false;
+    replicated_set(source, "unsent", NULL);
+    return true;
+}
+
+static bool send_all(struct replicated *source, struct transfer *transfer)
+{
+    struct remote remote;
+    struct json_object *hello = json_object_new_object();
+    status_add_flag(hello, "seed", transfer->seeds);
+    status_add_flag(hello, "overwrite", transfer->overwrites);
+    status_add_flag(hello, "ignore_vms", transfer->ignores_vms);
+    if (!remote_open(&remote, source, "send", hello))
+        return false;
+    replicated_set(source, "host", remote.host);
+    const char *stray = transfer->precedes_handover ? tool_text(remote.answer, "stray") : "";
+    bool is_sent =
+        (*stray == '\0' ||
+         replicated_refuse(source, "the replica must have no files; move %.255s away at the target",
+                           stray)) &&
+        resume(source, &remote, transfer) && send_new(source, &remote, transfer);
+    transfer->sent_bytes = remote.wire.sent_bytes;
+    if (is_sent) {
+        TEXT(ignored, 1);
+        remote.wire.why = &ignored;
+        wire_send(&remote.wire, WIRE_END, 0, NULL, 0);
+        remote.wire.why = source->why;
+    }
+    remote_close(&remote, !is_sent);
+    return is_sent;
+}
+
+// Only a change is an event: a job may run, or fail, every minute.
+static void post_change(const struct replicated *source, bool is_sent)
+{
+    bool has_failed_before = tool_text(source->record, "error")[0] != '\0';
+    TEXT(message, EVENT_MESSAGE_BYTES);
+    if (is_sent != has_failed_before)
+        return;
+    text_add(&message, "replication of %s %s%s", source->path,
+             is_sent ? "works again" : "has failed: ", is_sent ? "" : source->why->bytes);
+    event_post(source->path,
+               &(struct event_post){.kind = is_sent ? "replicate.recovered" : "replicate.failed",
+                                    .message = message.bytes,
+                                    .user = "",
+                                    .level = is_sent ? EVENT_INFO : EVENT_ERROR});
+}
+
+static bool check_job(const struct replicated *source)
+{
+    if (tool_text(source->record, "target")[0] == '\0')
+        return replicated_refuse(source, "it has no target; see `lunfs replicate add`");
+    return replicated_is(source, ROLE_PRIMARY) ||
+           replicated_refuse(source, "only a primary can send, and its role is %s",
+                             replicated_role(source));
+}
+
+bool sender_run(struct replicated *source, struct transfer *transfer)
+{
+    struct text *why = source->why;
+    TEXT(ignored, 1);
+    if (!check_job(source))
+        return false;
+    status_add_number(source->record, "attempt_time", (uint64_t)time(NULL));
+    bool is_sent = send_all(source, transfer);
+    post_change(source, is_sent);
+    replicated_set(source, "error", is_sent ? NULL : why->bytes);
+    if (!is_sent) {
+        source->why = &ignored;
+        replicated_save(source);
+        source->why = why;
+        return false;
+    }
+    replicated_set(source, "forced", NULL);
+    if (!replicated_save(source))
+        return false;
+    states_prune(source, transfer->state.bytes, 0);
+    return true;
+}
+
+// Rule: the source stops being primary before the target starts.
+bool sender_hand_over(struct replicated *source, struct transfer *transfer)
+{
+    struct remote remote;
+    transfer->precedes_handover = true;
+    if (tool_text(source->record, "handover")[0] == '\0' &&
+        !(check_job(source) && contents_check_idle(source, &source->directory) &&
+          (transfer->ignores_vms || roles_check_users(source)) && sender_run(source, transfer) &&
+          roles_demote_unchanged(source, transfer->state.bytes)))
+        return false;
+    text_copy(transfer->state.bytes, sizeof(transfer->state.bytes),
+              tool_text(source->record, "handover"));
+    if (!remote_open(&remote, source, "promote",
+                     tool_result_text("state", transfer->state.bytes))) {
+        text_add(source->why, "; %s is now a replica: repeat the handover", source->path);
+        return false;
+    }
+    remote_close(&remote, false);
+    replicated_set(source, "handover", NULL);
+    return replicated_save(source);
+}

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/replicate/states.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/replicate/child.h"
+#include "fs/trees/tool_attributes.h"
+#include "fs/trees/tool_clone_tree.h"
+
+#define PREFIX      "replica-"
+#define PATTERN     PREFIX "########-########T######Z-********" // #: decimal; *: hexadecimal
+#define TIME_FORMAT "%Y%m%dT%H%M%SZ"
+
+enum { NUMBER_AT = sizeof(PREFIX) - 1, TIME_AT = NUMBER_AT + 9 };
+
+bool state_name_is_valid(const char *name)
+{
+    if (strlen(name) != strlen(PATTERN))
+        return false;
+    for (size_t i = 0; name[i] != '\0'; i++) {
+        const char literal[] = {PATTERN[i], '\0'};
+        const char *allowed = PATTERN[i] == '#'   ? "0123456789"
+                              : PATTERN[i] == '*' ? "0123456789abcdef"
+                                                  : literal;
+        if (strchr(allowed, name[i]) == NULL)
+            return false;
+    }
+    return true;
+}
+
+time_t state_name_time(const char *name)
+{
+    struct tm utc = {0};
+    return strptime(name + TIME_AT, TIME_FORMAT, &utc) != NULL ? timegm(&utc) : 0;
+}
+
+struct state_name state_name_unique(const char *prefix)
+{
+    struct state_name name;
+    char stamp[20];
+    struct tm utc;
+    time_t now = time(NULL);
+    strftime(stamp, sizeof(stamp), TIME_FORMAT, gmtime_r(&now, &utc));
+    snprintf(name.bytes, sizeof(name.bytes), "%.30s-%s-%08x", prefix, stamp, arc4random());
+    return name;
+}
+
+static unsigned long last_number(struct json_object *names)
+{
+    const char *name = names_last(names);
+    return state_name_is_valid(name) ? strtoul(name + NUMBER_AT, NULL, 10) : 0;
+}
+
+struct state_name state_name_next(struct json_object *local, struct json_object *remote)
+{
+    unsigned long ours = last_number(local), theirs = last_number(remote);
+    TEXT(prefix, 32);
+    text_add(&prefix, PREFIX "%08lu", (ours > theirs ? ours : theirs) + 1);
+    return state_name_unique(prefix.bytes);
+}
+
+static size_t names_count(struct json_object *names)
+{
+    return json_object_is_type(names, json_type_array) ? json_object_array_length(names) : 0;
+}
+
+const char *names_at(struct json_object *names, size_t index)
+{
+    const char *name = json_object_get_string(json_object_array_get_idx(names, index));
+    return name != NULL ? name : "";
+}
+
+const char *names_last(struct json_object *names)
+{
+    return names_count(names) > 0 ? names_at(names, names_count(names) - 1) : "";
+}
+
+bool names_contain(struct json_object *names, const char *name)
+{
+    for (size_t i = 0; i < names_count(names); i++) {
+        if (strcmp(names_at(names, i), name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool add_name(void *names, const struct tool_directory *directory, const char *name,
+                     unsigned char type)
+{
+    (void)directory, (void)type;
+    if (!tool_clone_is_left_out(name))
+        json_object_array_add(names, json_object_new_string(name));
+    return true;
+}
+
+static bool add_state(void *names, const struct tool_directory *directory, const char *name,
+                      unsigned char type)
+{
+    return type != DT_DIR || !state_name_is_valid(name) || add_name(names, directory, name, type);
+}
+
+static int compare_names(const void *left, const void *right)
+{
+    return strcmp(json_object_get_string(*(struct json_object *const *)left),
+                  json_object_get_string(*(struct json_object *const *)right));
+}
+
+static struct json_object *collect(const struct tool_directory *directory, tool_tree_visitor *add,
+                                   struct text *why)
+{
+    CLEANUP_JSON struct json_object *names = json_object_new_array();
+    if (directory->fd >= 0 && !tool_tree_visit(directory, add, names, why))
+        return NULL;
+    json_object_array_sort(names, compare_names);
+    return json_object_get(names);
+}
+
+struct json_object *names_of(const struct tool_directory *directory, struct text *why)
+{
+    return collect(directory, add_name, why);
+}
+
+struct json_object *states_list(const struct replicated *replicated)
+{
+    return collect(&replicated->snapshots, add_state, replicated->why);
+}
+
+// States come and go every minute, which is too often to look at the disks of all VMs. So lunvm
+// starts no VM that uses one. A revert only fills a replica, which has no files.
+static bool run_snapshot(const char *action, const char *path, const char *name, struct text *why)
+{
+    const char *const plain[] = {CHILD_SELF, "snapshot", action, "--", path, name, NULL};
+    const char *const unasked[] = {CHILD_SELF, "snapshot", action, "--ignore-vms",
+                                   "--",       path,       name,   NULL};
+    return child_run(strcmp(action, "create") == 0 ? plain : unasked, why);
+}
+
+bool states_run(const struct replicated *replicated, const char *action, const char *name)
+{
+    return run_snapshot(action, replicated->path, name, replicated->why);
+}
+
+void states_prune(const struct replicated *replicated, const char *current, size_t keep)
+{
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    CLEANUP_JSON struct json_object *states = collect(&replicated->snapshots, add_state, &why);
+    size_t others = names_count(states) - (names_contain(states, current) ? 1 : 0);
+    for (size_t i = 0; others > keep && why.length == 0; i++) {
+        if (strcmp(names_at(states, i), current) != 0 &&
+            run_snapshot("delete", replicated->path, names_at(states, i), &why))
+            others--;
+    }
+    if (why.length > 0)
+        tool_fail(TOOL_EXIT_OK, "warning: cannot delete an old state: %s", why.bytes);
+}
+
+static bool protect_entry(void *why, const struct tool_directory *parent, const char *name,
+                          unsigned char type)
+{
+    TOOL_DIRECTORY(directory);
+    if (type == DT_DIR)
+        return tool_tree_enter(parent, name, &directory, why) && states_protect(&directory, why);
+    if (type != DT_REG)
+        return true;
+    CLEANUP_CLOSE int file = path_beneath_open(parent->fd, name, O_RDONLY, 0);
+    return (file >= 0 && tool_attributes_protect(file) == 0) ||
+           tool_tree_fail(why, parent, name, "cannot make it read-only");
+}
+
+bool states_protect(const struct tool_directory *directory, struct text *why)
+{
+    return tool_tree_visit(directory, protect_entry, why, why);
+}

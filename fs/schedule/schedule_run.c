@@ -1,0 +1,342 @@
+// SPDX-License-Identifier: Apache-2.0
+// A run saves the new snapshot's name before it creates it, so the next run can take over a
+// snapshot whose run has died. A snapshot is deleted only if the record has both its name and its
+// identity: one that was renamed, or replaced under the same name, is no longer the schedule's.
+#include "fs/schedule/schedule_run.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <json-c/json.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <sys/wait.h>
+#include <time.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/host/path_beneath.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/protocol/command_event.h"
+#include "fs/protocol/file_identity.h"
+#include "fs/schedule/schedule_cache.h"
+#include "fs/schedule/schedule_store.h"
+#include "fs/trees/tool_emptied.h"
+#include "fs/trees/tool_tree_lock.h"
+
+#define SELF "/proc/self/exe"
+
+enum { RETRY_S = 300, EVENT_EVERY_S = 3600, MESSAGE_BYTES = 2048, IDENTITY_BYTES = 64 };
+
+struct run {
+    struct schedule *schedule;
+    struct json_object *record;
+    const char *path;
+    int folder; // of `path`
+    uint64_t now;
+    bool is_vm;
+    struct text *message; // why it has failed, or what lunvm has said
+};
+
+uint64_t schedule_due_time(struct json_object *record)
+{
+    uint64_t interval = tool_number(record, "interval_seconds");
+    uint64_t last = tool_number(record, "last_success");
+    return last != 0 ? (last / interval + 1) * interval : tool_number(record, "added");
+}
+
+// A node with a wrong clock would otherwise suspend the schedule without a sign.
+static bool is_from_the_future(struct json_object *record, uint64_t now)
+{
+    return schedule_due_time(record) > now + tool_number(record, "interval_seconds") + RETRY_S;
+}
+
+static bool is_due(struct json_object *record, uint64_t now)
+{
+    if (record == NULL)
+        return false;
+    uint64_t attempt = tool_number(record, "last_attempt"), due = schedule_due_time(record);
+    uint64_t interval = tool_number(record, "interval_seconds");
+    bool has_just_failed = tool_flag(record, "failed") && now - attempt < RETRY_S &&
+                           now / interval == attempt / interval;
+    return *tool_text(record, "pending") != '\0' ||
+           ((now >= due || is_from_the_future(record, now)) && !has_just_failed);
+}
+
+// --- other programs ------------------------------------------------------------------------------
+
+enum outcome { SUCCEEDED, FAILED, NOT_INSTALLED };
+
+// Adds what the program prints to `said`. It shares the schedule's lock, so no other run begins
+// before it has ended, even if this process is killed.
+static enum outcome run_program(const struct run *run, const char *const *arguments,
+                                struct text *said)
+{
+    char bytes[MESSAGE_BYTES];
+    posix_spawn_file_actions_t files;
+    pid_t child;
+    int status = -1;
+    CLEANUP_CLOSE int output = memfd_create("output", MFD_CLOEXEC);
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
+    posix_spawn_file_actions_adddup2(&files, run->schedule->lock, run->schedule->lock);
+    int error = posix_spawnp(&child, strcmp(arguments[0], "lunfs") == 0 ? SELF : arguments[0],
+                             &files, NULL, (char *const *)arguments, environ);
+    posix_spawn_file_actions_destroy(&files);
+    if (error != 0) {
+        text_add(said, "%s cannot be run: %s", arguments[0], strerror(error));
+        return error == ENOENT ? NOT_INSTALLED : FAILED;
+    }
+    TEMP_FAILURE_RETRY(waitpid(child, &status, 0));
+    ssize_t length = pread(output, bytes, sizeof(bytes), 0);
+    for (ssize_t i = 0; i < length; i++)
+        text_add(said, "%.1s", bytes[i] != '\n' ? &bytes[i] : i + 1 < length ? " " : "");
+    if (WIFSIGNALED(status))
+        text_add(said, " %s was killed by signal %d", arguments[0], WTERMSIG(status));
+    return status == 0 ? SUCCEEDED : FAILED;
+}
+
+static bool ask_lunfs(const struct run *run, const char *action, const char *name)
+{
+    TEXT(said, MESSAGE_BYTES);
+    const char *const arguments[] = {"lunfs", "snapshot", action, "--", run->path, name, NULL};
+    if (run_program(run, arguments, &said) == SUCCEEDED)
+        return true;
+    text_add(run->message, "%s%s", run->message->length > 0 ? "; " : "", said.bytes);
+    return false;
+}
+
+// --- snapshots -----------------------------------------------------------------------------------
+
+// Adds nothing if there is no such snapshot. False if that cannot be told.
+static bool identify(const struct run *run, const char *name, struct text *identity)
+{
+    struct file_identity found;
+    TEXT(below, NAME_MAX + 16);
+    text_add(&below, TOOL_SNAPSHOTS "/%s", name);
+    CLEANUP_CLOSE int folder = path_beneath_open(run->folder, below.bytes, O_PATH | O_DIRECTORY, 0);
+    if (folder == -ENOENT || folder == -ENOTDIR || folder == -ELOOP)
+        return true;
+    int result = folder < 0 ? folder : file_identity_read(folder, &found);
+    if (result != 0) {
+        text_add(run->message, "cannot examine snapshot %s: %s", name, strerror(-result));
+        return false;
+    }
+    file_identity_to_text(&found, identity);
+    return true;
+}
+
+// Lists the pending snapshot if it has come to be.
+static bool settle_pending(const struct run *run)
+{
+    const char *name = tool_text(run->record, "pending");
+    TEXT(identity, IDENTITY_BYTES);
+    if (!identify(run, name, &identity))
+        return false;
+    if (identity.length > 0) {
+        struct json_object *entry = tool_result_text("name", name);
+        cli_json_add_text(entry, "identity", identity.bytes);
+        json_object_array_add(json_object_object_get(run->record, "snapshots"), entry);
+        cli_json_add_number(run->record, "last_success", tool_number(run->record, "last_attempt"));
+    }
+    json_object_object_del(run->record, "pending");
+    return true;
+}
+
+// The run that died may have left the guest's file systems frozen.
+static bool take_over(const struct run *run)
+{
+    TEXT(ignored, 1);
+    if (*tool_text(run->record, "pending") == '\0')
+        return true;
+    if (run->is_vm)
+        run_program(run, (const char *const[]){"lunvm", "thaw", run->path, NULL}, &ignored);
+    return settle_pending(run);
+}
+
+// The random part keeps a snapshot that a user has named from being taken for the pending one.
+static void choose_name(const struct run *run, struct text *name)
+{
+    char stamp[32];
+    struct tm utc;
+    uint16_t random;
+    CHECK(strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ",
+                   gmtime_r(&(time_t){(time_t)run->now}, &utc)) > 0);
+    CHECK(getrandom(&random, sizeof(random), 0) == sizeof(random));
+    text_add(name, "%s-%s-%04x", tool_text(run->record, "name"), stamp, random);
+}
+
+static bool create(const struct run *run)
+{
+    TEXT(name, NAME_MAX + 1);
+    choose_name(run, &name);
+    cli_json_add_text(run->record, "pending", name.bytes);
+    cli_json_add_number(run->record, "last_attempt", run->now);
+    if (!schedule_save(run->schedule, run->message)) {
+        json_object_object_del(run->record, "pending");
+        return false;
+    }
+    const char *const of_vm[] = {"lunvm", "snapshot", "create", run->path, name.bytes, NULL};
+    enum outcome outcome = run->is_vm ? run_program(run, of_vm, run->message) : NOT_INSTALLED;
+    if (outcome == NOT_INSTALLED && run->is_vm)
+        text_add(run->message, ", so the snapshot is crash-consistent");
+    bool is_made =
+        outcome == NOT_INSTALLED ? ask_lunfs(run, "create", name.bytes) : outcome == SUCCEEDED;
+    return settle_pending(run) && is_made;
+}
+
+// From the newest to the oldest, so that snapshots that are gone do not count.
+static bool prune(const struct run *run)
+{
+    struct json_object *snapshots = json_object_object_get(run->record, "snapshots");
+    uint64_t kept = 0;
+    bool is_pruned = true;
+    for (size_t i = json_object_array_length(snapshots); i-- > 0;) {
+        struct json_object *entry = json_object_array_get_idx(snapshots, i);
+        const char *name = tool_text(entry, "name");
+        TEXT(identity, IDENTITY_BYTES);
+        if (!identify(run, name, &identity))
+            return false;
+        // Older releases recorded no birth time on Linux before 6.6. The name has a random part.
+        bool is_ours = identity.length > 0 &&
+                       file_identity_texts_may_match(identity.bytes, tool_text(entry, "identity"));
+        if (is_ours && kept++ < tool_number(run->record, "keep"))
+            continue;
+        if (!is_ours || ask_lunfs(run, "delete", name))
+            json_object_array_del_idx(snapshots, i, 1);
+        else
+            is_pruned = false;
+    }
+    return is_pruned;
+}
+
+// After an `rm`, or once the directory is a replica, empty snapshots would displace the useful
+// ones.
+static bool check_not_emptied(const struct run *run)
+{
+    unsigned count = tool_count(run->record, "snapshots");
+    if (count == 0 ||
+        !tool_is_emptied(run->folder,
+                         tool_text(tool_element(run->record, "snapshots", count - 1), "name")))
+        return true;
+    text_add(run->message, "the directory has become empty, so its snapshots are kept as they are");
+    return false;
+}
+
+static bool take_snapshot(struct run *run)
+{
+    CLEANUP_CLOSE int volume = open(run->schedule->store->mount, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP_CLOSE int folder =
+        path_beneath_open(volume, tool_text(run->record, "directory"), O_PATH | O_DIRECTORY, 0);
+    if (folder < 0) {
+        text_add(run->message, "%s", path_beneath_error_text(folder));
+        return false;
+    }
+    run->folder = folder;
+    run->is_vm = faccessat(folder, "vm.json", F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+    if (!take_over(run))
+        return false;
+    if (is_from_the_future(run->record, run->now)) {
+        text_add(run->message, "the last snapshot is dated in the future; correct the clocks of "
+                               "all nodes, and add the schedule again");
+        return false;
+    }
+    bool is_wanted = run->now >= schedule_due_time(run->record);
+    return (!is_wanted || (check_not_emptied(run) && create(run))) && prune(run);
+}
+
+// --- runs ----------------------------------------------------------------------------------------
+
+// A failure that lasts is posted once an hour. The time before which it is not posted again is the
+// lock file's modification time, which also a full volume can store.
+static void report_failure(const struct run *run)
+{
+    struct stat lock;
+    const struct timespec times[] = {{.tv_nsec = UTIME_OMIT},
+                                     {.tv_sec = (time_t)run->now + EVENT_EVERY_S}};
+    TEXT(sentence, PATH_MAX + MESSAGE_BYTES);
+    text_add(&sentence, "snapshot schedule %s of %s has failed: %s", tool_text(run->record, "name"),
+             run->path, run->message->bytes);
+    tool_fail(TOOL_EXIT_FAILURE, "%s", sentence.bytes);
+    if (fstat(run->schedule->lock, &lock) == 0 && lock.st_mtime > time(NULL) + 1 &&
+        lock.st_mtime <= times[1].tv_sec + RETRY_S)
+        return;
+    futimens(run->schedule->lock, times);
+    command_event_step(run->schedule->store->mount,
+                       &(struct event_post){.kind = "schedule.failed",
+                                            .message = sentence.bytes,
+                                            .vm = run->is_vm ? basename(run->path) : NULL,
+                                            .user = "",
+                                            .level = EVENT_ERROR});
+}
+
+static bool run_locked(struct schedule *schedule, uint64_t now)
+{
+    char node[HOST_NAME_MAX + 1] = "";
+    TEXT(path, 2 * PATH_MAX);
+    TEXT(message, MESSAGE_BYTES);
+    TEXT(of_saving, MESSAGE_BYTES);
+    schedule_add_path(schedule, &path);
+    struct run run = {schedule, schedule->record, path.bytes, -1, now, false, &message};
+    bool is_done = take_snapshot(&run);
+    gethostname(node, sizeof(node) - 1);
+    if (*tool_text(run.record, "pending") == '\0')
+        cli_json_add_number(run.record, "last_attempt", now);
+    cli_json_add_text(run.record, "node", node);
+    cli_json_add_text(run.record, "message", message.bytes);
+    cli_json_add_flag(run.record, "failed", !is_done);
+    if (!schedule_save(schedule, &of_saving) && is_done) {
+        run.message = &of_saving;
+        is_done = false;
+    }
+    if (is_done)
+        futimens(schedule->lock, NULL);
+    else
+        report_failure(&run);
+    return is_done;
+}
+
+// The record is read again under the lock: another node may just have taken the snapshot.
+static bool run_if_due(struct schedule *schedule, struct text *why)
+{
+    if (!schedule_load(schedule, why))
+        return false;
+    if (!is_due(schedule->record, (uint64_t)time(NULL)))
+        return true;
+    bool is_busy;
+    if (!schedule_try_lock(schedule, &is_busy, why))
+        return is_busy;
+    uint64_t now = (uint64_t)time(NULL);
+    return schedule_load(schedule, why) &&
+           (!is_due(schedule->record, now) || run_locked(schedule, now));
+}
+
+bool schedule_run_volume(const char *mount)
+{
+    struct schedule_store store;
+    CLEANUP_PATHS struct paths ids = {.count = 0};
+    TEXT(of_store, TOOL_TREE_WHY_BYTES);
+    bool is_good = schedule_store_open(&store, mount, false, &of_store) &&
+                   schedule_store_list(&store, &ids, &of_store);
+    if (!is_good)
+        tool_fail(TOOL_EXIT_FAILURE, "%s", of_store.bytes);
+    for (size_t i = 0; i < ids.count; i++) {
+        struct schedule schedule;
+        TEXT(why, TOOL_TREE_WHY_BYTES);
+        schedule_init(&schedule, &store, ids.each[i]);
+        bool is_done = run_if_due(&schedule, &why);
+        if (!is_done && why.length > 0)
+            tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+        is_good = is_good && is_done;
+        schedule_deinit(&schedule);
+    }
+    if (store.folder.fd >= 0)
+        schedule_cache_renew(mount);
+    schedule_store_close(&store);
+    return is_good;
+}

@@ -1,0 +1,368 @@
+// SPDX-License-Identifier: Apache-2.0
+// lunfs schedule: snapshots of a VM or another directory at an interval, with retention.
+#include <errno.h>
+#include <json-c/json.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+#include "base/cli/json.h"
+#include "base/cli/table.h"
+#include "base/cli/value.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "fs/client/tool.h"
+#include "fs/schedule/schedule_run.h"
+#include "fs/schedule/schedule_store.h"
+#include "fs/trees/tool_tree_lock.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+
+enum { NAME_LENGTH_MAX = 32, MS_PER_S = 1000, OVERDUE_AFTER_S = 300, KEEP_MAX = 10000 };
+
+// --- add, remove ---------------------------------------------------------------------------------
+
+struct change {
+    const struct cli_call *call;
+    const char *name, *directory; // relative to the mount point
+    uint64_t interval_ms, keep;   // 0: not given
+    struct schedule schedule;
+    struct text *why;
+};
+
+// The mount point of the volume that holds the absolute path, or NULL.
+static const char *find_volume(const struct paths *volumes, const char *path)
+{
+    const char *found = NULL;
+    for (size_t i = 0; i < volumes->count; i++) {
+        size_t length = strlen(volumes->each[i]);
+        if (strncmp(path, volumes->each[i], length) == 0 && strchr("/", path[length]) != NULL &&
+            (found == NULL || length > strlen(found)))
+            found = volumes->each[i];
+    }
+    return found;
+}
+
+static bool check_directory(const char *path, struct text *why)
+{
+    struct stat found;
+    TEXT(slashed, PATH_MAX + 1);
+    text_add(&slashed, "%s/", path);
+    if (stat(path, &found) != 0 || !S_ISDIR(found.st_mode))
+        text_add(why, "%s is not a directory", path);
+    else if (strstr(slashed.bytes, "/" TOOL_SNAPSHOTS "/") != NULL)
+        text_add(why, "%s is a snapshot; name the directory that it was taken of", path);
+    return why->length == 0;
+}
+
+static bool add(struct change *change)
+{
+    struct schedule *schedule = &change->schedule;
+    uint64_t now = (uint64_t)time(NULL);
+    if (schedule->record == NULL && (change->interval_ms == 0 || change->keep == 0)) {
+        text_add(change->why, "a new schedule needs --interval and --keep");
+        return false;
+    }
+    if (!schedule_lock(schedule, change->why) || !schedule_load(schedule, change->why))
+        return false;
+    if (schedule->record == NULL) {
+        schedule->record = tool_result_number("version", 1);
+        cli_json_add_text(schedule->record, "directory", change->directory);
+        cli_json_add_text(schedule->record, "name", change->name);
+        json_object_object_add(schedule->record, "snapshots", json_object_new_array());
+    }
+    struct json_object *record = schedule->record;
+    if (change->interval_ms != 0)
+        cli_json_add_number(record, "interval_seconds", change->interval_ms / MS_PER_S);
+    if (change->keep != 0)
+        cli_json_add_number(record, "keep", change->keep);
+    if (tool_number(record, "last_success") > now + OVERDUE_AFTER_S)
+        cli_json_add_number(record, "last_success", 0);
+    cli_json_add_number(record, "added", now);
+    cli_json_add_number(record, "last_attempt", 0); // after a failure, try again at once
+    return schedule_save(schedule, change->why);
+}
+
+static bool remove_one(struct change *change)
+{
+    if (change->schedule.record == NULL) {
+        text_add(change->why, "%s has no schedule %s; `lunfs schedule list` shows the schedules",
+                 change->call->operands[0], change->name);
+        return false;
+    }
+    return schedule_lock(&change->schedule, change->why) &&
+           schedule_remove(&change->schedule, change->why);
+}
+
+static bool apply(struct change *change, bool adds)
+{
+    const char *given = change->call->operands[0];
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    struct schedule_store store;
+    char path[PATH_MAX], id[SCHEDULE_ID_BYTES];
+    int result = path_named_resolve(given, R_OK | W_OK, path);
+    if (result == -ENOENT && !adds && *given == '/') { // the directory has been deleted or renamed
+        text_copy(path, sizeof(path), given);
+    } else if (result != 0) {
+        text_add(change->why, "%s: %s", given, path_beneath_error_text(result));
+        return false;
+    }
+    mount_type_list_volumes(&volumes);
+    const char *mount = find_volume(&volumes, path);
+    if (mount == NULL || mount_type_is_foreign(path)) {
+        text_add(change->why, "%s is not on a lunfs volume", given);
+        return false;
+    }
+    if (adds && !check_directory(path, change->why))
+        return false;
+    change->directory = path[strlen(mount)] != '\0' ? path + strlen(mount) + 1 : ".";
+    schedule_id_of(change->directory, change->name, id);
+    schedule_init(&change->schedule, &store, id);
+    bool is_done = schedule_store_open(&store, mount, adds, change->why) &&
+                   schedule_load(&change->schedule, change->why) &&
+                   (adds ? add(change) : remove_one(change));
+    schedule_deinit(&change->schedule);
+    schedule_store_close(&store);
+    return is_done;
+}
+
+static bool parse(struct change *change)
+{
+    static const struct value_rule interval_rule = {
+        .name = "interval", .example = "1h", .min = MS_PER_S, .step = MS_PER_S};
+    static const struct value_rule keep_rule = {
+        .name = "number of snapshots", .example = "24", .min = 1, .max = KEEP_MAX};
+    const char *interval = cli_value(change->call, "interval");
+    const char *keep = cli_value(change->call, "keep");
+    const char *name = cli_value(change->call, "name");
+    change->name = name = name != NULL ? name : "auto";
+    if (*name == '\0' || *name == '-' || name[strspn(name, NAME_CHARACTERS)] != '\0' ||
+        strlen(name) > NAME_LENGTH_MAX) {
+        text_add(change->why, "invalid name '%s': use up to %d letters, digits, '_' and '-'", name,
+                 NAME_LENGTH_MAX);
+        return false;
+    }
+    return (interval == NULL ||
+            value_parse_duration(interval, &interval_rule, &change->interval_ms, change->why)) &&
+           (keep == NULL || value_parse_number(keep, &keep_rule, &change->keep, change->why));
+}
+
+static int refuse_user(void)
+{
+    return tool_fail(TOOL_EXIT_FAILURE, "permission denied: run as root");
+}
+
+enum { ADD, REMOVE };
+
+static int run_change(const struct cli_call *call)
+{
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    struct change change = {.call = call, .why = &why};
+    if (!parse(&change))
+        return cli_refuse(call, "%s", why.bytes);
+    if (geteuid() != 0)
+        return refuse_user();
+    return apply(&change, call->command->id == ADD) ? TOOL_EXIT_OK
+                                                    : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+}
+
+// --- list ----------------------------------------------------------------------------------------
+
+static const char *state_of(struct json_object *record)
+{
+    if (tool_flag(record, "failed"))
+        return "failed";
+    if ((uint64_t)time(NULL) > schedule_due_time(record) + OVERDUE_AFTER_S)
+        return "overdue";
+    return tool_number(record, "last_success") != 0 ? "ok" : "new";
+}
+
+static struct json_object *describe(const struct schedule *schedule)
+{
+    struct json_object *record = schedule->record, *names = json_object_new_array();
+    TEXT(path, 2 * PATH_MAX);
+    schedule_add_path(schedule, &path);
+    struct json_object *row = tool_result_text("directory", path.bytes);
+    cli_json_add_text(row, "name", tool_text(record, "name"));
+    cli_json_add_number(row, "interval_seconds", tool_number(record, "interval_seconds"));
+    cli_json_add_number(row, "keep", tool_number(record, "keep"));
+    cli_json_add_text(row, "state", state_of(record));
+    cli_json_add_number(row, "last_success", tool_number(record, "last_success"));
+    cli_json_add_number(row, "due", schedule_due_time(record));
+    cli_json_add_text(row, "node", tool_text(record, "node"));
+    cli_json_add_text(row, "message", tool_text(record, "message"));
+    for (unsigned i = 0; i < tool_count(record, "snapshots"); i++)
+        json_object_array_add(
+            names, json_object_new_string(tool_text(tool_element(record, "snapshots", i), "name")));
+    json_object_object_add(row, "snapshots", names);
+    return row;
+}
+
+static bool add_rows(struct json_object *rows, const char *mount)
+{
+    struct schedule_store store;
+    CLEANUP_PATHS struct paths ids = {.count = 0};
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    if (schedule_store_open(&store, mount, false, &why))
+        schedule_store_list(&store, &ids, &why);
+    for (size_t i = 0; i < ids.count; i++) {
+        struct schedule schedule;
+        schedule_init(&schedule, &store, ids.each[i]);
+        if (schedule_load(&schedule, &why) && schedule.record != NULL)
+            json_object_array_add(rows, describe(&schedule));
+        schedule_deinit(&schedule);
+    }
+    schedule_store_close(&store);
+    return why.length == 0 || tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes) == TOOL_EXIT_OK;
+}
+
+static int compare_rows(const void *first, const void *second)
+{
+    struct json_object *a = *(struct json_object *const *)first;
+    struct json_object *b = *(struct json_object *const *)second;
+    int order = strcmp(tool_text(a, "directory"), tool_text(b, "directory"));
+    return order != 0 ? order : strcmp(tool_text(a, "name"), tool_text(b, "name"));
+}
+
+static void add_interval(struct cli_table *table, unsigned long long seconds)
+{
+    static const struct {
+        unsigned seconds;
+        const char *name;
+    } units[] = {{86400, "d"}, {3600, "h"}, {60, "min"}, {1, "s"}};
+    size_t i = 0;
+    while (seconds % units[i].seconds != 0)
+        i++;
+    cli_table_add(table, "%llu%s", seconds / units[i].seconds, units[i].name);
+}
+
+static void print_rows(struct json_object *rows)
+{
+    struct cli_table table;
+    cli_table_init(&table, "DIRECTORY\tNAME\t>INTERVAL\t>KEPT\tLAST\tSTATE");
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        time_t last = (time_t)tool_number(row, "last_success");
+        bool has_failed = strcmp(tool_text(row, "state"), "failed") == 0;
+        char stamp[32];
+        struct tm utc;
+        bool has_stamp = last != 0 && gmtime_r(&last, &utc) != NULL &&
+                         strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%SZ", &utc) > 0;
+        cli_table_add(&table, "%s", tool_text(row, "directory"));
+        cli_table_add(&table, "%s", tool_text(row, "name"));
+        add_interval(&table, tool_number(row, "interval_seconds"));
+        cli_table_add(&table, "%u/%llu", tool_count(row, "snapshots"), tool_number(row, "keep"));
+        cli_table_add(&table, "%s", has_stamp ? stamp : "never");
+        cli_table_add(&table, "%s%s%s", tool_text(row, "state"), has_failed ? ": " : "",
+                      has_failed ? tool_text(row, "message") : "");
+    }
+    cli_table_finish(&table, stdout);
+}
+
+static int run_list(const struct cli_call *call)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    if (geteuid() != 0)
+        return refuse_user();
+    struct json_object *rows = json_object_new_array();
+    bool is_whole = true;
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++)
+        is_whole = add_rows(rows, volumes.each[i]) && is_whole;
+    json_object_array_sort(rows, compare_rows);
+    if (cli_has(call, "json"))
+        cli_json_print(rows);
+    else
+        print_rows(rows);
+    json_object_put(rows);
+    return is_whole ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+}
+
+// --- run-due -------------------------------------------------------------------------------------
+
+// Each volume has a process, so that one that is stalled or frozen does not hold up the others.
+static int run_due(const struct cli_call *call)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    int result = TOOL_EXIT_OK, status;
+    (void)call;
+    if (geteuid() != 0)
+        return refuse_user();
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        pid_t child = fork();
+        if (child == 0)
+            _exit(schedule_run_volume(volumes.each[i]) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE);
+        if (child < 0)
+            result = tool_fail(TOOL_EXIT_FAILURE, "cannot start a process: %s", strerror(errno));
+    }
+    while (TEMP_FAILURE_RETRY(wait(&status)) > 0)
+        result = status == 0 ? result : TOOL_EXIT_FAILURE;
+    return result;
+}
+
+// --- command line --------------------------------------------------------------------------------
+
+static const struct cli_option add_options[] = {
+    {.name = "interval", .value = "DURATION", .help = "Time between snapshots, such as 1h or 1d"},
+    {.name = "keep", .value = "N", .help = "Number of snapshots to keep, 1 to 10000"},
+    {0},
+};
+
+static const struct cli_option name_options[] = {
+    {.name = "name",
+     .value = "WORD",
+     .help = "Name of the schedule, with which its snapshots' names begin (default: auto)"},
+    {0},
+};
+
+static const struct cli_command add_command = {
+    .name = "add",
+    .operands = "DIRECTORY",
+    .summary = "Create or change a schedule",
+    .notes = "A directory can have several schedules with different names.",
+    .examples = "lunfs schedule add /vm/vms/web --interval 1h --keep 24\n"
+                "lunfs schedule add /vm/vms/web --name daily --interval 1d --keep 14\n",
+    .options = {add_options, name_options, tool_no_result_options},
+    .run = run_change,
+    .id = ADD,
+};
+
+static const struct cli_command remove_command = {
+    .name = "remove",
+    .operands = "DIRECTORY",
+    .summary = "Remove a schedule and keep its snapshots",
+    .examples = "lunfs schedule remove /vm/vms/web --name daily\n",
+    .options = {name_options, tool_no_result_options},
+    .run = run_change,
+    .id = REMOVE,
+};
+
+static const struct cli_command list_command = {
+    .name = "list",
+    .summary = "List the schedules of all mounted volumes, with their states",
+    .examples = "lunfs schedule list\n",
+    .options = {cli_json_options},
+    .run = run_list,
+};
+
+static const struct cli_command run_due_command = {
+    .name = "run-due",
+    .summary = "Take the snapshots that are due, and delete old ones",
+    .notes = "lunfs-schedule.timer runs this every minute.",
+    .examples = "lunfs schedule run-due\n",
+    .options = {tool_no_result_options},
+    .run = run_due,
+};
+
+const struct cli_command tool_schedule_command = {
+    .name = "schedule",
+    .summary = "Take snapshots at intervals, and delete old ones",
+    .notes = "Enable lunfs-schedule.timer on every node. The file systems of a lunvm VM are frozen "
+             "for its snapshots if its guest agent answers.",
+    .subcommands = CLI_COMMANDS(&add_command, &remove_command, &list_command, &run_due_command),
+};

@@ -1,0 +1,352 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/trees/tool_clone_tree.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/statfs.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "fs/protocol/clone_request.h"
+#include "fs/trees/tool_attributes.h"
+
+// --- names and checks ----------------------------------------------------------------------------
+
+struct tool_clone_name tool_clone_hidden_name(const char *name, const char *suffix)
+{
+    struct tool_clone_name hidden;
+    snprintf(hidden.bytes, sizeof(hidden.bytes), ".%.*s%s", NAME_MAX, name, suffix);
+    return hidden;
+}
+
+bool tool_clone_is_hidden_name(const char *name, const char *suffix)
+{
+    size_t length = strlen(name), suffix_length = strlen(suffix);
+    return name[0] == '.' && length > suffix_length + 1 &&
+           strcmp(name + length - suffix_length, suffix) == 0;
+}
+
+bool tool_clone_is_left_out(const char *name)
+{
+    return strcmp(name, TOOL_SNAPSHOTS) == 0 ||
+           tool_clone_is_hidden_name(name, TOOL_CLONE_PARTIAL) ||
+           tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK);
+}
+
+bool tool_clone_check_free(const struct tool_directory *parent, const char *name, struct text *why)
+{
+    struct stat status;
+    if (fstatat(parent->fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0)
+        errno = EEXIST;
+    return errno == ENOENT || tool_tree_fail(why, parent, name, "cannot create it");
+}
+
+bool tool_clone_check_mount(const struct tool_directory *directory, struct text *why)
+{
+    struct statfs system;
+    if (fstatfs(directory->fd, &system) != 0)
+        return tool_tree_fail(why, directory, NULL, "cannot examine the file system");
+    return system.f_type == FUSE_SUPER_MAGIC ||
+           tool_tree_refuse(why, directory, NULL, "not on a lunfs mount");
+}
+
+const char *tool_clone_error_text(void)
+{
+    switch (errno) {
+    case ENOTTY:
+    case EXDEV:
+        return "both must be on one lunfs mount; copy it instead";
+    case E2BIG:
+        return "too many files for one clone";
+    case ENFILE:
+        return "too many files are being cloned on this node; try again later";
+    case EINVAL:
+        return "the daemon was restarted during the clone; try again";
+    default:
+        return strerror(errno);
+    }
+}
+
+// --- survey --------------------------------------------------------------------------------------
+
+struct survey {
+    const struct tool_clone *clone;
+    struct tool_locks *locks;
+    size_t file_count;
+};
+
+static bool survey_entry(void *context, const struct tool_directory *parent, const char *name,
+                         unsigned char type)
+{
+    struct survey *survey = context;
+    const struct tool_clone *clone = survey->clone;
+    TOOL_DIRECTORY(directory);
+    if (tool_clone_is_left_out(name)) {
+        if (type != DT_DIR && !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK))
+            tool_tree_warn(parent, name, "skipped, because its name is reserved");
+        return true;
+    }
+    if (type == DT_REG && ++survey->file_count > LUNFS_CLONE_FILES_MAX)
+        return tool_tree_refuse(clone->why, clone->source, NULL,
+                                "a clone or snapshot can hold at most %d files",
+                                LUNFS_CLONE_FILES_MAX);
+    if (type != DT_DIR)
+        return true;
+    if (parent->depth - clone->source->depth == TOOL_TREE_DEPTH_MAX)
+        return tool_tree_refuse_depth(clone->why, parent, name);
+    return tool_tree_enter(parent, name, &directory, clone->why) &&
+           tool_locks_share(survey->locks, &directory, clone->why) &&
+           tool_tree_visit(&directory, survey_entry, survey, clone->why);
+}
+
+bool tool_clone_survey(const struct tool_clone *clone, struct tool_locks *locks)
+{
+    struct survey survey = {clone, locks, 0};
+    if (clone->only != NULL)
+        return !tool_clone_is_left_out(clone->only) ||
+               tool_tree_refuse(clone->why, clone->source, clone->only, "the name is reserved");
+    return tool_tree_visit(clone->source, survey_entry, &survey, clone->why);
+}
+
+// --- stage and publish ---------------------------------------------------------------------------
+
+static bool refuse_entry(void *why, const struct tool_directory *directory, const char *name,
+                         unsigned char type)
+{
+    (void)name, (void)type;
+    return tool_tree_refuse(why, directory, NULL, "it was replaced by another directory");
+}
+
+// The owner of `parent` can put another directory in its place before it is opened.
+bool tool_clone_stage(const struct tool_directory *parent, const char *partial,
+                      struct tool_directory *staged, struct text *why)
+{
+    if (mkdirat(parent->fd, partial, 0700) != 0)
+        return tool_tree_fail(why, parent, partial, "cannot create the directory");
+    if (!tool_tree_enter(parent, partial, staged, why))
+        return false;
+    if (staged->status.st_uid != geteuid() || (staged->status.st_mode & 0077) != 0)
+        return refuse_entry(why, staged, NULL, DT_UNKNOWN);
+    return tool_tree_visit(staged, refuse_entry, why, why) &&
+           (tool_attributes_drop_acls(staged->fd, true) == 0 ||
+            tool_tree_fail(why, staged, NULL, "cannot remove the inherited ACL"));
+}
+
+static bool has_name(const struct tool_directory *directory, const char *name)
+{
+    struct stat named;
+    return fstatat(directory->parent->fd, name, &named, AT_SYMLINK_NOFOLLOW) == 0 &&
+           named.st_ino == directory->status.st_ino;
+}
+
+bool tool_clone_publish(const struct tool_clone *clone, const struct tool_directory *staged,
+                        const char *name)
+{
+    const struct tool_directory *source = clone->source, *parent = staged->parent;
+    if (tool_attributes_copy(source->fd, &source->status, staged->fd) != 0 ||
+        tool_attributes_set_times(staged->fd, &source->status) != 0)
+        return tool_tree_fail(clone->why, source, NULL, "cannot copy its attributes");
+    if (!has_name(staged, staged->name))
+        return refuse_entry(clone->why, staged, NULL, DT_UNKNOWN);
+    if (renameat2(parent->fd, staged->name, parent->fd, name, RENAME_NOREPLACE) != 0)
+        return tool_tree_fail(clone->why, parent, name, "cannot create it");
+    return tool_tree_sync(staged, clone->why);
+}
+
+// --- fill ----------------------------------------------------------------------------------------
+
+// The first pair stays open: the source's token names the group, and the target starts it.
+struct group {
+    int first_from, first_to;
+    uint64_t token;
+};
+
+// One directory that is being filled.
+struct level {
+    struct tool_clone *clone;
+    struct group *group;
+    const struct tool_directory *to, *replaced;
+};
+
+static bool fail(const struct level *level, const struct tool_clone_entry *entry, const char *what)
+{
+    return tool_tree_fail(level->clone->why, entry->directory, entry->name, what);
+}
+
+// A file that is removed while the tree is read is not part of the clone.
+static bool fail_unless_gone(const struct level *level, const struct tool_clone_entry *entry)
+{
+    return (errno == ENOENT && level->clone->only == NULL) || fail(level, entry, "cannot open it");
+}
+
+bool tool_clone_copy_attributes(struct tool_clone *clone, const struct tool_clone_entry *entry)
+{
+    bool is_copied = tool_attributes_copy(entry->from, &entry->status, entry->to) == 0 &&
+                     (S_ISREG(entry->status.st_mode) ||
+                      tool_attributes_set_times(entry->to, &entry->status) == 0);
+    return is_copied ||
+           tool_tree_fail(clone->why, entry->directory, entry->name, "cannot copy its attributes");
+}
+
+static bool finish(const struct level *level, const struct tool_clone_entry *entry)
+{
+    struct tool_clone *clone = level->clone;
+    return (clone->finish != NULL ? clone->finish : tool_clone_copy_attributes)(clone, entry);
+}
+
+static bool join_group(const struct level *level, const struct tool_clone_entry *entry)
+{
+    struct group *group = level->group;
+    struct lunfs_clone_part part;
+    if (ioctl(entry->from, LUNFS_IOC_CLONE_SOURCE, &part.source) != 0)
+        return tool_tree_refuse(level->clone->why, entry->directory, entry->name,
+                                "cannot clone it: %s", tool_clone_error_text());
+    if (group->first_from < 0) {
+        *group = (struct group){fcntl(entry->from, F_DUPFD_CLOEXEC, 0),
+                                fcntl(entry->to, F_DUPFD_CLOEXEC, 0), part.source};
+        if (group->first_from < 0 || group->first_to < 0)
+            return fail(level, entry, "cannot keep it open");
+    }
+    part.group = group->token;
+    if (ioctl(entry->to, LUNFS_IOC_CLONE_ADD, &part) == 0)
+        return true;
+    return tool_tree_refuse(level->clone->why, entry->directory, entry->name, "cannot clone it: %s",
+                            errno == ENOTTY
+                                ? "the daemon is older than this program; run `lunfs restart`"
+                                : tool_clone_error_text());
+}
+
+static bool add_file(const struct level *level, struct tool_clone_entry *entry)
+{
+    CLEANUP_CLOSE int from = path_beneath_open(entry->directory->fd, entry->name, O_RDONLY, 0);
+    if (from < 0)
+        errno = -from;
+    if (from < 0 || fstat(from, &entry->status) != 0)
+        return fail_unless_gone(level, entry);
+    CLEANUP_CLOSE int to =
+        openat(level->to->fd, entry->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (to < 0)
+        return fail(level, entry, "cannot create its clone");
+    entry->from = from;
+    entry->to = to;
+    return join_group(level, entry) && finish(level, entry);
+}
+
+static int copy_link(int link, int directory, const char *name)
+{
+    CLEANUP_FREE char *target = memory_new(PATH_MAX + 1);
+    return readlinkat(link, "", target, PATH_MAX) < 0 ? -1 : symlinkat(target, directory, name);
+}
+
+// A symbolic link, device, FIFO or socket is made anew; the original is never opened.
+static bool add_special(const struct level *level, struct tool_clone_entry *entry)
+{
+    struct stat made;
+    const struct stat *status = &entry->status;
+    CLEANUP_CLOSE int from = tool_tree_peek(entry->directory->fd, entry->name, &entry->status);
+    if (from < 0)
+        return fail_unless_gone(level, entry);
+    errno = EAGAIN;
+    if (S_ISREG(status->st_mode) || S_ISDIR(status->st_mode))
+        return fail(level, entry, "it was replaced during the clone");
+    int result = S_ISLNK(status->st_mode)
+                     ? copy_link(from, level->to->fd, entry->name)
+                     : mknodat(level->to->fd, entry->name, (status->st_mode & S_IFMT) | 0600,
+                               status->st_rdev);
+    CLEANUP_CLOSE int to = result == 0 ? tool_tree_peek(level->to->fd, entry->name, &made) : -1;
+    if (to < 0)
+        return fail(level, entry, "cannot create its copy");
+    entry->from = from;
+    entry->to = to;
+    return finish(level, entry);
+}
+
+// A file cannot be moved into a directory of another project.
+static bool adopt_project(const struct level *level)
+{
+    struct fsxattr wanted;
+    if (level->replaced == NULL || ioctl(level->replaced->fd, FS_IOC_FSGETXATTR, &wanted) != 0 ||
+        (wanted.fsx_xflags & FS_XFLAG_PROJINHERIT) == 0)
+        return true;
+    wanted.fsx_xflags = FS_XFLAG_PROJINHERIT;
+    return ioctl(level->to->fd, FS_IOC_FSSETXATTR, &wanted) == 0 ||
+           tool_tree_fail(level->clone->why, level->replaced, NULL, "cannot copy its project");
+}
+
+static bool add_entry(void *context, const struct tool_directory *directory, const char *name,
+                      unsigned char type);
+
+static bool is_directory(const struct tool_directory *parent, const char *name)
+{
+    struct stat status;
+    return fstatat(parent->fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(status.st_mode);
+}
+
+static bool add_directory(const struct level *level, struct tool_clone_entry *entry)
+{
+    struct text *why = level->clone->why;
+    struct level below = *level;
+    TOOL_DIRECTORY(from);
+    TOOL_DIRECTORY(to);
+    TOOL_DIRECTORY(replaced);
+    bool replaces = level->replaced != NULL && is_directory(level->replaced, entry->name);
+    if (!tool_tree_enter(entry->directory, entry->name, &from, why) ||
+        (replaces && !tool_tree_enter(level->replaced, entry->name, &replaced, why)))
+        return false;
+    if (mkdirat(level->to->fd, entry->name, 0700) != 0)
+        return fail(level, entry, "cannot create its copy");
+    below.to = &to;
+    below.replaced = replaces ? &replaced : NULL;
+    if (!tool_tree_enter(level->to, entry->name, &to, why) || !adopt_project(&below) ||
+        !tool_tree_visit(&from, add_entry, &below, why))
+        return false;
+    entry->from = from.fd;
+    entry->to = to.fd;
+    entry->status = from.status;
+    return finish(level, entry);
+}
+
+static bool add_entry(void *context, const struct tool_directory *directory, const char *name,
+                      unsigned char type)
+{
+    const struct level *level = context;
+    struct tool_clone_entry entry = {directory, name, .replaced = level->replaced};
+    if (tool_clone_is_left_out(name))
+        return true;
+    if (type == DT_REG)
+        return add_file(level, &entry);
+    return type == DT_DIR ? add_directory(level, &entry) : add_special(level, &entry);
+}
+
+static bool add_only(struct level *level)
+{
+    const struct tool_clone *clone = level->clone;
+    struct stat status;
+    if (fstatat(clone->source->fd, clone->only, &status, AT_SYMLINK_NOFOLLOW) != 0)
+        return tool_tree_fail(clone->why, clone->source, clone->only, "cannot open it");
+    return add_entry(level, clone->source, clone->only, IFTODT(status.st_mode));
+}
+
+bool tool_clone_fill(struct tool_clone *clone, const struct tool_directory *staged)
+{
+    struct group group = {-1, -1, 0};
+    struct level top = {clone, &group, staged, clone->replaced};
+    bool is_good =
+        adopt_project(&top) &&
+        (clone->only != NULL ? add_only(&top)
+                             : tool_tree_visit(clone->source, add_entry, &top, clone->why));
+    if (is_good && group.first_to >= 0 &&
+        ioctl(group.first_to, LUNFS_IOC_CLONE_GROUP, &group.token) != 0)
+        is_good = tool_tree_refuse(clone->why, clone->source, clone->only, "cannot clone it: %s",
+                                   tool_clone_error_text());
+    cleanup_close_descriptor(&group.first_from);
+    cleanup_close_descriptor(&group.first_to);
+    return is_good;
+}

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+// The copy is checked, not the original: it shows the moment of the snapshot, and nobody else can
+// change it.
+#include "fs/trees/tool_snapshot_vm.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/file_users.h"
+#include "base/host/path_beneath.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "fs/trees/tool_path.h"
+#include "vhd/host/name.h"
+
+#define DESCRIPTION "vm.json"
+
+enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
+
+// Symbolic links on the way to the disk are resolved, but only the copy is opened.
+static bool holds_disk(const struct tool_directory *directory, const struct tool_directory *staged,
+                       const char *disk)
+{
+    TEXT(path, 2 * PATH_MAX);
+    struct tool_path_of_fd start = tool_path_of_fd(directory->fd);
+    if (disk[0] != '/')
+        text_add(&path, "%s/", start.bytes);
+    text_add(&path, "%s", disk);
+    CLEANUP_FREE char *inside = realpath(start.bytes, NULL);
+    CLEANUP_FREE char *real = realpath(path.bytes, NULL);
+    if (inside == NULL || real == NULL)
+        return false;
+    size_t length = strlen(inside);
+    if (strncmp(real, inside, length) != 0 || real[length] != '/')
+        return false;
+    CLEANUP_CLOSE int copy = path_beneath_open(staged->fd, real + length + 1, O_RDONLY, 0);
+    return copy >= 0;
+}
+
+static bool check_disks(const struct tool_directory *directory, const struct tool_directory *staged,
+                        struct json_object *description, struct text *why)
+{
+    struct json_object *disks;
+    if (!json_object_is_type(description, json_type_object))
+        return tool_tree_refuse(why, directory, DESCRIPTION,
+                                "not a valid VM description, so the VM's disks are unknown");
+    if (!json_object_object_get_ex(description, "disks", &disks))
+        return true;
+    if (!json_object_is_type(disks, json_type_array))
+        return tool_tree_refuse(why, directory, DESCRIPTION, "\"disks\" is not a list");
+    for (size_t i = 0; i < json_object_array_length(disks); i++) {
+        struct json_object *disk = json_object_array_get_idx(disks, i);
+        if (!json_object_is_type(disk, json_type_string))
+            return tool_tree_refuse(why, directory, DESCRIPTION, "disk %zu is not a file name", i);
+        if (!holds_disk(directory, staged, json_object_get_string(disk)))
+            return tool_tree_refuse(why, directory, NULL,
+                                    "the snapshot would lack the disk %s, which is not a file in "
+                                    "the VM's directory; `lunvm move-storage` moves a disk there",
+                                    json_object_get_string(disk));
+    }
+    return true;
+}
+
+bool tool_snapshot_vm_check(const struct tool_directory *directory,
+                            const struct tool_directory *staged, struct text *why)
+{
+    struct stat status;
+    CLEANUP_CLOSE int file = path_beneath_open(staged->fd, DESCRIPTION, O_RDONLY, 0);
+    if (file == -ENOENT)
+        return true;
+    if (file < 0)
+        errno = -file;
+    if (file < 0 || fstat(file, &status) != 0)
+        return tool_tree_fail(why, directory, DESCRIPTION, "cannot read the VM's description");
+    struct json_object *description =
+        status.st_size <= DESCRIPTION_BYTES_MAX ? json_object_from_fd(file) : NULL;
+    bool is_complete = check_disks(directory, staged, description, why);
+    json_object_put(description);
+    return is_complete;
+}
+
+bool tool_snapshot_vm_has_nic(const struct tool_directory *directory)
+{
+    struct stat status;
+    CLEANUP_CLOSE int file = path_beneath_open(directory->fd, DESCRIPTION, O_RDONLY, 0);
+    if (file < 0 || fstat(file, &status) != 0 || status.st_size > DESCRIPTION_BYTES_MAX)
+        return false;
+    struct json_object *description = json_object_from_fd(file);
+    struct json_object *nics = json_object_object_get(description, "cards");
+    bool has_nic = json_object_is_type(nics, json_type_array) && json_object_array_length(nics) > 0;
+    json_object_put(description);
+    return has_nic;
+}
+
+// --- the files that VMs use ----------------------------------------------------------------------
+
+bool tool_snapshot_vm_check_users(const struct tool_directory *directory, tool_use_filter *counts,
+                                  const void *context, struct text *why)
+{
+    CLEANUP_FREE char *path = realpath(tool_path_of_fd(directory->fd).bytes, NULL);
+    if (path == NULL)
+        return tool_tree_fail(why, directory, NULL, "cannot resolve it");
+    struct json_object *rows = file_users_ask(path);
+    bool is_free = rows != NULL || tool_tree_refuse(why, directory, NULL, FILE_USERS_UNKNOWN);
+    for (size_t i = 0; is_free && i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        if (counts == NULL || counts(context, rows, row, path))
+            is_free = tool_tree_refuse(why, directory, file_users_text(row, "below"),
+                                       "the VM %s uses this file (%s); " FILE_USERS_ADVICE,
+                                       file_users_text(row, "vm"), file_users_text(row, "use"));
+    }
+    json_object_put(rows);
+    return is_free;
+}
+
+struct reverting {
+    const struct tool_directory *directory, *snapshot;
+    const char *only;
+};
+
+static bool is_replaced(const struct reverting *revert, const char *name)
+{
+    CLEANUP_CLOSE int copy = path_beneath_open(revert->snapshot->fd, name, O_PATH, 0);
+    return copy != -ENOENT && (revert->only == NULL || strcmp(name, revert->only) == 0);
+}
+
+// What a child remembers of its parent: a VHD's time, or the write ID in a VHDX's headers.
+struct likeness {
+    struct timespec modified;
+    uint8_t headers[192 * 1024];
+};
+
+static bool read_likeness(const struct tool_directory *directory, const char *name,
+                          struct likeness *likeness)
+{
+    struct stat status;
+    CLEANUP_CLOSE int file = path_beneath_open(directory->fd, name, O_RDONLY | O_NONBLOCK, 0);
+    if (file < 0 || fstat(file, &status) != 0)
+        return false;
+    likeness->modified = status.st_mtim;
+    return pread(file, likeness->headers, sizeof(likeness->headers), 0) >= 0;
+}
+
+static bool is_changed(const struct reverting *revert, const char *name)
+{
+    CLEANUP_FREE struct likeness *both = memory_new(2 * sizeof(*both));
+    return !read_likeness(revert->directory, name, &both[0]) ||
+           !read_likeness(revert->snapshot, name, &both[1]) ||
+           memcmp(&both[0], &both[1], sizeof(*both)) != 0;
+}
+
+static bool has_replaced_disk(const struct reverting *revert, struct json_object *rows,
+                              const char *vm)
+{
+    for (size_t i = 0; i < json_object_array_length(rows); i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        if (strcmp(file_users_text(row, "directory"), vm) == 0 &&
+            strcmp(file_users_text(row, "use"), "disk") == 0 &&
+            is_replaced(revert, file_users_text(row, "below")))
+            return true;
+    }
+    return false;
+}
+
+static bool is_of_vm(const struct reverting *revert)
+{
+    return faccessat(revert->directory->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ||
+           faccessat(revert->snapshot->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+// Only a VHD or VHDX image can be a parent. Looks as deep as lunvm looks for VMs.
+static bool has_image(const struct tool_directory *snapshot)
+{
+    enum { DEPTH_MAX = 64 };
+    struct tool_path_of_fd top = tool_path_of_fd(snapshot->fd);
+    FTS *tree = fts_open((char *[]){top.bytes, NULL},
+                         FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_NOSTAT, NULL);
+    if (tree == NULL)
+        return true;
+    bool is_found = false;
+    for (FTSENT *entry; !is_found && (entry = fts_read(tree)) != NULL;) {
+        enum vhd_format format = vhd_format_of_name(entry->fts_name);
+        is_found = format == VHD_FORMAT_VHD || format == VHD_FORMAT_VHDX;
+        if (entry->fts_info == FTS_D && entry->fts_level > DEPTH_MAX)
+            fts_set(tree, entry, FTS_SKIP);
+    }
+    fts_close(tree);
+    return is_found;
+}
+
+static bool is_harmed(const void *context, struct json_object *rows, struct json_object *row,
+                      const char *directory)
+{
+    const struct reverting *revert = context;
+    const char *name = file_users_text(row, "below"), *vm = file_users_text(row, "directory");
+    if (!is_replaced(revert, name) || strcmp(vm, directory) == 0)
+        return false;
+    if (is_of_vm(revert))
+        return true;
+    return strcmp(file_users_text(row, "use"), "parent") == 0 && is_changed(revert, name) &&
+           !has_replaced_disk(revert, rows, vm);
+}
+
+bool tool_snapshot_vm_check_unused(const struct tool_directory *snapshot, struct text *why)
+{
+    return tool_snapshot_vm_check_users(snapshot, NULL, NULL, why);
+}
+
+bool tool_snapshot_vm_check_revert(const struct tool_directory *directory,
+                                   const struct tool_directory *snapshot, const char *only,
+                                   struct text *why)
+{
+    const struct reverting revert = {directory, snapshot, only};
+    return (!is_of_vm(&revert) && !has_image(snapshot)) ||
+           tool_snapshot_vm_check_users(directory, is_harmed, &revert, why);
+}
